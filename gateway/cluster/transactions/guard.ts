@@ -4,20 +4,19 @@ import { isAbsent, lockKey } from './core/index.ts';
 import type { SiteGroup } from './run.ts';
 
 /*
- * How the rest of the mesh lives beside transactions over several sites. A key that takes part in one is locked from the
- * prepare until the decision is carried out, and holds its old value meanwhile. Whoever writes such a key by itself adds
- * unlocked(keys) to its comparisons; a write without it may slip in between prepare and commit, and be overwritten. A plain
- * read gives the last committed value of its site; readCommitted refuses while the key is about to change.
+ * Helpers for code that shares keys with cross-site transactions. Such a key is locked, and keeps its old value, from prepare
+ * until the decision is applied. Other writers must add unlocked(keys) to their comparisons, or a write between prepare and
+ * commit may be overwritten. A plain read returns the site's last committed value; readCommitted rejects while the key is locked.
  */
 
-/** Comparisons that hold while no prepared transaction holds any of the keys. */
+/** Comparisons that succeed only if none of the keys is locked. */
 export function unlocked(keys: string[]): Compare[] {
   return keys.map((key) => isAbsent(lockKey(key)));
 }
 
 /**
- * The values of keys of one site, at one revision, in the order of the keys asked for; undefined for a key that is not
- * there. Rejects with TRANSACTION_IN_DOUBT while one of them is held by a prepared transaction.
+ * Reads keys of one site at one revision, in the given order, with undefined for a missing key. Rejects with TRANSACTION_IN_DOUBT
+ * if a prepared transaction has locked any of them.
  */
 export async function readCommitted(
   group: SiteGroup,

@@ -17,35 +17,32 @@ import { run, type SiteGroup } from './run.ts';
 import { randomId, TRANSACTOR_LIMITS } from './transactor.ts';
 
 export interface RecoveryOptions {
-  /** The site whose records are looked after. */
+  /** The site whose records are swept. */
   site: string;
   sites: ReadonlyMap<string, SiteGroup>;
   clock: Clock;
   random: Random;
   /**
-   * How long the records of an ended transaction are kept. Much longer than any request may be on its way, and than a
-   * coordinator may take: a duplicate of a prepare that came later than this would prepare again.
+   * How long a finished transaction's records are kept. Must far exceed any request delay and coordinator run, because a
+   * duplicate prepare that arrives later would prepare again.
    */
   retainMs?: number;
   sweepEveryMs?: number;
   finishWithinMs?: number;
   requestTimeoutMs?: number;
-  /** Told of what went wrong in a sweep: a group that cannot be reached, a record that cannot be read. */
+  /** Receives sweep errors, such as an unreachable site or an unreadable record. */
   onTrouble: (trouble: unknown) => void;
 }
 
 const DEFAULTS = { ...TRANSACTOR_LIMITS, sweepEveryMs: 2_000, retainMs: 600_000 };
 
-/** Prepared records first, so that they are not kept waiting by what is only to be forgotten. */
+/** Prepared records come first, so that cleanup does not delay them. */
 const SWEPT_PREFIXES = [preparedKey(''), decisionKey(''), doneKey(''), registerKey('')];
-/** Keys of a kind that one sweep looks at; the rest has its turn when these are gone. */
+/** Keys per prefix in one sweep; the rest follow once these are gone. */
 const KEYS_PER_SWEEP_MAX = 1_000;
 const AT_ONCE_MAX = 16;
 
-/**
- * Completes what coordinators have left at one site, and forgets what has ended long ago. The leader of every site runs
- * it; any number may run at once.
- */
+/** Completes abandoned transactions at one site and deletes old records. Every site's leader runs it; concurrent instances are safe. */
 export class Recovery {
   readonly #options: RecoveryOptions & typeof DEFAULTS;
   readonly #stopping = new AbortController();
@@ -68,7 +65,7 @@ export class Recovery {
     await this.#sweeping;
   }
 
-  /** One round now; with one under way, that one. Never rejects: trouble is told to onTrouble. */
+  /** Runs a sweep now, or joins the one in progress. Never rejects: errors go to onTrouble. */
   sweep(): Promise<void> {
     this.#sweeping ??= this.#sweep().finally(() => {
       this.#sweeping = undefined;
@@ -110,7 +107,7 @@ export class Recovery {
     else this.counters[finished.outcome === 'commit' ? 'committed' : 'aborted']++;
   }
 
-  /** Only when no participant is prepared any more: until then somebody may have to ask how it was decided. */
+  /** Deletes the records only if no participant is still prepared, since it may need to look up the decision. */
   async #forget({ id, participants, keys }: SweepWork['forget'][number], unreachable: Set<string>): Promise<void> {
     if (participants.some((site) => unreachable.has(site))) return;
     for (const site of participants) {

@@ -4,23 +4,22 @@ import { backoffMs, type Clock, delay, type Timer } from '../../../core/time/ind
 import type { Coordinator } from '../coordination/types.ts';
 import { type Ask, type Effect, type Event, type Finished, type Step, stepTransaction } from './core/index.ts';
 
-/** What transactions need of a site's group. */
+/** The part of a site's Coordinator that transactions need. */
 export type SiteGroup = Pick<Coordinator, 'transaction' | 'range'>;
 
 export interface RunOptions {
   sites: ReadonlyMap<string, SiteGroup>;
   clock: Clock;
   random: Random;
-  /** Of one request to one site, in ms; a request that took longer is sent again. */
+  /** A request to a site is retried after this long. */
   requestTimeoutMs: number;
-  /** Ends the run as it stands. */
+  /** Stops the run in its current state. */
   signal: AbortSignal;
 }
 
 /**
- * Carries out the effects of a transaction until it finishes. Requests that fail are sent again after a wait that grows.
- * Rejects with TRANSACTION_IN_DOUBT when a record of the transaction cannot be read, and with INTERNAL when a site had ended
- * it the other way.
+ * Executes a transaction's effects until it finishes, retrying failed requests with backoff. Rejects with TRANSACTION_IN_DOUBT if
+ * one of its records is unreadable, and with INTERNAL if a site recorded the opposite outcome.
  */
 export function run(first: Step, options: RunOptions): Promise<Finished> {
   const { sites, clock, random, requestTimeoutMs, signal } = options;
@@ -44,7 +43,7 @@ export function run(first: Step, options: RunOptions): Promise<Finished> {
 
   return new Promise((resolve, reject) => {
     const deliver = (event: Event): void => {
-      // What is still under way when a record could not be read comes to nothing, and would be asked for again without a pause, for ever.
+      // Ignore events after the end. Otherwise requests in flight would fail and be retried forever, without a delay.
       if (over.signal.aborted) return;
       try {
         const step = stepTransaction(state, event);

@@ -13,12 +13,12 @@ import {
 } from './core/index.ts';
 import { run, type SiteGroup } from './run.ts';
 
-/** 60 devices and a note for the ledger. etcd takes 128 operations in a transaction; a commit needs two for each key and two more. */
+/** 60 devices plus an audit log note. etcd allows 128 operations per transaction; a commit needs two per key and two more. */
 export const KEYS_PER_SITE_MAX = 61;
 
 export interface TransactorLimits extends Limits {
   requestTimeoutMs: number;
-  /** How long after seeing a prepared record recovery leaves the coordinator to decide it; more than prepareWithinMs. */
+  /** How long recovery waits for the coordinator after seeing a prepared record. Must exceed prepareWithinMs. */
   decideWithinMs: number;
 }
 
@@ -30,11 +30,11 @@ export const TRANSACTOR_LIMITS: TransactorLimits = {
 };
 
 export interface TransactorOptions {
-  /** Every site that may take part, by name, with its group. With `paxos` they are the acceptors. */
+  /** The KV store of every site that may take part, by name. With `paxos`, these are the acceptors. */
   sites: ReadonlyMap<string, SiteGroup>;
   /**
-   * Where a change is decided. `two-phase`: in the group of one participant; while that has no majority, what is prepared
-   * waits. `paxos`: by a majority of all sites, at the cost of one more write at each site of that majority.
+   * Where the decision is stored. `two-phase`: at one participant; prepared transactions block while that site has no quorum.
+   * `paxos`: at a majority of all sites, for one more write at each of them.
    */
   decision: 'two-phase' | 'paxos';
   clock: Clock;
@@ -42,7 +42,7 @@ export interface TransactorOptions {
   limits?: Partial<TransactorLimits>;
 }
 
-/** What is to happen at one site: the operations, when the comparisons hold there. A key at most once. */
+/** One site's part of a change: operations to apply if the comparisons hold there. Each key may be changed only once. */
 export interface SiteChange {
   compare?: Compare[];
   operations: ChangeOperation[];
@@ -50,11 +50,11 @@ export interface SiteChange {
 
 export interface Committed {
   id: string;
-  /** Sites that had not confirmed when the time was up; the change reaches them when they can be reached. */
+  /** Sites that had not confirmed by the deadline. They apply the change once they are reachable. */
   pendingSites: string[];
 }
 
-/** Makes changes over several sites: at all of them or at none. */
+/** Applies changes to several sites atomically. */
 export class Transactor {
   readonly #options: TransactorOptions;
   readonly #limits: TransactorLimits;
@@ -65,10 +65,10 @@ export class Transactor {
   }
 
   /**
-   * Resolves once the change is decided, and carried out wherever that was possible within finishWithinMs.
-   * Rejects with TRANSACTION_ABORTED (made nowhere: a comparison did not hold, a key was held by another change, or a site
-   * did not vote in time), TRANSACTION_IN_DOUBT (recovery will settle it, either way) or COORDINATION_REJECTED (malformed, or too large).
-   * The first site named is the coordinator of a two-phase commit.
+   * Resolves once the change is decided and applied at every site reachable within finishWithinMs. Rejects with
+   * TRANSACTION_ABORTED (applied nowhere: a comparison failed, a key was locked, or a site did not vote in time),
+   * TRANSACTION_IN_DOUBT (recovery will commit or abort it) or COORDINATION_REJECTED (malformed or too large). The first site is
+   * the coordinator of a two-phase commit.
    */
   async commit(change: ReadonlyMap<string, SiteChange>, signal?: AbortSignal): Promise<Committed> {
     const { sites, random } = this.#options;
@@ -90,7 +90,7 @@ export class Transactor {
         },
       ]),
     );
-    // What a site is to do stands in one value of its group until it is done.
+    // A site's prepared operations are stored in a single value.
     const { valueBytesMax } = STATE_LIMITS;
     for (const [site, { prepared }] of parts) {
       if (Buffer.byteLength(JSON.stringify(prepared)) <= valueBytesMax) continue;
@@ -116,7 +116,7 @@ export class Transactor {
   }
 }
 
-/** What is compared is held too: it must stay as it was found until the change is made. */
+/** Compared keys are locked too, since they must not change before the commit. */
 function keysOf({ compare, operations }: Required<SiteChange>): string[] {
   return [...new Set([...compare, ...operations].map(({ key }) => key))];
 }
@@ -127,7 +127,7 @@ function committed(id: string, { outcome, reason, pendingSites }: Finished): Com
   throw new LatticeError('TRANSACTION_IN_DOUBT', `Transaction ${id} was not decided in time.`);
 }
 
-/** 128 bits, in hexadecimal: nobody else has it. */
+/** 128 random bits in hexadecimal. */
 export function randomId(random: Random): string {
   return randomDigits(random, 4, 16);
 }

@@ -1,20 +1,20 @@
 import type { BackoffBounds } from '../../../core/time/index.ts';
 
 export interface TransportLimits {
-  /** Bytes that wait to be sent to one peer; a frame that does not fit is dropped and counted. */
+  /** Send queue limit per peer; a frame that does not fit is dropped and counted. */
   queueBytesMax: number;
-  /** Connections that have not proven who they are; one more takes the place of an older one, which is closed and counted. */
+  /** Maximum unauthenticated connections; a new one evicts an older one, which is counted. */
   strangersMax: number;
   /** From the first packet to the end of the handshake. */
   handshakeTimeoutMs: number;
   pingIntervalMs: number;
-  /** A connection on which nothing is heard for so long is dead. */
+  /** A connection is considered dead after this long without incoming data. */
   silenceTimeoutMs: number;
-  /** How long a lost connection may wait to be called down for what the dial after it brings. */
+  /** After a connection is lost, how long onPeerDown waits for a redial to show whether the peer's process is dead. */
   verdictTimeoutMs: number;
-  /** Streams of one peer that are being received; one more is refused. */
+  /** Maximum concurrent incoming streams per peer; further ones are rejected. */
   streamsPerPeerMax: number;
-  /** Between two attempts to connect. */
+  /** Delay between connection attempts. */
   backoff: BackoffBounds;
 }
 

@@ -9,7 +9,7 @@ import {
   type Unsubscribe,
 } from './types.ts';
 
-/** Who listens to what of a transport. The same for every transport. */
+/** The listener registry shared by all Transport implementations. */
 export class Listeners implements Pick<Transport, 'onFrame' | 'onStream' | 'onPeerUp' | 'onPeerDown'> {
   readonly #frames = new Map<string, FrameListener>();
   readonly #streams = new Map<string, StreamListener>();
@@ -34,7 +34,7 @@ export class Listeners implements Pick<Transport, 'onFrame' | 'onStream' | 'onPe
     return () => this.#downs.delete(listener);
   }
 
-  /** Who hears this peer there; undefined when nobody does. */
+  /** The channel's listener; undefined if there is none or the peer may not use the channel. */
   frameListener(channel: string, peer: PeerId): FrameListener | undefined {
     return mayUse(peer, channel) ? this.#frames.get(channel) : undefined;
   }

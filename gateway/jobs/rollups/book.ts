@@ -6,9 +6,9 @@ import { type CallOptions, type Coordinator, fencedTransaction, isHolder } from 
 import type { LevelName } from './levels.ts';
 
 /*
- * What has to be rolled up, as the gateways agree on it. Each gateway has a key to which it adds the times of what it has stored; the leader
- * moves them into the one key of what is pending, and takes out of that what it has done. A gateway tells of a reading after the store has it,
- * and the leader asks the store after it has taken over what was told, so nothing can come between the two unseen.
+ * The replicated backlog of time spans to roll up. Each gateway adds the spans that it has stored to its own key. The leader
+ * moves them to a single pending key and removes them when done. A gateway reports a reading only after the TSDB has it, and the
+ * leader queries the TSDB only after taking over the report, so no reading is missed.
  */
 const TOUCHED_PREFIX = 'lattice/rollups/touched/';
 const PENDING_KEY = 'lattice/rollups/pending';
@@ -18,10 +18,10 @@ type Group = Pick<Coordinator, 'get' | 'range' | 'transaction'>;
 export const spansSchema = z.array(z.tuple([z.number(), z.number()]));
 const pendingSchema = z.object({ '1m': spansSchema, '1h': spansSchema });
 
-/** The times of which a level is not as the readings are. */
+/** For each level, the spans whose rollups are out of date. */
 export type Pending = Record<LevelName, Span[]>;
 
-/** Adds to what a gateway has told. Rejects as the group does; telling it again does no harm. */
+/** Adds spans to a gateway's report. Idempotent; rejects with the coordinator's errors. */
 export async function addTouched(
   group: Group,
   gateway: string,
@@ -46,13 +46,13 @@ export async function addTouched(
   }
 }
 
-/** What is pending; undefined when nothing ever was, or nothing that this version can read. */
+/** Undefined if there is no record yet, or this version cannot read it. */
 export async function readPending(group: Group, options: CallOptions): Promise<Pending | undefined> {
   const found = await group.get(PENDING_KEY, options);
   return found && tryParseJson(found.value, pendingSchema);
 }
 
-/** Rejects with FENCED when there is a later leader. */
+/** Rejects with FENCED if there is a newer leader. */
 export async function savePending(
   group: Group,
   fence: FencingToken,
@@ -62,7 +62,7 @@ export async function savePending(
   await fencedTransaction(group, fence, [putPending(pending)], options);
 }
 
-/** Takes over what the gateways have told since the last time. Rejects with FENCED. */
+/** Moves the gateways' reported spans into the pending record. Rejects with FENCED. */
 export async function takeTouched(
   group: Group,
   fence: FencingToken,
@@ -88,7 +88,7 @@ export async function takeTouched(
       options,
     );
     if (succeeded) return next;
-    // Either a gateway has told more in between, or there is a later leader: then this rejects.
+    // Either a gateway reported more in the meantime, or there is a newer leader, in which case this rejects.
     await fencedTransaction(group, fence, [], options);
   }
 }

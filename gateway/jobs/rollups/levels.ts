@@ -3,28 +3,28 @@ import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/
 export const MINUTE_MS = ROLLUP_BUCKET_MS['1m'];
 
 /**
- * What is rolled up into what. Each level is a retention policy of the store, so that each is kept for as long as one wants; core/protocol/rollups.ts says
- * what its points look like.
+ * A rollup level. Each is its own retention policy, so that it can be kept for a different time. core/protocol/rollups.ts
+ * describes its points.
  */
 export interface Level {
-  /** Of the retention policy too. */
+  /** Also the name of the retention policy. */
   name: LevelName;
   bucketMs: number;
-  /** As InfluxQL writes it. */
+  /** The bucket length as an InfluxQL duration. */
   bucket: string;
-  /** The policy that it is computed from; the default policy, with the readings themselves, when left out. */
+  /** The level to compute from. Default: the raw readings in the default policy. */
   source?: LevelName;
-  /** How long a bucket rests after its end, so that the last of what belongs into it is there: one that comes later costs another run. */
+  /** Delay after a bucket ends before it is computed, to wait for late data. Later data causes a recomputation. */
   restMs: number;
 }
 
 export type LevelName = RollupLevel;
 
 export const LEVELS: readonly Level[] = [
-  // Gateways tell of a minute some seconds after its end.
+  // No delay here: gateways report a minute only some seconds after it ends.
   { name: '1m', bucketMs: MINUTE_MS, bucket: '1m', restMs: 0 },
   { name: '1h', bucketMs: ROLLUP_BUCKET_MS['1h'], bucket: '1h', source: '1m', restMs: 3 * MINUTE_MS },
 ];
 
-/** What is rolled up: readings of the fleet. */
+/** The measurement that is rolled up. */
 export const MEASUREMENT = MEASUREMENTS.reading;

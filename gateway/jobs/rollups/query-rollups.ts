@@ -32,19 +32,19 @@ export interface QueryRollupsOptions {
   clock: Clock;
 }
 
-/** Five functions each: a statement of a hundred is long enough. */
+/** Each metric needs five aggregates, so this limits a statement to a hundred. */
 const METRICS_PER_STATEMENT = 20;
-/** Then what the gateways have told in the meantime has its turn, before the rest of a long time to be made up for. */
+/** After this long, a backfill pauses to pick up newly reported spans. */
 const TURN_MS = 60_000;
 
 const [MINUTES, HOURS] = LEVELS as [Level, Level];
-/** Hours that are older than any minute rollup may be. */
+/** For hours older than the retention of minute rollups. */
 const HOURS_FROM_READINGS: Level = { name: '1h', bucketMs: HOURS.bucketMs, bucket: HOURS.bucket, restMs: HOURS.restMs };
 const PASSES = [MINUTES, HOURS, HOURS_FROM_READINGS];
 
 /**
- * One run that rolls up with InfluxQL what gateways have reported, the newest first. It may be cut off anywhere and done twice: what is
- * pending is taken off the list after the store has it, and a bucket is computed whole from what the store has.
+ * One run that rolls up the reported spans with InfluxQL, newest first. It is safe to interrupt and repeat: a span leaves the
+ * pending list only after its rollups are stored, and each bucket is recomputed in full.
  */
 export class QueryRollups {
   readonly #options: QueryRollupsOptions;
@@ -66,17 +66,17 @@ export class QueryRollups {
     this.#policies = await readPolicies(store, database, signal);
     const known = await readPending(coordinator, { signal });
     if (known !== undefined) this.#pending = known;
-    // The first time, all that the store has is pending.
+    // On the first run, all stored data is pending.
     const wanted: Span | undefined = known === undefined ? [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] : again;
     if (wanted !== undefined) await this.#add(wanted);
     do await this.#turn();
     while (PASSES.some((level) => this.#nextPiece(level, 1) !== undefined));
-    // Said at the end: one point that cannot be written must not keep the others out.
+    // Throw only at the end, so that one rejected point does not block the others.
     if (this.#refusal !== undefined) throw new LatticeError('STORE_REJECTED', `${this.#refusal}.`);
     return this.#written;
   }
 
-  /** Makes the part of a span pending in which there are readings. */
+  /** Marks the part of a span that has readings as pending. */
   async #add([fromMs, toMs]: Span): Promise<void> {
     const { store, coordinator } = this.#options;
     const { signal, fence } = this.#context;
@@ -97,7 +97,7 @@ export class QueryRollups {
     for (const level of PASSES) await this.#rollUp(level, clock.monotonicMs() + TURN_MS);
   }
 
-  /** Piece by piece, until nothing is due any more or the time has come. */
+  /** Rolls up piece by piece until nothing is due or endMs is reached. */
   async #rollUp(level: Level, endMs: number): Promise<void> {
     const { store, clock } = this.#options;
     const { signal } = this.#context;
@@ -115,7 +115,7 @@ export class QueryRollups {
         if (signal.aborted || codeOf(error) === 'FENCED' || !stride.shorten()) throw error;
       }
       piece = this.#nextPiece(level, stride.buckets);
-      // Half of the time is for those who write and ask now.
+      // Pause for as long as the step took, leaving half of the TSDB's time for live writes and queries.
       const tookMs = clock.monotonicMs() - startMs;
       if (piece !== undefined && tookMs > 0) await delay(clock, tookMs, signal);
     }
@@ -132,7 +132,7 @@ export class QueryRollups {
     };
   }
 
-  /** The newest that is pending and due. */
+  /** The newest pending span that is due, up to `buckets` long. */
   #nextPiece(level: Level, buckets: number): Span | undefined {
     const { name, bucketMs, restMs } = level;
     const endedMs = bucketStart(this.#options.clock.wallMs() - restMs, bucketMs);
@@ -141,8 +141,8 @@ export class QueryRollups {
   }
 
   /**
-   * A bucket of which the store has let go a part must not be computed again: what is left of it would take the place of the whole. And the store
-   * refuses points that are too old for their own policy.
+   * The oldest time that may be recomputed. A partly expired bucket would overwrite a complete rollup, and the TSDB rejects
+   * points older than their retention policy.
    */
   #horizonMs({ name, source, bucketMs }: Level): number {
     const kept = this.#policies.filter((policy) => policy.name === name || isSource(policy, source));
@@ -150,7 +150,7 @@ export class QueryRollups {
     return bucketStart(this.#options.clock.wallMs() - keepMs, bucketMs) + 2 * bucketMs;
   }
 
-  /** Says how many points it wrote. */
+  /** Returns the number of points written. */
   async #compute(level: Level, metrics: readonly string[], piece: Span): Promise<number> {
     const { store } = this.#options;
     const { fence, signal } = this.#context;
@@ -168,7 +168,7 @@ export class QueryRollups {
     return written;
   }
 
-  /** Takes a piece off the list, and puts what is computed of it on. */
+  /** Removes a finished span from the pending list, and marks it pending for the level computed from this one. */
   async #strike({ name }: Level, piece: Span): Promise<void> {
     const { coordinator } = this.#options;
     const { fence, signal } = this.#context;

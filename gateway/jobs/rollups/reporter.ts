@@ -6,7 +6,7 @@ import { addTouched } from './book.ts';
 import type { TouchedMinutes } from './touched.ts';
 
 const INTERVAL_MS = 10_000;
-/** So long after its end most of a minute's readings are stored; one that comes later has the minute computed again. */
+/** Most of a minute's readings are stored this long after it ends. A later one causes a recomputation. */
 const REST_MS = 10_000;
 
 export interface TouchReporterOptions {
@@ -18,7 +18,7 @@ export interface TouchReporterOptions {
   log: Logger;
 }
 
-/** Tells the site which minutes this gateway has stored readings of: one change a minute while readings come. */
+/** Reports the minutes for which this gateway has stored readings, with one replicated write a minute while readings arrive. */
 export class TouchReporter {
   readonly #options: TouchReporterOptions;
   readonly #stopped = new AbortController();
@@ -36,7 +36,7 @@ export class TouchReporter {
     });
   }
 
-  /** Safe twice. What was not told is saved with the gateway's progress. */
+  /** Idempotent. Unreported minutes are saved with the gateway's progress. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#stopped.abort();

@@ -5,8 +5,8 @@ import { type JobContext, readJobRecords } from '../scheduler/index.ts';
 import { DAY_MS } from './config.ts';
 
 /*
- * The durations that Lattice has given to the readings' retention policy, in whole seconds: the store cannot say who set one. There is
- * more than one while a change has not reached every store.
+ * The durations that Lattice has set on the readings' retention policy, in whole seconds, since the TSDB does not record who set
+ * one. There are several while a change has not reached every TSDB.
  */
 const KEY = 'lattice/retention';
 const recordSchema = z.object({ durationsS: z.array(z.number()) });

@@ -11,11 +11,11 @@ import { type QuerySeries, quoteIdentifier } from '../../outputs/index.ts';
 import { type Level, MEASUREMENT } from './levels.ts';
 
 /*
- * What the store is asked, and the points that its answers become. The functions are those of which the hour's can be had from the
- * minutes' without loss.
+ * The rollup queries, and the conversion of their results to points. The aggregates are chosen so that hours can be computed
+ * exactly from minutes.
  */
 const NS_PER_MS = 1_000_000n;
-/** Beside the metrics, and none of them. */
+/** Fields that are not metrics. */
 const NO_METRICS = new Set(['seq']);
 const COUNT_SUFFIX = rollupField('', 'count');
 
@@ -24,7 +24,7 @@ const sourceOf = ({ source }: Level): string =>
 
 export const fieldsStatement = (level: Level): string => `SHOW FIELD KEYS FROM ${sourceOf(level)}`;
 
-/** The metrics that a level is computed of, from the answer to `fieldsStatement`. */
+/** Extracts the metrics to roll up from the result of `fieldsStatement`. */
 export function metricsIn(answer: readonly QuerySeries[], { source }: Level): string[] {
   const fields = answer.flatMap(({ values }) => values.map(([name, type]) => ({ name: String(name), type })));
   if (source !== undefined) {
@@ -52,14 +52,14 @@ export function bucketsStatement(level: Level, metrics: readonly string[], [from
   );
 }
 
-/** The points of a level, from the answer to `bucketsStatement`. */
+/** Converts the result of `bucketsStatement` to rollup points. */
 export function pointsOf(answer: readonly QuerySeries[], metrics: readonly string[]): Point[] {
   return answer.flatMap(({ tags = {}, values }) =>
     values.flatMap(([timeMs, ...cells]): Point[] => {
       const fields: Record<string, MetricValue | bigint> = {};
       for (const [index, metric] of metrics.entries()) {
         const cellOf = (part: RollupPart) => cells[index * ROLLUP_PARTS.length + ROLLUP_PARTS.indexOf(part)] as number;
-        // A bucket of the device that has other metrics alone.
+        // The device has only other metrics in this bucket.
         if (!cellOf('count')) continue;
         for (const part of ROLLUP_PARTS) {
           fields[rollupField(metric, part)] = part === 'count' ? BigInt(cellOf(part)) : cellOf(part);
@@ -75,7 +75,7 @@ const EDGE = `SELECT * FROM ${quoteIdentifier(MEASUREMENT)} ORDER BY time`;
 export const oldestStatement = `${EDGE} ASC LIMIT 1`;
 export const newestStatement = `${EDGE} DESC LIMIT 1`;
 
-/** Of the one reading that either of them asks for, ms; undefined when there is none. */
+/** The time, in ms, in the result of oldestStatement or newestStatement; undefined if there are no readings. */
 export function timeIn(answer: readonly QuerySeries[]): number | undefined {
   const timeMs = answer[0]?.values[0]?.[0];
   if (timeMs === undefined || typeof timeMs === 'number') return timeMs;

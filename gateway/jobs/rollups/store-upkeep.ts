@@ -15,7 +15,7 @@ const MESH_TIME_WAIT_MS = 20_000;
 const MESH_TIME_POLL_MS = 200;
 
 export interface StoreUpkeepOptions extends QueryRollupsOptions {
-  /** The store, or each store of a group by itself. */
+  /** The TSDB, or each replica of a replicated one. */
   members: readonly RollupMember[];
   retention: RetentionConfig;
   /** False when the rollup job is off. */
@@ -32,8 +32,8 @@ interface Visit {
 }
 
 /**
- * The jobs `rollups` and `retention`. An embedded store computes its own rollups when it is asked, and expires nothing that lacks them.
- * For InfluxDB, and for embedded stores of version 0.2.0, the leader computes them with queries.
+ * The `rollups` and `retention` jobs. An embedded store computes its own rollups on request, and expires only data that is rolled
+ * up. For InfluxDB, and for embedded stores of version 0.2.0, the leader computes them with queries.
  */
 export class StoreUpkeep {
   readonly #options: StoreUpkeepOptions;
@@ -50,7 +50,7 @@ export class StoreUpkeep {
       const outcomes = visits.flatMap(({ outcome }) => outcome ?? []);
       const written = { '1m': sum(outcomes, 'minutes'), '1h': sum(outcomes, 'hours') };
       if (outcomes.length < visits.length && !this.#isTimeDoubtful) {
-        // Such a store does not report imports or deletes, so a run by hand covers everything.
+        // A store without its own rollups does not report imports or deletes, so a manual run covers everything.
         const again: Span | undefined = context.isAskedFor ? [-FOR_EVER, FOR_EVER] : undefined;
         const more = await new QueryRollups(this.#options, context).run(again);
         for (const { name } of LEVELS) written[name] += more[name];
@@ -115,7 +115,7 @@ export class StoreUpkeep {
     }
   }
 
-  /** A store of a group that is offline keeps its backlog, and does not fail the run. */
+  /** An offline replica keeps its backlog and does not fail the run. */
   async #visitAll(context: JobContext): Promise<{ visits: Visit[]; notes: string[]; isComplete: boolean }> {
     const { members, coordinator } = this.#options;
     const ownS = await claimDuration(coordinator, this.#keepMs, context);
@@ -138,7 +138,7 @@ export class StoreUpkeep {
     return { visits, notes, isComplete };
   }
 
-  /** A longer retention applies before the store learns the time, so that nothing more expires under the old one. */
+  /** Applies a longer retention before sending the current time, so that nothing more expires under the old one. */
   async #visit(member: RollupMember, ownS: readonly number[], { signal }: JobContext): Promise<Visit> {
     const { database, retention, clock, isRolledUp } = this.#options;
     const policies = await readPolicies(member, database, signal);

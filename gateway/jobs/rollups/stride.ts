@@ -1,12 +1,12 @@
-/** What one step should take of the store, and bring. */
+/** Target duration and number of points for one step. */
 const STEP_MS = 1_000;
 const STEP_POINTS = 20_000;
-/** A day of minutes; a time without readings may end anywhere within. */
+/** A day of minutes. Limited because an empty period may be followed by dense data. */
 const BUCKETS_MAX = 1_440;
 const BUCKETS_FIRST = 5;
 const CHANGE_MAX = 8;
 
-/** How many buckets are computed at once: few where much was measured, many where little was. */
+/** Adapts the number of buckets per query: few for dense data, many for sparse data. */
 export class Stride {
   #buckets = BUCKETS_FIRST;
 
@@ -20,7 +20,7 @@ export class Stride {
     this.#buckets = Math.min(BUCKETS_MAX, Math.max(1, Math.floor(this.#buckets * change)));
   }
 
-  /** For when it was too much for the store; false when it cannot be less. */
+  /** Call when a query was too heavy for the TSDB. Returns false if the stride is already minimal. */
   shorten(): boolean {
     if (this.#buckets === 1) return false;
     this.#buckets = Math.max(1, Math.floor(this.#buckets / CHANGE_MAX));

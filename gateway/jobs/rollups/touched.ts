@@ -1,16 +1,16 @@
 import { bucketStart, type Span, union } from '../../../core/time/index.ts';
 import { MINUTE_MS } from './levels.ts';
 
-/** Minutes that are gathered before they become spans. */
+/** Minutes collected before they are merged into spans. */
 const RECENT_MAX = 4_096;
 
 /**
- * The minutes of which this gateway has stored readings, until the site knows of them. They are saved together with how far the copying to the
- * store is: after a crash either a minute is still here, or its readings are written again and it comes back.
+ * The minutes for which this gateway has stored readings, until they are reported. They are saved with the replication progress,
+ * so after a crash a minute is either still here or is added again when its readings are rewritten.
  */
 export class TouchedMinutes {
   #spans: Span[];
-  /** On their way to the site. */
+  /** Spans whose report is in flight. */
   #leaving: Span[] = [];
   readonly #recent = new Set<number>();
   #last = Number.NaN;
@@ -19,7 +19,7 @@ export class TouchedMinutes {
     this.#spans = union(saved, []);
   }
 
-  /** Called for each reading, so it costs next to nothing for those of one minute. */
+  /** Called for every reading, so repeats of the same minute return early. */
   note(atMs: number): void {
     const startMs = bucketStart(atMs, MINUTE_MS);
     if (startMs === this.#last) return;
@@ -28,13 +28,13 @@ export class TouchedMinutes {
     if (this.#recent.size >= RECENT_MAX) this.#fold();
   }
 
-  /** All of them, to be saved. */
+  /** All unreported spans, for saving. */
   snapshot(): Span[] {
     this.#fold();
     return union(this.#spans, this.#leaving);
   }
 
-  /** Hands out those that had ended by then; `settle` says what became of them. */
+  /** Takes the minutes that ended by beforeMs. Call `settle` with whether reporting them succeeded. */
   takeEnded(beforeMs: number): Span[] {
     this.#fold();
     const endMs = bucketStart(beforeMs, MINUTE_MS);

@@ -11,13 +11,13 @@ import type { Job } from './types.ts';
 export interface AuditVerifyOptions {
   schedule: string;
   group: Pick<Coordinator, 'range'>;
-  /** Whose ledger it has to be; undefined while the site has none, and then there is nothing to check. */
+  /** The trusted root key; undefined while the site has no audit log to check. */
   trust: () => Trust | undefined;
-  /** Told the verdict, good or bad. */
+  /** Receives the result, valid or not. */
   publish: (verdict: Verdict) => void;
 }
 
-/** Checks the ledger entry by entry. A bad entry fails the run with LEDGER_INVALID, which names the first. */
+/** Verifies the audit log. Fails with LEDGER_INVALID, which names the first invalid entry. */
 export function auditVerifyJob({ schedule, group, trust, publish }: AuditVerifyOptions): Job {
   return {
     name: 'ledger-verify',

@@ -5,7 +5,7 @@ const schedule = z
   .string()
   .refine((text) => text === 'off' || isCronExpression(text), 'must be a cron expression or off');
 
-/** When the leader of the site does what, as cron expressions in UTC; `off` for never. */
+/** Schedules of the leader's jobs, as cron expressions in UTC; `off` disables a job. */
 export const jobsConfigSchema = z.strictObject({
   'ledger-verify': schedule.default('0 3 * * *').describe('Verifies the whole audit log.'),
   retention: schedule

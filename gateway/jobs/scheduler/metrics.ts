@@ -2,7 +2,6 @@ import type { Registry } from 'prom-client';
 import { addCounter, addGauge } from '../../../core/net/http/index.ts';
 import type { JobRunner } from './runner.ts';
 
-/** Puts the counts of the jobs into a registry. */
 export function fillJobMetrics(registry: Registry, runner: Pick<JobRunner, 'counters' | 'running'>): void {
   const events = addCounter(registry, 'lattice_gateway_job_events_total', 'Scheduled job runs, by outcome', [
     'job',

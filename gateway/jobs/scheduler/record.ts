@@ -7,28 +7,28 @@ const JOBS_PREFIX = 'lattice/jobs/';
 export const jobKey = (name: string): string => `${JOBS_PREFIX}${name}`;
 
 const startSchema = z.object({
-  /** Wall clock of the gateway that ran it, ms. */
+  /** On the wall clock of the gateway that ran it. */
   startedAtMs: z.number(),
   gateway: z.string(),
   fencingToken: z.number(),
 });
 
-/** What the gateways of a site know about a job, whoever leads. */
+/** A job's replicated state, which survives leader changes. */
 export const jobRecordSchema = z.object({
   schedule: z.string(),
-  /** A leader that finds this in the past has a run to make up. */
+  /** A new leader runs the job immediately if this is in the past. */
   nextDueMs: z.number(),
-  /** The run under way; of a leader that died, as long as no other has run it. */
+  /** The run in progress. A crashed leader's entry remains until the next run. */
   running: startSchema.optional(),
   last: startSchema
     .extend({ durationMs: z.number(), outcome: z.enum(['succeeded', 'failed']), detail: z.string().optional() })
     .optional(),
-  /** How many runs in a row have failed, up to the last one. */
+  /** Consecutive failures up to the last run. */
   failures: z.number().optional(),
 });
 export type JobRecord = z.infer<typeof jobRecordSchema>;
 
-/** Undefined when there is none, or none that this version can read. */
+/** Undefined if the record is missing or this version cannot read it. */
 export function jobRecordIn(found: KeyValue | undefined): JobRecord | undefined {
   if (found === undefined) return undefined;
   return tryParseJson(found.value, jobRecordSchema);

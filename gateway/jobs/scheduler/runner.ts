@@ -13,9 +13,9 @@ const TAKE_OVER_AGAIN_MS = 5_000;
 export interface JobRunnerOptions {
   jobs: Job[];
   coordinator: Pick<Coordinator, 'get' | 'transaction'>;
-  /** Tells when this gateway leads its site, with a token that grows from leader to leader, and when it does no more. */
+  /** Calls the listener with an increasing fencing token when this gateway becomes leader, and with undefined when it stops leading. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
-  /** What the tokens are of; another name whenever they begin anew, as with another driver of the agreement. */
+  /** The fencing tokens' scope. It must change whenever tokens restart, e.g. with another consensus driver. */
   scope: string;
   /** Name of this gateway. */
   gateway: string;
@@ -26,14 +26,14 @@ export interface JobRunnerOptions {
   schedule?: (expression: string) => Schedule;
 }
 
-/** What is done under one leadership. */
+/** One period of leadership. */
 interface Tenure {
   ended: AbortController;
-  /** Resolves when no run is under way any more. */
+  /** Resolves once all its runs have ended. */
   over: Promise<void>;
 }
 
-/** Runs the jobs of a site while this gateway leads it. No run of a job overlaps another of this gateway, also over two of its leaderships. */
+/** Runs the site's jobs while this gateway is leader. Runs of one job never overlap on this gateway, even across terms. */
 export class JobRunner {
   readonly #options: JobRunnerOptions;
   readonly #counters: Map<string, JobCounters>;
@@ -46,7 +46,7 @@ export class JobRunner {
     this.#counters = new Map(options.jobs.map(({ name }) => [name, noCounts()]));
   }
 
-  /** By name of the job. */
+  /** By job name. */
   get counters(): ReadonlyMap<string, Readonly<JobCounters>> {
     return this.#counters;
   }
@@ -55,7 +55,10 @@ export class JobRunner {
     return this.#options.jobs;
   }
 
-  /** Runs a job now, whatever its schedule says. Throws JOB_UNKNOWN, JOB_RUNNING, and JOBS_ELSEWHERE when this gateway does not lead. */
+  /**
+   * Runs a job now, regardless of its schedule. Throws JOB_UNKNOWN, JOB_RUNNING, or JOBS_ELSEWHERE if this gateway is not the
+   * leader.
+   */
   runNow(name: string): { startedAtMs: number } {
     if (!this.#options.jobs.some((job) => job.name === name)) {
       const names = this.#options.jobs.map((job) => job.name).join(', ');
@@ -68,7 +71,7 @@ export class JobRunner {
     return job.runNow();
   }
 
-  /** Runs under way. */
+  /** Number of runs in progress. */
   get running(): number {
     return this.#running.filter(({ isRunning }) => isRunning).length;
   }
@@ -85,7 +88,7 @@ export class JobRunner {
     });
   }
 
-  /** Resolves when no run is under way any more. Safe twice. */
+  /** Resolves once all runs have ended. Idempotent. */
   async stop(): Promise<void> {
     this.#stopListening?.();
     this.#tenure?.ended.abort();
@@ -98,14 +101,14 @@ export class JobRunner {
     this.#tenure = { ended, over: before.then(() => this.#serve(token, ended)) };
   }
 
-  /** Until the leadership ends. Never rejects. */
+  /** Runs until leadership ends. Never rejects. */
   async #serve(token: number, ended: AbortController): Promise<void> {
     const { clock, log } = this.#options;
     while (!ended.signal.aborted) {
       try {
         await this.#serveOnce({ scope: this.#options.scope, token }, ended);
       } catch (error) {
-        // Nobody else runs them while this gateway leads.
+        // Keep retrying: no other gateway runs the jobs while this one leads.
         const reason = { code: codeOf(error), reason: messageOf(error), fencingToken: token };
         log.error(reason, "failed to take over the site's jobs; retrying");
         await delay(clock, TAKE_OVER_AGAIN_MS, ended.signal);
@@ -113,7 +116,7 @@ export class JobRunner {
     }
   }
 
-  /** Takes the jobs over, and runs them until the leadership ends. Rejects when the group refuses it. */
+  /** Takes over the jobs and runs them until leadership ends. Rejects if the coordinator rejects the takeover. */
   async #serveOnce(fence: FencingToken, ended: AbortController): Promise<void> {
     const { coordinator, schedule = cronSchedule, gateway, clock, random, log } = this.#options;
     const { signal } = ended;
@@ -130,7 +133,7 @@ export class JobRunner {
     this.#running = jobs;
     try {
       await retrying({ clock, random }, signal, () => claimFence(coordinator, fence, { signal }));
-      // All of them, so that none begins after it was stopped.
+      // Wait for all of them, so that none starts after being stopped.
       const begun = await Promise.allSettled(jobs.map((job) => job.begin()));
       for (const result of begun) if (result.status === 'rejected') throw result.reason;
       await aborted(signal);

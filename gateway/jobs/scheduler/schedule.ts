@@ -3,9 +3,9 @@ import { systemClock, type Timer } from '../../../core/time/index.ts';
 
 /** When a job is due. */
 export interface Schedule {
-  /** The first time after now, in ms of the wall clock. */
+  /** The next due time on the wall clock. */
   nextMs(): number;
-  /** Calls back each time from now on. */
+  /** Calls onDue at each due time from now on. */
   start(onDue: () => void): void;
   stop(): void;
 }
@@ -23,13 +23,16 @@ function alternativesOf(expression: string): string[] {
 }
 
 const SILENT = { info() {}, warn() {}, error() {}, debug() {} };
-/** So soon it notices that the clock was set. */
+/** The longest timer, so that a clock step is noticed within this time. */
 const LOOK_MS_MAX = 30_000;
 
-/** A cron expression, with five fields or a sixth in front for seconds, in UTC: no hour comes twice, at no gateway. */
+/**
+ * A cron expression with five fields, or six with seconds first. It uses UTC, so that daylight saving time repeats no hour and
+ * all gateways agree.
+ */
 export function cronSchedule(expression: string): Schedule {
-  // It is asked for times alone: started, it would go through each one that a clock set forward has passed over, and after one set back
-  // wait for the old time.
+  // Use node-cron only to compute times. Its scheduler would step through every time skipped by a forward clock step, and keep
+  // waiting after a backward one.
   const tasks = alternativesOf(expression).map((each) =>
     createTask(each, () => {}, { timezone: 'UTC', logger: SILENT }),
   );
@@ -41,7 +44,7 @@ export function cronSchedule(expression: string): Schedule {
       let dueMs = nextMs();
       const look = (): void => {
         const nowMs = systemClock.wallMs();
-        // The process was busy at the time: late is better than not at all.
+        // If the process was busy at the due time, run late rather than skip.
         const isDue = nowMs >= dueMs;
         dueMs = nextMs();
         timer = systemClock.setTimer(Math.min(dueMs - nowMs, LOOK_MS_MAX), look);

@@ -8,12 +8,12 @@ import { type JobRecord, jobKey, jobRecordIn } from './record.ts';
 import type { Schedule } from './schedule.ts';
 import type { Job, JobCounters } from './types.ts';
 
-/** Clocks of gateways differ, and timers fire a little early: a time that is this far ahead has not come. */
+/** Tolerance for clock differences between gateways and for timers that fire early. */
 const EARLY_MS = 500;
 const DETAIL_LENGTH_MAX = 500;
-/** So many failed runs in a row make a job unhealthy. */
+/** This many consecutive failures make a job unhealthy. */
 const FAILURES_MAX = 3;
-/** A failed job runs again after this time, whatever its schedule, or later if that would take over a tenth of the time. */
+/** A failed job is retried after this time regardless of its schedule, or after ten times its duration if that is longer. */
 const RETRY_MS = 60_000;
 const RETRY_DURATIONS = 10;
 
@@ -26,16 +26,16 @@ export interface ScheduledJobDeps {
   random: Random;
   log: Logger;
   fence: FencingToken;
-  /** Aborts when this gateway leads no more. */
+  /** Aborts when this gateway loses leadership. */
   signal: AbortSignal;
   counters: JobCounters;
-  /** A later leader was there. */
+  /** Called when a newer leader has fenced this one. */
   onFenced: (error: unknown) => void;
 }
 
 /**
- * One job under one leader. Its record says when it is due next, and moves on only when a run has ended: what a leader did
- * not come to, or did not end, the next one finds due.
+ * One job under one leader. The next due time in its record advances only when a run ends, so the next leader finds a missed or
+ * interrupted run still due.
  */
 export class ScheduledJob {
   readonly #job: Job;
@@ -53,11 +53,11 @@ export class ScheduledJob {
     this.#record = { schedule: job.schedule, nextDueMs: this.#schedule.nextMs() };
   }
 
-  /** Takes over from the leader before. Rejects with FENCED, or as the coordinator does when the signal has aborted. */
+  /** Takes over from the previous leader. Rejects with FENCED, or with the coordinator's error if the signal has aborted. */
   async begin(): Promise<void> {
     const { coordinator, clock, signal, counters } = this.#deps;
     const found = jobRecordIn(await this.#retrying(() => coordinator.get(jobKey(this.#job.name), { signal })));
-    // Under another schedule nothing was missed, by whatever the old one said.
+    // If the schedule changed, ignore the old due time.
     if (found?.schedule === this.#job.schedule) this.#record = found;
     else await this.#save({ ...(found?.last && { last: found.last }), ...this.#record });
     if (signal.aborted) return;
@@ -69,7 +69,7 @@ export class ScheduledJob {
     this.#due();
   }
 
-  /** Resolves when no run is under way any more. */
+  /** Resolves once the current run has ended. */
   async stop(): Promise<void> {
     this.#schedule.stop();
     await this.#running;
@@ -80,7 +80,7 @@ export class ScheduledJob {
     return this.#job.name;
   }
 
-  /** Whether it has been taken over from the leader before. */
+  /** Whether the takeover from the previous leader is complete. */
   get isReady(): boolean {
     return this.#isReady;
   }
@@ -105,7 +105,7 @@ export class ScheduledJob {
   #due(): void {
     const { clock, counters, signal } = this.#deps;
     const { nextDueMs } = this.#record;
-    // Beyond the next time of all it was told by a clock that was wrong, and would be waited for as long as that one was ahead.
+    // A due time beyond the schedule's next one came from a clock that was ahead, so do not wait for it.
     const isToCome = clock.wallMs() + EARLY_MS < nextDueMs && nextDueMs <= this.#schedule.nextMs();
     if (signal.aborted || isToCome) return;
     if (this.#running !== undefined) {

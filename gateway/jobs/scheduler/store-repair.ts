@@ -8,9 +8,9 @@ export interface StoreRepairsOptions {
   schedule: string;
   pairs: readonly StorePair[];
   clock: Clock;
-  /** How many records this gateway could not keep for a store that was away too long, in all. */
+  /** Total records that this gateway dropped because a TSDB was offline too long. */
   missed: () => number;
-  /** Told of the time of each reading that a store has got and was asked for without it, ms. */
+  /** Called with the time of each reading copied to a TSDB that has already served queries without it. */
   onMadeUp: (atMs: number) => void;
 }
 
@@ -18,21 +18,21 @@ type RepairStatus = NonNullable<GatewayStatus['repairs']>[number];
 
 const HOUR_MS = 3_600_000;
 const ALL_AGAIN_MS = 24 * HOUR_MS;
-/** What is newer is still on its way to both. */
+/** Newer data may still be in flight to either TSDB. */
 const SETTLED_MS = 2 * 60_000;
-/** Before what was compared last: what came late. */
+/** Overlap with the previous comparison, to catch late data. */
 const OVERLAP_MS = 2 * HOUR_MS;
 
-/** When two stores were compared, and since when they had run. */
+/** When two TSDBs were last compared, and their start times then. */
 interface Compared {
   starts: string;
   allAtMs: number;
   toMs: number;
-  /** All that the second had before its start, and may have lost with its disk. */
+  /** Whether the comparison covered all data from before the target's start, which it may have lost with its disk. */
   isComplete: boolean;
 }
 
-/** Has stores get from each other what they lack: after an outage that was too long for the gateways' buffers, or with a new disk. */
+/** Copies missing data between TSDBs, after an outage longer than the gateways could buffer, or after a disk replacement. */
 export class StoreRepairs {
   readonly #options: StoreRepairsOptions;
   readonly #compared = new Map<StorePair, Compared>();
@@ -72,7 +72,7 @@ export class StoreRepairs {
       }
     }
     await this.#noteComplete(context);
-    // Told at the end: one store that is away must not keep the others from each other.
+    // Throw only at the end, so that one offline TSDB does not block repairs between the others.
     if (failures.length > 0) {
       throw new LatticeError(
         'STORE_UNREACHABLE',
@@ -88,7 +88,7 @@ export class StoreRepairs {
     this.#missed = missed;
   }
 
-  /** Says how many points were copied. */
+  /** Returns the number of points copied. */
   async #repair(pair: StorePair, { fence, signal, isAskedFor }: JobContext): Promise<number> {
     const { clock, onMadeUp } = this.#options;
     const { from, to, isDefaultOnly = false, isWanted = () => true } = pair;
@@ -102,7 +102,7 @@ export class StoreRepairs {
     const before = this.#status.get(pair) as RepairStatus;
     const isDue = before.state === 'failed' || (last?.toMs ?? 0) < Math.max(this.#missedAtMs, nowMs - HOUR_MS);
     if (!isAll && !isDue && last.isComplete === isComplete) return 0;
-    // Until it is complete nobody asks it for what came before its start.
+    // An incomplete TSDB is not queried for data from before its start.
     const wasAsked = last?.starts === starts && last.isComplete && !isDefaultOnly;
     this.#note(pair, { state: 'compares', reason: undefined });
     const counts = await repair(from, to, {
@@ -120,7 +120,7 @@ export class StoreRepairs {
     return counts.copied;
   }
 
-  /** A store of a group is complete once it was compared with each of the others about all that was before its start. */
+  /** Marks a replica complete once it was compared with every other for all data from before its start. */
   async #noteComplete({ signal }: JobContext): Promise<void> {
     const { pairs } = this.#options;
     const byTarget = Map.groupBy(
@@ -131,7 +131,7 @@ export class StoreRepairs {
       const isComplete = into.every((pair) => {
         return this.#status.get(pair)?.state === 'done' && this.#compared.get(pair)?.isComplete === true;
       });
-      // One that does not answer now is told after the next run.
+      // An unreachable replica is marked after the next run.
       if (isComplete) await to.noteComplete(signal).catch(() => {});
     }
   }

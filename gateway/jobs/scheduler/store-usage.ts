@@ -14,7 +14,7 @@ export interface StoreUsageOptions {
 const MEASUREMENT = 'lattice_store';
 const NS_PER_MS = 1_000_000n;
 
-/** Writes what the store holds into the store, as the leader that it is fenced for. */
+/** Records the TSDB's usage in the TSDB itself, with a fenced write. */
 export function storeUsageJob({ schedule, site, store, clock }: StoreUsageOptions): Job {
   return {
     name: 'store-usage',

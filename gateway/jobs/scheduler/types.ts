@@ -1,37 +1,37 @@
 import type { Logger } from 'pino';
 import type { FencingToken } from '../../../core/protocol/index.ts';
 
-/** What the leader of a site does again and again. */
+/** A recurring job that the site's leader runs. */
 export interface Job {
   name: string;
   /** A cron expression in UTC. */
   schedule: string;
   /**
-   * One run. Resolves with what people are told of it; ends soon after the signal has aborted. It may come twice for one time
-   * when the lead changes during it, so it must bear that; and what it writes carries the token.
+   * Runs the job once and resolves with a summary for display. It must stop soon after the signal aborts, tolerate running twice
+   * for one due time after a leader change, and fence its writes with the token.
    */
   run(context: JobContext): Promise<string | undefined>;
 }
 
 export interface JobContext {
   fence: FencingToken;
-  /** Aborts when this gateway leads no more. */
+  /** Aborts when this gateway loses leadership. */
   signal: AbortSignal;
   log: Logger;
-  /** Somebody wants it now, and not the clock. */
+  /** Whether the run was requested manually rather than scheduled. */
   isAskedFor: boolean;
 }
 
-/** Since the start of this gateway. */
+/** Counted since this gateway started. */
 export interface JobCounters {
   succeeded: number;
   failed: number;
-  /** Runs that ended with the lead; the next leader makes them up. */
+  /** Runs interrupted by a loss of leadership; the next leader repeats them. */
   cutShort: number;
-  /** Times at which the run before had not ended, and which passed without one. */
+  /** Due times skipped because the previous run was still in progress. */
   overlapped: number;
-  /** Runs for a time that had passed under another leader, or under none. */
+  /** Catch-up runs for due times missed before this leader took over. */
   madeUp: number;
-  /** Runs that were not begun or not entered, since a later leader was there. */
+  /** Runs not started or not recorded because there was a newer leader. */
   fenced: number;
 }

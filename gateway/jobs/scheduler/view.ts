@@ -2,15 +2,15 @@ import { z } from 'zod';
 import { type JobRecord, jobRecordSchema } from './record.ts';
 import type { Job } from './types.ts';
 
-/** The jobs of a site, as any of its gateways tells of them. */
+/** A site's jobs, as any of its gateways reports them. */
 export const jobsViewSchema = z.object({
-  /** The gateway that runs them; left out while there is none. */
+  /** The gateway that runs the jobs; absent while there is no leader. */
   leader: z.string().optional(),
   jobs: z.array(jobRecordSchema.partial({ nextDueMs: true }).extend({ name: z.string() })),
 });
 export type JobsView = z.output<typeof jobsViewSchema>;
 
-/** What is configured, with what is known of it; a job that no leader has taken over yet has no next time. */
+/** Combines the configured jobs with their records. A job that no leader has taken over yet has no due time. */
 export function jobsView(
   jobs: readonly Pick<Job, 'name' | 'schedule'>[],
   records: ReadonlyMap<string, JobRecord>,

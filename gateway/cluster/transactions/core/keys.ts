@@ -1,13 +1,13 @@
-/** Everything that transactions keep in a site's group lies under this prefix. */
+/** Prefix of all cross-site transaction records in a site's KV store. */
 export const TRANSACTIONS_PREFIX = 'lattice/txn/';
 
-/** The site's yes: what it will do when the decision is to commit. */
+/** The site's yes vote, with the operations to apply on commit. */
 export const preparedKey = (id: string): string => `${TRANSACTIONS_PREFIX}prepared/${id}`;
-/** A key that a prepared transaction holds; the value is the transaction's id. */
+/** The lock of a prepared transaction on a key; the value is the transaction's id. */
 export const lockKey = (key: string): string => `${TRANSACTIONS_PREFIX}lock/${key}`;
-/** The decision of a two-phase commit, in the group of the coordinator's site. */
+/** The decision of a two-phase commit, stored at the coordinator's site. */
 export const decisionKey = (id: string): string => `${TRANSACTIONS_PREFIX}decision/${id}`;
-/** What a site, as an acceptor of Paxos, has promised and accepted. */
+/** A site's state as a Paxos acceptor: what it has promised and accepted. */
 export const registerKey = (id: string): string => `${TRANSACTIONS_PREFIX}paxos/${id}`;
-/** How the transaction ended at this site; it keeps a late duplicate of its prepare from preparing again. */
+/** The transaction's outcome at this site. It stops a late duplicate prepare from preparing again. */
 export const doneKey = (id: string): string => `${TRANSACTIONS_PREFIX}done/${id}`;

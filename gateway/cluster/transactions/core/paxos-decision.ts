@@ -5,15 +5,15 @@ import { type Ask, foundAt, getOf, isAbsent } from './requests.ts';
 import type { DecisionStep } from './two-phase-decision.ts';
 
 /*
- * The decision as a single-decree Paxos register over the sites (Lamport 2001, "Paxos Made Simple"; Gray and Lamport 2006,
- * "Consensus on Transaction Commit"): it stands once a majority of the acceptors has accepted it at one ballot, and no
- * single site is needed to learn or to complete it.
+ * The commit decision as a single-decree Paxos register across the sites (Lamport 2001, "Paxos Made Simple"; Gray and Lamport
+ * 2006, "Consensus on Transaction Commit"). It is final once a majority of acceptors has accepted it at one ballot, and no
+ * particular site is needed to learn or complete it.
  *
- * An acceptor is a key in its site's group, changed by compare-and-set: the proposer computes the acceptor's next state
- * from the one it knows, and when that is out of date the result brings the present one, from which it computes again.
+ * An acceptor is a key in its site's KV store, updated by compare-and-set. The proposer computes the acceptor's next state from
+ * the last one it saw; if that was stale, the response has the current one and it retries.
  *
- * Round 0 belongs to the coordinator alone, which may therefore go straight to phase 2. Everybody else begins with
- * phase 1 at a higher round and proposes what the highest ballot among its promises has accepted, or else to abort.
+ * Round 0 is reserved for the coordinator, which may therefore skip to phase 2. Other proposers start with phase 1 at a higher
+ * round, and propose the value accepted at the highest ballot among their promises, or else abort.
  */
 
 export interface PaxosState {
@@ -25,9 +25,9 @@ export interface PaxosState {
   proposer: string;
   round: number;
   phase: 'promise' | 'accept';
-  /** What it proposes while no promise tells it otherwise. */
+  /** The value to propose unless a promise reports an accepted one. */
   own: Outcome;
-  /** What it proposes in phase 2. */
+  /** The value proposed in phase 2. */
   value: Outcome;
   promises: ReadonlyMap<string, Register['accepted']>;
   accepted: ReadonlySet<string>;
@@ -41,7 +41,7 @@ export interface Proposal {
   outcome: Outcome;
 }
 
-/** With ownsRoundZero (the coordinator of the transaction, once) phase 1 is left out. */
+/** ownsRoundZero skips phase 1. Only the transaction's coordinator may use it, once. */
 export function proposePaxos(proposal: Proposal, ownsRoundZero: boolean): DecisionStep<PaxosState> {
   const { outcome, ...rest } = proposal;
   return begin({
@@ -68,7 +68,7 @@ export function stepPaxos(state: PaxosState, ask: Ask, result: TransactionResult
   const register = readRegister(found);
   const order = compareBallots(register.promised, ballot);
   if (order > 0) return begin(overtaken(state, register.promised.round + 1));
-  // An earlier copy of the request was carried out, and its answer lost.
+  // An earlier copy of the request was applied, but its response was lost.
   if (order === 0 && state.phase === 'promise') return promised(state, site, register.accepted);
   if (order === 0 && isAcceptedAt(register, ballot)) return accepted(state, site);
   return { state, asks: [acceptorAsk(state, site, found)] };
@@ -95,12 +95,12 @@ function begin(state: PaxosState): DecisionStep<PaxosState> {
   return { state, asks: state.acceptors.map((site) => acceptorAsk(state, site, undefined)) };
 }
 
-/** Somebody has promised a higher ballot: begin again above it. */
+/** An acceptor has promised a higher ballot, so restart above it. */
 function overtaken(state: PaxosState, round: number): PaxosState {
   return { ...state, round, phase: 'promise', promises: new Map(), accepted: new Set() };
 }
 
-/** Asks the acceptor to go on from the state that it was found in; undefined for one that has none. */
+/** Builds the compare-and-set that advances an acceptor from `found`, which is undefined if it has no state yet. */
 function acceptorAsk(state: PaxosState, site: string, found: KeyValue | undefined): Ask {
   const key = registerKey(state.id);
   const ballot = ballotOf(state);
@@ -114,7 +114,7 @@ function acceptorAsk(state: PaxosState, site: string, found: KeyValue | undefine
   return {
     site,
     purpose: state.phase,
-    // Each round above the first is one more that was lost to a rival.
+    // Back off further for each round lost to a competing proposer.
     attempt: state.phase === 'promise' ? Math.max(0, state.round - 1) : 0,
     ballot,
     transaction: {
@@ -125,7 +125,7 @@ function acceptorAsk(state: PaxosState, site: string, found: KeyValue | undefine
   };
 }
 
-/** A promise that was carried out says by its own request what the acceptor had accepted before. */
+/** Reads the acceptor's previously accepted value from our own successful promise request. */
 function acceptedIn(transaction: Transaction): Register['accepted'] {
   const put = transaction.success[0];
   return put?.op === 'put' ? registerSchema.parse(JSON.parse(put.value)).accepted : undefined;

@@ -1,14 +1,14 @@
 import { z } from 'zod';
 
 /*
- * What transactions write into the groups, as JSON. Each record names the participants, so that whoever finds one can
- * settle the transaction or see that it is settled.
+ * The JSON records that transactions write to the sites' KV stores. Each names the participants, so that any reader can resolve
+ * the transaction or verify that it is resolved.
  */
 
 const outcomeSchema = z.enum(['commit', 'abort']);
 const participantsSchema = z.array(z.string()).min(1);
 
-/** Which register holds the decision: a key in the group of one site, or a Paxos register over several. */
+/** Where the decision is stored: a key at one site, or a Paxos register across several. */
 const decisionPlaceSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('two-phase'), coordinator: z.string() }),
   z.object({ kind: z.literal('paxos'), acceptors: participantsSchema }),
@@ -22,13 +22,13 @@ const changeOperationSchema = z.discriminatedUnion('op', [
 export const preparedSchema = z.object({
   participants: participantsSchema,
   decision: decisionPlaceSchema,
-  /** How long whoever sees this record waits for the coordinator before it has the transaction decided. */
+  /** How long recovery waits for the coordinator, after first seeing this record, before forcing a decision. */
   decideWithinMs: z.number().positive(),
   operations: z.array(changeOperationSchema),
   lockedKeys: z.array(z.string()),
 });
 
-/** The value of a decision, and of the marker that a site is done. */
+/** The value of a decision key and of a site's done marker. */
 export const outcomeRecordSchema = z.object({ outcome: outcomeSchema, participants: participantsSchema });
 
 /** Ballots are ordered by round, then by proposer; a proposer never uses one twice. */
@@ -42,7 +42,7 @@ export const registerSchema = z.object({
 
 export type Outcome = z.infer<typeof outcomeSchema>;
 export type DecisionPlace = z.infer<typeof decisionPlaceSchema>;
-/** Leases are left out on purpose: one that ended between prepare and commit would leave the commit impossible. */
+/** Leases are deliberately unsupported: one that expired between prepare and commit would make the commit impossible. */
 export type ChangeOperation = z.infer<typeof changeOperationSchema>;
 export type Prepared = z.infer<typeof preparedSchema>;
 export type OutcomeRecord = z.infer<typeof outcomeRecordSchema>;

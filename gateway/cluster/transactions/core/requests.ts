@@ -10,17 +10,17 @@ import {
 } from './records.ts';
 
 /*
- * The conditional transactions that a site's group carries out for a change over several sites, and what their results
- * mean. Each can be sent again after a time-out, and can arrive late: a second time it changes nothing and says the same.
+ * A conditional KV transaction that one site runs as part of a cross-site change. Each is idempotent, so it may be retried after
+ * a timeout or arrive late.
  */
 
 export interface Ask {
   site: string;
   purpose: 'prepare' | 'decide' | 'promise' | 'accept' | 'read' | 'settle' | 'close';
   transaction: Transaction;
-  /** 0 goes out at once; more wait longer, so that rivals get out of each other's way. */
+  /** Backoff step: 0 is sent immediately, and higher ones wait longer so that competing proposers spread out. */
   attempt: number;
-  /** Of an ask to an acceptor of Paxos. */
+  /** Set on requests to a Paxos acceptor. */
   ballot?: Ballot;
 }
 
@@ -29,13 +29,13 @@ export const isPresent = (key: string): Compare => ({ key, target: 'version', op
 export const getOf = (key: string): Operation => ({ op: 'get', range: { key } });
 const deleteOf = (key: string): Operation => ({ op: 'delete', range: { key } });
 
-/** The key that the get at this place of the transaction's branch has found. */
+/** The key found by the get at this index of the executed branch. */
 export function foundAt(result: TransactionResult, index: number): KeyValue | undefined {
   const got = result.results[index];
   return got?.op === 'get' ? got.keyValues[0] : undefined;
 }
 
-/** Votes yes when the comparisons hold and no other transaction holds a key: writes the record and the locks. */
+/** Votes yes, by writing the prepared record and the locks, if the comparisons hold and no key is locked. */
 export function prepareAsk(id: string, site: string, prepared: Prepared, compare: Compare[]): Ask {
   const locks = prepared.lockedKeys.map(lockKey);
   return {
@@ -53,7 +53,7 @@ export function prepareAsk(id: string, site: string, prepared: Prepared, compare
   };
 }
 
-/** Undefined is a yes; else why the site votes no. */
+/** The reason for a no vote; undefined for a yes. */
 export function refusalOf(prepared: Prepared, result: TransactionResult): string | undefined {
   if (result.succeeded || foundAt(result, 0) !== undefined) return undefined;
   if (foundAt(result, 1) !== undefined) return 'the transaction is already resolved at that site';
@@ -63,8 +63,8 @@ export function refusalOf(prepared: Prepared, result: TransactionResult): string
 }
 
 /**
- * Writes the decision unless there is one. A commit needs the coordinator's site to be prepared still: when the abort has
- * been decided, carried out and forgotten, a coordinator that wakes up late must not find the place empty.
+ * Writes the decision unless one exists. A commit also requires the coordinator's site to still be prepared, so that a delayed
+ * coordinator cannot commit after an abort was applied and its record deleted.
  */
 export function decideAsk(id: string, coordinator: string, record: OutcomeRecord): Ask {
   const guard = record.outcome === 'commit' ? [isPresent(preparedKey(id))] : [];
@@ -85,7 +85,7 @@ export function decidedBy(result: TransactionResult, proposed: Outcome): Outcome
   return outcomeIn(foundAt(result, 0)) ?? 'abort';
 }
 
-/** Reads what the site has prepared. */
+/** Reads the site's prepared record. */
 export function readAsk(id: string, site: string): Ask {
   const transaction = { compare: [], success: [getOf(preparedKey(id))], failure: [] };
   return { site, purpose: 'read', attempt: 0, transaction };
@@ -96,7 +96,7 @@ export function preparedIn(result: TransactionResult): Prepared | undefined {
   return found === undefined ? undefined : preparedSchema.parse(JSON.parse(found.value));
 }
 
-/** Carries out the decision where the site is prepared, and gives back its locks; else as closeAsk. */
+/** Applies the decision and releases the locks if the site is prepared; otherwise acts like closeAsk. */
 export function settleAsk(id: string, site: string, prepared: Prepared, record: OutcomeRecord): Ask {
   const operations = record.outcome === 'commit' ? prepared.operations : [];
   return {
@@ -116,7 +116,7 @@ export function settleAsk(id: string, site: string, prepared: Prepared, record: 
   };
 }
 
-/** Where nothing was prepared, an abort leaves its marker all the same, against a prepare that is still on its way. */
+/** For a site that is not prepared. An abort still writes its done marker, to block a prepare that is still in flight. */
 export function closeAsk(id: string, site: string, record: OutcomeRecord): Ask {
   return {
     site,
@@ -138,7 +138,7 @@ function donePut(id: string, record: OutcomeRecord): Operation {
   return { op: 'put', key: doneKey(id), value: JSON.stringify(record) };
 }
 
-/** How a site that was not prepared had ended the transaction before; undefined when it does not know (any more). */
+/** The outcome in a site's done marker; undefined if there is none or it was deleted. */
 export function outcomeIn(found: KeyValue | undefined): Outcome | undefined {
   return found === undefined ? undefined : outcomeRecordSchema.parse(JSON.parse(found.value)).outcome;
 }

@@ -4,23 +4,23 @@ import type { KeyValue } from '../../coordination/types.ts';
 import { decisionKey, doneKey, preparedKey, registerKey } from './keys.ts';
 import { outcomeRecordSchema, type Prepared, preparedSchema, registerSchema } from './records.ts';
 
-/** When this sweeper saw a key for the first time, in monotonic ms: clocks of different sites are never compared. */
+/** When this sweeper first saw each key, in monotonic ms. Clocks of different sites are never compared. */
 export type Seen = ReadonlyMap<string, number>;
 
 export interface SweepWork {
   seen: Seen;
-  /** Prepared here, and not decided for longer than its coordinator said it would take. */
+  /** Transactions prepared here and undecided past their decideWithinMs. */
   recover: { id: string; prepared: Prepared }[];
-  /** Ended here so long ago that no request about it can be on its way any more. */
+  /** Transactions that ended so long ago that no request for them can still be in flight. */
   forget: { id: string; participants: string[]; keys: string[] }[];
-  /** Keys whose values are no records of ours. */
+  /** Keys whose values are not valid records. */
   damaged: string[];
 }
 
 const remnantSchema = z.union([outcomeRecordSchema, registerSchema]);
 const REMNANTS = [decisionKey(''), doneKey(''), registerKey('')];
 
-/** What is due among the records of one site; a key under another prefix is left alone. */
+/** Determines the work that is due for one site's records. Ignores keys under other prefixes. */
 export function sweep(seen: Seen, keyValues: KeyValue[], nowMs: number, retainMs: number): SweepWork {
   const present = new Map(keyValues.map(({ key }) => [key, seen.get(key) ?? nowMs]));
   const work: SweepWork = { seen: present, recover: [], forget: [], damaged: [] };

@@ -15,20 +15,20 @@ import {
 import { type DecisionStep, proposeTwoPhase, stepTwoPhase, type TwoPhaseState } from './two-phase-decision.ts';
 
 /*
- * A change over several sites, as its coordinator drives it or as anybody completes it, by two-phase commit (Gray 1978;
+ * The state machine of a cross-site transaction, run by its coordinator or by recovery, using two-phase commit (Gray 1978;
  * presumed abort after Mohan, Lindsay and Obermarck 1986):
  *
- *   preparing   every site is asked to prepare. All say yes: the commit is proposed. One says no, or the time is up:
- *               abort. That needs no record: only the coordinator ever proposes a commit by itself, and it will not.
- *   deciding    the register holds one decision for good, whoever wrote it. Recovery begins here, proposing to abort.
- *   settling    each site carries the decision out and gives back its locks.
+ *   preparing   Every site is asked to prepare. If all vote yes, commit is proposed. A no or a timeout aborts,
+ *               which needs no record, since only the coordinator originates a commit.
+ *   deciding    The register stores the first decision permanently. Recovery starts here, proposing abort.
+ *   settling    Each site applies the decision and releases its locks.
  *
- * What a site or a register has to remember is in the log of its group, so a coordinator may die after any step.
+ * All durable state is in the sites' replicated logs, so a coordinator may crash after any step.
  */
 
 export interface Plan {
   id: string;
-  /** What each participant is to do when the decision is to commit; known to the coordinator, read again by recovery. */
+  /** Each participant's operations on commit. The coordinator knows them; recovery reads them from the site. */
   parts: ReadonlyMap<string, Part | undefined>;
   decision: DecisionPlace;
   /** Unique to this run. */
@@ -41,9 +41,9 @@ export interface Part {
 }
 
 export interface Limits {
-  /** A vote that is not in by then is a no. */
+  /** A later vote counts as no. */
   prepareWithinMs: number;
-  /** Then the run ends as it stands; what is left is completed by recovery. */
+  /** The run stops after this long, and recovery completes the rest. */
   finishWithinMs: number;
 }
 
@@ -56,25 +56,25 @@ export type TimerName = 'prepare' | 'finish';
 
 export type Event =
   | { kind: 'reply'; request: number; result: TransactionResult }
-  /** It may or may not have taken effect. A refusal will not change by asking again. */
+  /** The request may or may not have taken effect. If `refused`, retrying will not help. */
   | { kind: 'failed'; request: number; reason: string; refused: boolean }
   | { kind: 'timer'; timer: TimerName };
 
 export interface Finished {
-  /** Undefined: in doubt, it is not known here what was or will be decided. */
+  /** Undefined if the transaction is in doubt. */
   outcome?: Outcome;
   /** Why it was aborted: the site and its reason. */
   reason?: string;
-  /** Sites that have not confirmed that they carried the decision out. */
+  /** Sites that have not confirmed applying the decision. */
   pendingSites: string[];
-  /** A site that had ended the transaction the other way; that cannot be unless somebody else wrote into its records. */
+  /** A site that recorded the opposite outcome, which is possible only if its records were tampered with. */
   contradictedBy?: string;
 }
 
 export interface TransactionState {
   plan: Plan;
   phase: 'preparing' | 'deciding' | 'settling' | 'finished';
-  /** Requests under way, by number. */
+  /** Requests in flight, by number. */
   pending: ReadonlyMap<number, Ask>;
   nextRequest: number;
   yes: ReadonlySet<string>;
@@ -90,7 +90,7 @@ export interface Step {
   effects: Effect[];
 }
 
-/** The coordinator begins: every part of the plan must be known. */
+/** Starts a transaction as its coordinator. Every part of the plan must be defined. */
 export function beginTransaction(plan: Plan, limits: Limits): Step {
   const asks = [...plan.parts].map(([site, part]) => prepareAsk(plan.id, site, part!.prepared, part!.compare));
   const { state, effects } = send(initial(plan, 'preparing'), asks);
@@ -98,7 +98,7 @@ export function beginTransaction(plan: Plan, limits: Limits): Step {
   return { state, effects: [voteTimer, finishTimer(limits), ...effects] };
 }
 
-/** Completes what somebody has left: it is aborted unless the decision to commit stands. */
+/** Completes an abandoned transaction: aborts it unless commit was already decided. */
 export function beginRecovery(plan: Plan, limits: Pick<Limits, 'finishWithinMs'>): Step {
   const { state, effects } = propose(initial(plan, 'deciding'), 'abort');
   return { state, effects: [finishTimer(limits), ...effects] };
@@ -138,7 +138,7 @@ function onReply(state: TransactionState, ask: Ask, result: TransactionResult): 
     case 'settle':
       return settledAt(state, ask.site, result.succeeded ? undefined : outcomeIn(foundAt(result, 0)));
     case 'close':
-      // What had not been prepared a moment ago is by now: a prepare that came late.
+      // A late prepare has arrived in the meantime.
       if (!result.succeeded) return send(state, [settlementOf(state, ask.site, preparedIn(result))]);
       return settledAt(state, ask.site, outcomeIn(foundAt(result, 0)));
   }
@@ -168,7 +168,7 @@ function follow(state: TransactionState, step: DecisionStep<TwoPhaseState | Paxo
   return step.decided === undefined ? send(next, step.asks) : settle(next, step.decided, state.reason);
 }
 
-/** The decision stands: nothing that is still under way matters any more. */
+/** The decision is final, so the requests still in flight are ignored. */
 function settle(state: TransactionState, outcome: Outcome, reason: string | undefined): Step {
   const why = outcome === 'abort' ? (reason ?? 'the coordinator timed out') : undefined;
   const next: TransactionState = {

@@ -2,7 +2,7 @@ import type { TransactionResult } from '../../coordination/types.ts';
 import type { Outcome } from './records.ts';
 import { type Ask, decideAsk, decidedBy } from './requests.ts';
 
-/** What is going on in a register: what to ask next, and the decision once it stands. */
+/** A step of the decision protocol: the next requests, and the decision once it is final. */
 export interface DecisionStep<S> {
   state: S;
   asks: Ask[];
@@ -14,7 +14,7 @@ export interface TwoPhaseState {
   proposed: Outcome;
 }
 
-/** The decision of a two-phase commit: whoever writes the key first has decided. */
+/** Proposes a two-phase commit decision. The first write of the key wins. */
 export function proposeTwoPhase(
   id: string,
   coordinator: string,

@@ -10,13 +10,13 @@ import { misfit } from './server.ts';
 import { type AnswerFrame, encodeRpc, FINISHED_MAX, type RpcFrame } from './wire.ts';
 
 export interface CallOptions {
-  /** From now on; at most RpcLimits.answerAgeMsMax. */
+  /** Relative to now; at most RpcLimits.answerAgeMsMax. */
   deadlineMs: number;
-  /** Gives up, and has the handler told so; the call rejects with the signal's reason. */
+  /** Cancels the call and the remote handler; the call rejects with the signal's reason. */
   signal?: AbortSignal;
   /**
-   * Of what is asked, to ask again after RPC_TIMEOUT: the peer carries out requests with the same id once, until its answer
-   * has come. Its own for each call when left out. At most 128 characters.
+   * Idempotency key for retrying after RPC_TIMEOUT: the peer runs requests with the same id once, until the response has been
+   * received. Default: unique per call. At most 128 characters.
    */
   requestId?: string;
 }
@@ -37,7 +37,7 @@ interface Call {
   deadlineAtMs: number;
   wasSent: boolean;
   attempts: number;
-  /** What the peer said last, if that was that it is busy. */
+  /** The peer's message, if its last response was `busy`. */
   busy: string | undefined;
   retry: Timer | undefined;
   resolve: (reply: unknown) => void;
@@ -46,15 +46,15 @@ interface Call {
 
 interface Callee {
   calls: Map<string, Call>;
-  /** Requests whose answers have come and of which the peer was not told yet. */
+  /** Ids of received responses not yet acknowledged to the peer. */
   finished: string[];
 }
 
-/** Asks peers. A request is sent again, with the same id, until its answer comes or its deadline is over. */
+/** Calls peers. A request is resent with the same id until its response arrives or its deadline passes. */
 export class RpcClient {
   readonly #options: RpcClientOptions;
   readonly #callees = new Map<PeerId, Callee>();
-  /** Of this life of the process, so that ids of an earlier one are never taken for ours. */
+  /** Random id prefix, so that request ids never collide with those of an earlier process. */
   readonly #life: string;
   #lastId = 0;
 
@@ -129,7 +129,7 @@ export class RpcClient {
       this.#options.counters.answersUnexpected += 1;
       return;
     }
-    // When there are more, the peer forgets those that it is not told of by their age.
+    // Beyond this, the peer expires unacknowledged responses by age.
     if (callee.finished.length < 4 * FINISHED_MAX) callee.finished.push(frame.id);
     if (frame.type === 'reply') call.resolve(frame.body);
     else call.reject(errorOf(frame.code, frame.message));
@@ -140,7 +140,7 @@ export class RpcClient {
     if (call !== undefined) call.busy = message;
   }
 
-  /** What was sent may have been lost with the connection before, and is sent again. */
+  /** Resends pending requests, which may have been lost with the previous connection. */
   onPeerUp(peer: PeerId): void {
     const callee = this.#callees.get(peer);
     for (const call of callee?.calls.values() ?? []) {
@@ -158,7 +158,7 @@ export class RpcClient {
   #attempt(peer: PeerId, callee: Callee, call: Call): void {
     const { clock, random, limits, counters } = this.#options;
     const { id, body } = call;
-    // A whole number, and no ids when it is sent again, so that what fitted once always fits.
+    // Use an integer and omit the ids on a resend, so that a request that fit once always fits.
     const remainingMs = Math.ceil(Math.max(0, call.deadlineAtMs - clock.monotonicMs()));
     const finished = call.attempts === 0 ? callee.finished.slice(0, FINISHED_MAX) : [];
     const bytes = encodeRpc({ type: 'request', id, method: call.method.name, remainingMs, finished, body });

@@ -3,13 +3,13 @@ export interface RpcCounters {
   calls: number;
   callsFailed: number;
   requestsResent: number;
-  /** Answers that nobody waited for any more. */
+  /** Responses that arrived after the call had ended. */
   answersUnexpected: number;
   requestsHandled: number;
-  /** Requests that came again while their handler was running, and afterwards. */
+  /** Duplicate requests that joined a running handler; requestsReplayed counts those answered from the cache. */
   requestsJoined: number;
   requestsReplayed: number;
-  /** Requests that were told to come again, by the bound that was hit. */
+  /** `busy` responses, by the limit that was reached. */
   busyRunning: number;
   busyAnswers: number;
   handlersCancelled: number;

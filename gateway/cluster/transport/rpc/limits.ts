@@ -1,20 +1,20 @@
 import type { BackoffBounds } from '../../../../core/time/index.ts';
 
 export interface RpcLimits {
-  /** Handlers that run at once for one peer; a request more is told to come again. */
+  /** Concurrent handlers per peer; further requests get `busy`. */
   runningPerPeerMax: number;
-  /** Calls to one peer that wait for an answer; one more is refused with RPC_FAILED. */
+  /** Pending calls per peer; further calls are rejected with RPC_FAILED. */
   callsPerPeerMax: number;
   /**
-   * Answers that are kept for one peer in case it asks again. At the bound a request is told to come again: an answer that is
-   * thrown away too early would let its request be carried out twice.
+   * Responses cached per peer for retries. When full, new requests get `busy`, since evicting a response early could run its
+   * request twice.
    */
   answersPerPeerMax: number;
-  /** Bytes of these. */
+  /** Size limit for those cached responses. */
   answerBytesPerPeerMax: number;
-  /** How long an answer is kept at most; deadlines are not longer than this. */
+  /** Maximum age of a cached response, and so the maximum deadline. */
   answerAgeMsMax: number;
-  /** Between two sendings of a request. */
+  /** Delay between resends of a request. */
   backoff: BackoffBounds;
 }
 

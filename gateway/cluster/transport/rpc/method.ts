@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 
-/** A procedure that gateways call of each other: its name, and the schemas that both ends check with. */
+/** An RPC method: its name, and the schemas that both ends validate with. */
 export interface Method<Request extends z.ZodType = z.ZodType, Reply extends z.ZodType = z.ZodType> {
   readonly name: string;
   readonly request: Request;

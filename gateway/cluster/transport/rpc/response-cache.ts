@@ -8,13 +8,13 @@ interface Kept {
 }
 
 /**
- * The answers to one peer that it may not have got: a request that comes again gets the same one. An answer goes when the
- * peer says that it has it, and by age; never to make room.
+ * Caches the responses to one peer, so that a retried request gets the same one. A response is removed when the peer acknowledges
+ * it or by age, never to make room.
  */
 export class ResponseCache {
   readonly #clock: Clock;
   readonly #limits: RpcLimits;
-  /** In the order in which they were finished. */
+  /** In order of completion. */
   readonly #kept = new Map<string, Kept>();
   #bytes = 0;
 
@@ -27,7 +27,7 @@ export class ResponseCache {
     return this.#kept.size;
   }
 
-  /** Whether there is room for the answers of `running` requests and one more. */
+  /** Whether there is room for the responses to `running` requests and one more. */
   hasRoom(running: number): boolean {
     this.#expire();
     return (

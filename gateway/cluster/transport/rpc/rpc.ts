@@ -13,18 +13,18 @@ import { decodeRpc } from './wire.ts';
 export interface RpcOptions {
   transport: Transport;
   clock: Clock;
-  /** Ids of requests come from it: no two lives of a gateway may draw the same. */
+  /** Generates request ids, so it must not repeat across restarts of a gateway. */
   random: Random;
   log: Logger;
   limits?: Partial<RpcLimits>;
-  /** Of the transport; two on one transport need two. Default `rpc`. */
+  /** The transport channel; each Rpc on a transport needs its own. Default `rpc`. */
   channel?: string;
 }
 
 /**
- * Typed calls between gateways over a transport: deadlines travel as the time that remains, giving up travels too, and what
- * is lost is sent again under the same request id, which the other end carries out once. It remembers that for
- * RpcLimits.answerAgeMsMax and while its process lives; what must hold for longer carries an id in the replicated log.
+ * Typed RPC between gateways. Deadlines are sent as remaining time, cancellation is propagated, and lost requests are resent
+ * under the same id, which the server runs once. Deduplication lasts for RpcLimits.answerAgeMsMax and not across restarts;
+ * anything that needs more must carry an id in the replicated log.
  */
 export class Rpc {
   readonly #client: RpcClient;
@@ -44,7 +44,7 @@ export class Rpc {
     ];
   }
 
-  /** One handler a method; a second one throws INTERNAL. */
+  /** Registers a method's only handler; a second one throws INTERNAL. */
   handle<Request extends z.ZodType, Reply extends z.ZodType>(
     method: Method<Request, Reply>,
     handler: Handler<Request, Reply>,
@@ -53,8 +53,8 @@ export class Rpc {
   }
 
   /**
-   * Rejects with RPC_UNREACHABLE when the request never left, RPC_TIMEOUT when it did and no answer came (it may have been
-   * carried out), RPC_FAILED when either side of it does not fit or there is no room, or with the handler's coded error.
+   * Rejects with RPC_UNREACHABLE if the request was never sent, RPC_TIMEOUT if no response came (it may have run), RPC_FAILED if
+   * the request or response is invalid or a limit is reached, or with the handler's coded error.
    */
   call<Request extends z.ZodType, Reply extends z.ZodType>(
     peer: PeerId,
@@ -69,7 +69,7 @@ export class Rpc {
     return { ...this.#counters };
   }
 
-  /** Rejects the calls that wait, and cancels the handlers that run. Safe twice. */
+  /** Rejects pending calls and cancels running handlers. Idempotent. */
   stop(): void {
     for (const unsubscribe of this.#subscriptions.splice(0)) unsubscribe();
     this.#client.stop();

@@ -10,16 +10,16 @@ import { ResponseCache } from './response-cache.ts';
 import { type AnswerFrame, encodeRpc, errorFrame, type RequestFrame, type RpcFrame } from './wire.ts';
 
 export interface CallContext {
-  /** Who asks; proven by the transport. */
+  /** The caller, authenticated by the transport. */
   peer: PeerId;
   requestId: string;
-  /** Milliseconds that the caller still waited when the request came. */
+  /** The caller's remaining time when the request arrived. */
   remainingMs: number;
-  /** Aborted at the deadline, and when the caller gives up. */
+  /** Aborts at the deadline or when the caller cancels. */
   signal: AbortSignal;
 }
 
-/** What it rejects with goes to the caller: a LatticeError with its code, anything else as RPC_FAILED. */
+/** Errors go to the caller: a LatticeError with its code, anything else as RPC_FAILED. */
 export type Handler<Request extends z.ZodType, Reply extends z.ZodType> = (
   request: z.output<Request>,
   context: CallContext,
@@ -44,8 +44,8 @@ interface Caller {
 }
 
 /**
- * Carries out what peers ask, each request id of a peer once: a request that comes again joins the one under way, or gets the
- * answer that there was. A handler that was cancelled and rejects has done nothing: its request may be carried out anew.
+ * Runs each of a peer's request ids once: a duplicate joins the running handler or gets the cached response. A handler that
+ * rejects after cancellation is assumed to have done nothing, so its request may run again.
  */
 export class RpcServer {
   readonly #options: RpcServerOptions;
@@ -95,7 +95,7 @@ export class RpcServer {
     this.#callers.get(peer)?.running.get(id)?.cancel();
   }
 
-  /** Cancels whatever runs. */
+  /** Cancels all running handlers. */
   stop(): void {
     for (const { running } of this.#callers.values()) for (const each of running.values()) each.cancel();
   }
@@ -114,7 +114,7 @@ export class RpcServer {
     const answer = await this.#answer(frame, { peer, requestId: id, remainingMs, signal: abort.signal });
     deadline.cancel();
     caller.running.delete(id);
-    // Nobody waits for it; and when the same request comes again, it is to be tried again.
+    // The caller is gone. Do not cache the error, so that a retry runs again.
     if (abort.signal.aborted && answer.type === 'error') return;
     const bytes = encoded(answer);
     caller.answers.keep(id, method, bytes);

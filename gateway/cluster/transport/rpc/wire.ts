@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { MESSAGE_BYTES_MAX } from '../types.ts';
 
-/** Ids in `finished` of one request. */
+/** Maximum ids in one request's `finished`. */
 export const FINISHED_MAX = 64;
 const MESSAGE_CHARS_MAX = 1_000;
 
@@ -13,26 +13,26 @@ const rpcFrameSchema = z.discriminatedUnion('type', [
     type: z.literal('request'),
     id,
     method: z.string().min(1).max(128),
-    /** Of the deadline; ends may differ in their clocks. */
+    /** Time until the deadline. Relative, because the two clocks may differ. */
     remainingMs: z.number().min(0),
-    /** Requests whose answers have come: they need not be kept any longer. */
+    /** Acknowledges received responses, which the server can drop from its cache. */
     finished: z.array(id).max(FINISHED_MAX),
     body: z.unknown(),
   }),
-  /** The caller does not wait any more. */
+  /** The caller has stopped waiting. */
   z.object({ type: z.literal('cancel'), id }),
   z.object({ type: z.literal('reply'), id, body: z.unknown() }),
   z.object({ type: z.literal('error'), id, code: z.string().max(64), message: z.string().max(MESSAGE_CHARS_MAX) }),
-  /** Nothing was done, for want of room; the same request may be sent again. */
+  /** The server is at a limit and did nothing; the request may be resent. */
   z.object({ type: z.literal('busy'), id, message: z.string().max(MESSAGE_CHARS_MAX) }),
 ]);
 
 export type RpcFrame = z.infer<typeof rpcFrameSchema>;
 export type RequestFrame = Extract<RpcFrame, { type: 'request' }>;
-/** What ends a call. */
+/** The final response to a call. */
 export type AnswerFrame = Extract<RpcFrame, { type: 'reply' | 'error' }>;
 
-/** Throws RPC_FAILED when that is more than a transport carries. */
+/** Throws RPC_FAILED if the frame exceeds the transport's limit. */
 export function encodeRpc(frame: RpcFrame): Buffer {
   const bytes = Buffer.from(JSON.stringify(frame));
   if (bytes.length <= MESSAGE_BYTES_MAX) return bytes;
@@ -54,7 +54,7 @@ export function decodeRpc(bytes: Buffer): RpcFrame {
   return parsed.data;
 }
 
-/** An error as it crosses: ours with its code, any other without its internals. */
+/** Encodes an error for the caller: a LatticeError with its code, any other without its details. */
 export function errorFrame(id: string, error: unknown): AnswerFrame {
   const { code, message } =
     error instanceof LatticeError

@@ -17,7 +17,7 @@ import {
   lengthPrefix,
 } from '../wire/index.ts';
 
-/** How long the other end has to read why it was refused. */
+/** Time that the peer gets to read the rejection before the socket is destroyed. */
 const LINGER_MS = 1_000;
 const NO_BODY = new Uint8Array();
 
@@ -29,8 +29,8 @@ export interface Ending {
 }
 
 /**
- * A TLS socket that carries the handshake, and frames from establish() on. Calls onClose once with what ended it,
- * unless close() did. What is sent in one tick is written together.
+ * A TLS socket that carries the handshake and, after establish(), frames. Calls onClose once with the cause, unless close() ended
+ * it. Frames sent in one tick are written together.
  */
 export class Connection {
   readonly #socket: Socket;
@@ -42,7 +42,7 @@ export class Connection {
   #isCorked = false;
   /** The other end's address, for the log. */
   readonly remoteAddress: string;
-  /** Called before what is whole by these bytes is handed on. */
+  /** Called when data arrives, before any frames that it completes are delivered. */
   onBytes: () => void = () => {};
   onHandshake: (frame: HandshakeFrame) => void = () => {};
   onFrame: (frame: Frame) => void = () => {};
@@ -69,7 +69,7 @@ export class Connection {
     );
   }
 
-  /** Bytes that were sent and wait for the system to take them. */
+  /** Bytes buffered in the socket for sending. */
   get writableBytes(): number {
     return this.#socket.writableLength;
   }
@@ -88,7 +88,7 @@ export class Connection {
     this.#write(encodeHead(frame), 'body' in frame ? frame.body : undefined);
   }
 
-  /** Sends a last frame of the handshake if there is one, and closes. onClose is not called. Safe twice. */
+  /** Closes, after sending a final handshake frame if given. onClose is not called. Idempotent. */
   close(lastFrame?: HandshakeFrame): void {
     if (this.#isOver) return;
     if (lastFrame !== undefined) this.sendHandshake(lastFrame);
@@ -97,13 +97,13 @@ export class Connection {
       this.#socket.destroy();
       return;
     }
-    // What still comes in is read and thrown away: unread, it would turn the close into a reset that overtakes the frame.
+    // Keep draining input: unread data would turn the close into a reset that overtakes the frame.
     const timer = this.#clock.setTimer(LINGER_MS, () => this.#socket.destroy());
     this.#socket.once('close', () => timer.cancel());
     this.#socket.end();
   }
 
-  /** Ends it as if the socket had: onClose is called. */
+  /** Closes as if the socket had failed, so onClose is called. */
   abandon(error: LatticeError): void {
     this.#over({ error, byRemote: false });
   }

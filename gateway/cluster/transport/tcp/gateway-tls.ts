@@ -17,7 +17,7 @@ export interface Credential {
 /** OpenSSL binds a pre-shared key to SHA-256, and uses it only together with an ephemeral key exchange (psk_dhe_ke). */
 const PROTOCOL = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256' } as const;
 
-/** Derives the pre-shared key from a site key or a secret of two sites (RFC 5869), so that it has no other use. */
+/** Derives the pre-shared key from a site key or a secret of two sites (RFC 5869), to keep it separate from other uses. */
 export function transportKey(secret: string): Buffer {
   return Buffer.from(hkdfSync('sha256', secret, '', 'lattice/gateway-transport/tls-psk/v1', 32));
 }
@@ -41,7 +41,7 @@ export class GatewayTls {
     this.#context = createSecureContext(this.#contextOptions);
   }
 
-  /** `secret` is that of a peer with its own. With certificates, the site key admits nobody. */
+  /** `secret` is a peer-specific key, if any. With certificates, the site key is never accepted. */
   credentialOf({ site, name }: GatewayIdentity, secret?: string): Credential {
     if (this.#certificates === undefined) return { psk: transportKey(secret ?? this.#siteKey) };
     if (site !== this.#own.site) return secret === undefined ? {} : { psk: transportKey(secret) };
@@ -62,7 +62,7 @@ export class GatewayTls {
     });
   }
 
-  /** `onSecure` gets what the dialer has proven, which the caller must compare with the name that it then claims. */
+  /** `onSecure` gets the credential that the dialer proved, which the caller must check against the name that it then claims. */
   createServer(
     handshakeTimeout: number,
     expectedOf: (dialer: GatewayIdentity) => Credential,

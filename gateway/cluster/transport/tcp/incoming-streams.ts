@@ -11,7 +11,7 @@ export interface IncomingStreamsOptions {
   listenerOf: (channel: string) => StreamListener | undefined;
 }
 
-/** The streams that we receive over one connection. Each holds at most a window of bytes that its listener has not taken. */
+/** The incoming streams of one connection. Each buffers at most one flow-control window of unread bytes. */
 export class IncomingStreams {
   readonly #options: IncomingStreamsOptions;
   readonly #streams = new Map<number, IncomingStream>();
@@ -20,7 +20,7 @@ export class IncomingStreams {
     this.#options = options;
   }
 
-  /** With the stamp if it was not refused. */
+  /** `stampMs` is undefined if the timestamp was rejected. */
   begin(
     { stream: id, channel, body: meta }: Extract<Frame, { kind: 'streamBegin' }>,
     stampMs: number | undefined,
@@ -42,7 +42,7 @@ export class IncomingStreams {
     void this.#serve(id, stream, () => listener(peer, meta, stream.chunks(), stampMs));
   }
 
-  /** A stream that was refused or has failed is unknown here; its sender learns that in a moment. */
+  /** Ignores chunks of a rejected or failed stream, whose sender is about to learn of it. */
   chunk({ stream: id, body }: Extract<Frame, { kind: 'streamChunk' }>): void {
     if (body.length === 0 || body.length > CHUNK_BYTES_MAX)
       throw frameFault(`Invalid chunk length: ${body.length} bytes.`);
@@ -57,7 +57,7 @@ export class IncomingStreams {
     this.#streams.get(id)?.breakOff('The sender aborted it.');
   }
 
-  /** The connection has ended. */
+  /** Call when the connection has ended. */
   abortAll(): void {
     for (const stream of this.#streams.values()) stream.breakOff('The connection ended.');
   }
@@ -95,7 +95,7 @@ class IncomingStream {
   #isEnded = false;
   #broken: LatticeError | undefined;
   #wake: () => void = () => {};
-  /** Its listener has seen all of it. */
+  /** Whether the listener has read the whole stream. */
   isRead = false;
 
   constructor(onTaken: (bytes: number) => void) {

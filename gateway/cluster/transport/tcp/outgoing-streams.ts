@@ -4,7 +4,7 @@ import type { ByteSource } from '../types.ts';
 import { CHUNK_BYTES_MAX, STREAM_WINDOW_BYTES } from '../wire/index.ts';
 import type { Connection } from './connection.ts';
 
-/** The streams that we send over one connection. */
+/** The outgoing streams of one connection. */
 export class OutgoingStreams {
   readonly #connection: Connection;
   readonly #hlc: HlcClock;
@@ -45,7 +45,7 @@ export class OutgoingStreams {
     for (const stream of this.#streams.values()) stream.wake();
   }
 
-  /** The connection has ended. */
+  /** Call when the connection has ended. */
   failAll(error: LatticeError): void {
     for (const stream of this.#streams.values()) {
       stream.fail(new LatticeError('RPC_UNREACHABLE', 'The connection closed during a stream.', { cause: error }));
@@ -57,7 +57,7 @@ class OutgoingStream {
   readonly #id: number;
   readonly #connection: Connection;
   readonly #answer = Promise.withResolvers<void>();
-  /** Sent, and not yet taken by the receiver's listener. */
+  /** Bytes sent but not yet read by the receiver's listener. */
   #outstandingBytes = 0;
   #isOver = false;
   #wake: () => void = () => {};
@@ -67,7 +67,7 @@ class OutgoingStream {
     this.#connection = connection;
   }
 
-  /** Settles as soon as the receiver has spoken or the connection has ended, even if the source is not ready by then. */
+  /** Settles as soon as the receiver responds or the connection ends, even if the source is still pending. */
   run(source: ByteSource): Promise<void> {
     const pumped = this.#pump(source).then(() => this.#answer.promise);
     return Promise.race([this.#answer.promise, pumped]);
@@ -113,10 +113,7 @@ class OutgoingStream {
     }
   }
 
-  /**
-   * Waits until the receiver has room, and until no more than a chunk waits in the socket, so that a frame that is sent in
-   * between has little before it.
-   */
+  /** Waits for room in the receiver's window, and until the socket buffers at most one chunk, so that other frames are not delayed. */
   async #room(bytes: number): Promise<void> {
     while (
       !this.#isOver &&

@@ -12,7 +12,6 @@ import { RoundTrip } from './round-trip.ts';
 import { shakeHands } from './shake-hands.ts';
 import { SilenceWatch } from './silence-watch.ts';
 
-/** A peer as the transport keeps it. */
 export interface KnownPeer {
   id: PeerId;
   identity: GatewayIdentity;
@@ -35,10 +34,10 @@ export interface PeerLinkOptions {
   onDown: (down: PeerDown) => void;
 }
 
-/** Between the dials that decide why a connection was lost. */
+/** Interval between the redials that determine why a connection was lost. */
 const REDIAL_MS = 5;
 
-/** What one established connection needs. */
+/** The state of one established connection. */
 interface Session {
   connection: Connection;
   streams: OutgoingStreams;
@@ -47,9 +46,9 @@ interface Session {
 }
 
 /**
- * Our connection to one peer, on which we send and it answers; what the peer sends on its own comes over the connection that
- * it dials. A lost connection is dialled at once: when the address refuses, the process is dead, and those who listen know it
- * within a round trip. Otherwise attempts are spaced by a jittered back-off.
+ * Our outgoing connection to one peer, which carries our frames and its replies; the peer dials its own for the other direction.
+ * A lost connection is redialled immediately: if that is refused, the process is dead, and listeners learn it within a round
+ * trip. Later attempts use a jittered backoff.
  */
 export class PeerLink {
   readonly #options: PeerLinkOptions;
@@ -57,7 +56,7 @@ export class PeerLink {
   #dialling: Connection | undefined;
   #retry: Timer | undefined;
   #failures = 0;
-  /** A connection was lost, and onDown not called yet. */
+  /** Set between losing a connection and calling onDown. */
   #verdict: { byRemote: boolean; timer: Timer } | undefined;
   #lastError: LatticeError | undefined;
   #isStopped = false;
@@ -70,7 +69,7 @@ export class PeerLink {
     this.#dial();
   }
 
-  /** No callback is called afterwards. Returns whether onUp was called last. Safe twice. */
+  /** No callbacks fire afterwards. Returns whether the peer was last reported as up. Idempotent. */
   stop(): boolean {
     const wasUp = this.#session !== undefined || this.#verdict !== undefined;
     this.#isStopped = true;
@@ -87,7 +86,7 @@ export class PeerLink {
     return wasUp;
   }
 
-  /** The peer has dialled us, so it can be dialled: no need to sit the back-off out. */
+  /** The peer has just dialled us, so skip the backoff and dial now. */
   peerIsThere(): void {
     if (this.#session !== undefined || this.#dialling !== undefined || this.#isStopped) return;
     this.#retry?.cancel();
@@ -220,13 +219,13 @@ export class PeerLink {
     if (this.#isStopped) return;
     const isRefused = errnoOf(error.cause) === 'ECONNREFUSED';
     if (error.code !== 'RPC_UNREACHABLE') counters.handshakesFailed += 1;
-    // Once for each reason: attempts go on for as long as the peer is away.
+    // Log only when the reason changes, since attempts continue while the peer is down.
     if (this.#lastError?.message !== error.message) {
       log.warn({ peer: peer.id, code: error.code }, `no connection to the gateway: ${error.message}`);
     }
     this.#lastError = error;
     if (isRefused) this.#tellDown(this.#verdict?.byRemote === true);
-    // A dying process may still take a connection and reset it; it will refuse the next one.
+    // Redial quickly: a dying process may accept and reset one connection, but will refuse the next.
     const waitMs = this.#verdict === undefined ? backoffMs(this.#failures++, random, limits.backoff) : REDIAL_MS;
     if (!this.#isStopped) this.#retry = clock.setTimer(waitMs, () => this.#dial());
   }

@@ -1,21 +1,21 @@
 /** RFC 6298, 2.3: alpha. */
 const GAIN = 1 / 8;
 
-/** The round trip of one connection by its pings, in ms. */
+/** A connection's round-trip time, measured by pings. */
 export class RoundTrip {
   readonly #sentAtMs = new Map<number, number>();
   #lastId = 0;
   smoothedMs: number | undefined;
   minMs: number | undefined;
 
-  /** The id of a ping that leaves now. Pings are few: the connection is given up when they stay without an answer. */
+  /** Records a ping and returns its id. Few accumulate, since an unresponsive connection is closed. */
   ping(nowMs: number): number {
     this.#lastId += 1;
     this.#sentAtMs.set(this.#lastId, nowMs);
     return this.#lastId;
   }
 
-  /** False when no such ping is under way. */
+  /** Returns false for an unknown ping id. */
   pong(id: number, nowMs: number): boolean {
     const sentAtMs = this.#sentAtMs.get(id);
     if (sentAtMs === undefined) return false;

@@ -21,12 +21,12 @@ export interface ServedPeerOptions {
   onEnded: () => void;
 }
 
-/** A connection that a peer has dialled: takes its frames and streams, and answers its pings. */
+/** An incoming connection from a peer: receives its frames and streams, and answers its pings. */
 export class ServedPeer {
   readonly #options: ServedPeerOptions;
   readonly #streams: IncomingStreams;
   readonly #watch: SilenceWatch;
-  /** Bytes have come since we last gave a sign that they do. */
+  /** Whether data has arrived since our last keepalive. */
   #owesSign = false;
 
   constructor(options: ServedPeerOptions) {
@@ -40,7 +40,7 @@ export class ServedPeer {
       listenerOf: (channel) => listeners.streamListener(channel, peer),
     });
     this.#watch = new SilenceWatch(clock, limits, {
-      // Over a slow line pings wait behind what was sent before them: the dialer has to hear that it is coming. No stream has the number 0.
+      // On a slow link, pings queue behind data, so send a keepalive to show that data is arriving. Stream id 0 is never used.
       onTick: () => {
         if (this.#owesSign) connection.send({ kind: 'streamTaken', stream: 0, bytes: 0 });
         this.#owesSign = false;
@@ -62,7 +62,7 @@ export class ServedPeer {
     };
   }
 
-  /** onEnded is not called. Safe twice. */
+  /** onEnded is not called. Idempotent. */
   close(): void {
     this.#options.connection.close();
     this.#release();
@@ -99,7 +99,7 @@ export class ServedPeer {
     }
   }
 
-  /** The stamp, unless it was refused. */
+  /** Returns the timestamp, or undefined if it is too far in the future. */
   #believed(stampMs: number): number | undefined {
     const { hlc, peer, counters } = this.#options;
     if (hlc.receive(stampMs, peer)) return stampMs;

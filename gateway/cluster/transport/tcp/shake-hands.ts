@@ -6,17 +6,17 @@ import type { Connection } from './connection.ts';
 
 export interface ShakeHandsOptions {
   connection: Connection;
-  /** Judges the other end's first frame. */
+  /** Validates the other end's first frame. */
   onFrame: (frame: HandshakeFrame) => HandshakeResult;
   clock: Clock;
   timeoutMs: number;
-  /** The connection's callbacks are free for the next owner. */
+  /** The caller may now replace the connection's callbacks. */
   onEstablished: (peer: GatewayIdentity) => void;
-  /** The connection is closed. */
+  /** Called after the connection was closed. */
   onFailed: (error: LatticeError) => void;
 }
 
-/** Runs the handshake on a fresh connection, within a time. Exactly one of the callbacks is called, once. */
+/** Runs the handshake on a new connection, with a timeout. Calls either onEstablished or onFailed, once. */
 export function shakeHands(options: ShakeHandsOptions): void {
   const { connection, onFrame, clock, timeoutMs, onEstablished, onFailed } = options;
   const fail = (error: LatticeError, lastFrame?: HandshakeFrame): void => {

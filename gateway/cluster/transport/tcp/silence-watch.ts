@@ -1,8 +1,8 @@
 import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
 
 /**
- * Notices that nothing is heard any more. It counts its own ticks without a sound rather than time: when this process itself
- * was stopped for a while, the first tick comes before what has arrived meanwhile is read, and must not call it silence.
+ * Detects a silent connection. It counts ticks rather than elapsed time: after this process was paused, the first tick fires
+ * before pending data is read, and must not report silence.
  */
 export class SilenceWatch {
   readonly #timer: Timer;
@@ -31,7 +31,7 @@ export class SilenceWatch {
 }
 
 interface SilenceWatchEvents {
-  /** Time to send something that is answered. */
+  /** Called on each tick, to send a ping or keepalive. */
   onTick?: () => void;
   onSilence: () => void;
 }

@@ -37,10 +37,10 @@ export interface TcpTransportOptions {
   siteKey: string;
   /** Authenticates the gateways of our site in place of `siteKey`. */
   certificates?: GatewayCertificates | undefined;
-  /** Port 0 takes a free one, see address. */
+  /** Port 0 picks a free one; see `address`. */
   listen: { host: string; port: number };
   clock: Clock;
-  /** For a gateway that stamps more than frames. Default: one of its own on the wall time of `clock`, whose refusals it logs. */
+  /** For a gateway that shares its HLC with other components. Default: a private one on `clock`, whose rejections are logged. */
   hlc?: HlcClock;
   random: Random;
   log: Logger;
@@ -73,7 +73,7 @@ export class TcpTransport implements Transport {
     this.hlc = options.hlc ?? ownHlc(options);
   }
 
-  /** Where it listens, once started. */
+  /** The bound address. Throws if the transport is not started. */
   get address(): { host: string; port: number } {
     if (this.#address === undefined) throw new LatticeError('INTERNAL', 'The transport has not been started.');
     return this.#address;
@@ -206,7 +206,7 @@ export class TcpTransport implements Transport {
     link.start();
   }
 
-  /** Whether it was up. */
+  /** Removes the peer and returns whether it was up. */
   #forget(id: PeerId): boolean {
     this.#peers.delete(id);
     this.#served.get(id)?.close();
@@ -250,7 +250,7 @@ export class TcpTransport implements Transport {
   }
 
   #serve(peer: PeerId, connection: Connection): void {
-    // It dials anew when it has lost the connection, which we may not have noticed.
+    // A peer redials after losing its connection, which we may not have noticed yet.
     this.#served.get(peer)?.close();
     const served = new ServedPeer({
       peer,

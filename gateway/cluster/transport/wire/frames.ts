@@ -3,21 +3,20 @@ import { decodeHlc, encodeHlc, HLC_BYTES } from '../../../../core/time/index.ts'
 import { frameFault } from './protocol.ts';
 
 /**
- * What crosses a connection once both ends are known. The dialer sends messages, streams and pings; the listener answers
- * with pongs and with how far it has come with a stream. `stampMs` is the sender's hybrid logical clock (core/time/hlc.ts).
+ * The frames sent after the handshake. The dialer sends messages, streams and pings; the listener replies with pongs and stream
+ * progress. `stampMs` is the sender's hybrid logical clock (core/time/hlc.ts).
  */
 export type Frame<Body extends Uint8Array = Buffer> =
   | { kind: 'message'; stampMs: number; channel: string; body: Body }
   | { kind: 'streamBegin'; stream: number; stampMs: number; channel: string; body: Body }
   | { kind: 'streamChunk'; stream: number; body: Body }
   | { kind: 'streamEnd'; stream: number }
-  /** The sender gives up. */
   | { kind: 'streamAbort'; stream: number }
   | { kind: 'ping'; id: number }
   | { kind: 'pong'; id: number }
-  /** The receiver has taken so many bytes from its window. */
+  /** Flow control: the receiver has consumed this many bytes. */
   | { kind: 'streamTaken'; stream: number; bytes: number }
-  /** The receiver is through, or will not go on; `reason` says why. */
+  /** The receiver has read the whole stream; streamFailed reports why it stopped early. */
   | { kind: 'streamDone'; stream: number }
   | { kind: 'streamFailed'; stream: number; reason: string };
 
@@ -39,11 +38,11 @@ const NUMBER_OF_KIND = new Map<FrameKind, number>(KINDS.map((kind, number) => [k
 
 export const CHANNEL_BYTES_MAX = 128;
 export const REASON_BYTES_MAX = 512;
-/** Of one chunk; a stream's sender keeps at most STREAM_WINDOW_BYTES on their way to the receiver's listener. */
+/** Maximum chunk size. A sender keeps at most STREAM_WINDOW_BYTES unread at the receiver. */
 export const CHUNK_BYTES_MAX = 256 * 1024;
 export const STREAM_WINDOW_BYTES = 4 * CHUNK_BYTES_MAX;
 
-/** All of the frame but the body, which stands behind it. */
+/** Encodes the frame's header, which the body follows. */
 export function encodeHead(frame: Frame<Uint8Array>): Buffer {
   const writer = new ByteWriter();
   writer.byte(NUMBER_OF_KIND.get(frame.kind) as number);

@@ -4,9 +4,9 @@ import { MESSAGE_BYTES_MAX } from '../types.ts';
 export const TRANSPORT_PROTOCOL_VERSION = 3;
 export const TRANSPORT_PROTOCOL_VERSIONS = { min: 3, max: TRANSPORT_PROTOCOL_VERSION };
 
-/** A message, and what is around it. */
+/** A message plus its frame header. */
 export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX + 1_024;
-/** Until the handshake has completed. */
+/** The frame limit until the handshake completes. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 4 * 1024;
 
 export function frameFault(detail: string, cause?: unknown): LatticeError {
