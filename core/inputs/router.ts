@@ -4,7 +4,7 @@ import type { Captures } from './decoder.ts';
 import { type Convention, DECODERS } from './decoders/index.ts';
 import { compilePattern, fillTemplate } from './pattern.ts';
 
-/** `key` selects the shard: the device's name as far as the topic has it. */
+/** `key` selects the shard: the device's name as far as the topic has it, or a hub's base topic. */
 export type InputRoute = { key: string; captures: Captures } & (
   | { input: Convention }
   | { input: 'rule'; rule: InputRule }
@@ -35,7 +35,7 @@ export function createInputRouter(config: InputsConfig): InputRouter {
     for (const { name: input, topics } of decoders) {
       for (const pattern of topics) {
         const captures = pattern.exec(standard)?.groups;
-        if (captures !== undefined) return { input, captures, key: captures['key'] ?? input };
+        if (captures !== undefined) return { input, captures, key: captures['key'] ?? (custom || input) };
       }
     }
     return null;

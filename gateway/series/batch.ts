@@ -21,6 +21,8 @@ export const FLAGS = {
   removed: 128,
   /** The account already had it, so statistics and anomalies skip it. */
   known: 256,
+  /** Its values are current, but come from the device's hub, so the device does not count as seen. */
+  unheard: 512,
 } as const;
 
 /** In an integer column. */

@@ -101,6 +101,8 @@ export function normaliseSample(sample: Sample, context: TimeContext): NormalRea
   if (fields.count === 0 && reading.issues !== undefined) throw noMetrics(reading);
   if (takeTime(reading, 'time', time, context)) reading.timeQuality = 'est';
   if (isTimeRelative) reading.isTimeRelative = true;
+  if (sample.timing !== undefined) reading.timing = sample.timing;
+  reading.isKeyedByTime = sample.timing === 'history';
   return fields.count === 0 ? undefined : reading;
 }
 

@@ -25,6 +25,11 @@ export interface Sample {
   time?: unknown;
   /** `time` was computed from the receive time. */
   isTimeRelative?: boolean | undefined;
+  /**
+   * Neither kind shows that the device is alive now. `history` describes it at `time`, which identifies the reading. `unheard`
+   * has new values from its hub, such as a setpoint.
+   */
+  timing?: 'history' | 'unheard' | undefined;
   /** A JSON tree. */
   values?: Record<string, unknown> | undefined;
   /** The units that the values were sent in, by flattened name. */
@@ -78,6 +83,7 @@ export interface NormalReading extends Reading {
   isKeyedByTime: boolean;
   /** `tsMs` was computed from the receive time. */
   isTimeRelative?: true;
+  timing?: Sample['timing'];
   /** Whether the payload was flat JSON that any subscriber can use as it is. */
   isCanonical: boolean;
   /** Original strings that are stored beside the values parsed from them. */

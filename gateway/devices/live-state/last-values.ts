@@ -89,7 +89,7 @@ export class LastValues {
       device.savedMs = nowMs;
       try {
         device.takeUnsaved((name, value) => write(key, metricLeaf(name), value));
-        write(key, SEEN_LEAF, Math.round(device.lastSeenMs as number));
+        if (device.lastSeenMs !== undefined) write(key, SEEN_LEAF, Math.round(device.lastSeenMs));
         onWritten?.(device);
       } catch (error) {
         onRefused(error);

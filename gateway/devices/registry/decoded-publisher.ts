@@ -54,7 +54,7 @@ export class DecodedPublisher {
     if (pending === undefined) return;
     const shape = batch.shapes[index] as Shape;
     const isUntimed = batch.has(index, FLAGS.receiveTimed) && batch.timeQuality[index] === NO_TIME;
-    pending.readings++;
+    if (!batch.has(index, FLAGS.unheard)) pending.readings++;
     pending.tsMs = isUntimed ? Number.NaN : (batch.tsMs[index] as number);
     if (!pending.shapes.includes(shape)) pending.shapes = pending.shapes.slice(1 - SHAPES_MAX).concat(shape);
   }

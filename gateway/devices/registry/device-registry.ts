@@ -73,7 +73,8 @@ export class DeviceRegistry {
       // What a standby kept arrives behind newer readings. A live reading is the newest even if the clock was set back.
       const isNewest = (flags & FLAGS.live) !== 0 || !device.wasSeenAfter(seenMs);
       if (isNewest && device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
-      const change = isNewest ? device.update(batch, index, seenMs) : device.fill(batch, index);
+      const heardMs = flags & FLAGS.unheard ? (device.lastSeenMs ?? Number.NEGATIVE_INFINITY) : seenMs;
+      const change = isNewest ? device.update(batch, index, heardMs) : device.fill(batch, index);
       if (change & CHANGE.names) listener.onDescribed?.(device);
       if (isNewest) listener.onNewest?.(device, change, batch, index);
     }

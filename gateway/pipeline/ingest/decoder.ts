@@ -324,7 +324,8 @@ export class Decoder {
     const shape = row.shapeOf(reading.metrics, Object.keys(parsed.metrics).length, parsed.unavailable);
     shape.units = parsed.units;
     const flags =
-      (isHistory ? FLAGS.history : arrival.isLive ? FLAGS.live : 0) |
+      (isHistory || parsed.timing === 'history' ? FLAGS.history : arrival.isLive ? FLAGS.live : 0) |
+      (parsed.timing === 'unheard' ? FLAGS.unheard : 0) |
       (arrival.shard === undefined ? 0 : FLAGS.fed) |
       (arrival.isInherited ? FLAGS.inherited : 0) |
       (parsed.tsMs === undefined || parsed.isTimeRelative ? FLAGS.receiveTimed : 0) |
