@@ -1,6 +1,7 @@
 import type { Duplex } from 'node:stream';
 import type { AccountDirectory } from '../core/auth/index.ts';
 import { damageProblems } from '../core/files/index.ts';
+import { discoveryFilters } from '../core/inputs/index.ts';
 import type { LocalFeed } from '../core/net/mqtt/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { type BridgeState, type BrokerHealth, HEALTH_INTERVAL_MS, meshTopic } from '../core/protocol/index.ts';
@@ -19,6 +20,7 @@ import { MosquittoTopics } from './monitoring/mosquitto-topics.ts';
 import { SocketTraffic } from './monitoring/socket-traffic.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
 import { DeviceWatch } from './monitoring/tracing/index.ts';
+import { announcerTest } from './mqtt/auth/index.ts';
 import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
@@ -185,6 +187,7 @@ class RunningBroker implements Broker {
       ...deps,
       inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
       store,
+      isAnnouncer: announcerTest({ ...config, directory: authenticator.directory }, discoveryFilters(config.inputs)),
       federation: this.#federation,
       isSubscribed: (topic) =>
         messageRouter.clean.match(topic).length + store.state.index.match(topic).length > 0 || shares.isShared(topic),

@@ -1,5 +1,5 @@
 import { generate } from 'mqtt-packet';
-import type { InputRouter } from '../../core/inputs/index.ts';
+import { type InputRouter, isAnnounceable } from '../../core/inputs/index.ts';
 import { deviceId, filterMatches, MESH_ROOT, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { IngestedTopic } from '../config/ingest.ts';
@@ -24,6 +24,8 @@ export interface FeedRecorderOptions {
   topics: readonly IngestedTopic[];
   distinctTimes: boolean;
   routeOf: InputRouter;
+  /** Whether an account may announce topics by Home Assistant discovery. */
+  isAnnouncer: (account: string) => boolean;
   store: BrokerStore;
   clock: Clock;
   isClockSynced: () => boolean;
@@ -65,6 +67,19 @@ export class FeedRecorder {
     return shardOf(this.#options.site, match.keyLevels?.map((level) => levels[level - 1]).join('/') ?? topic);
   }
 
+  /**
+   * Only gateways know which topics an account has announced, so all that it may have are ingested. They share one shard, which
+   * keeps states behind their discovery messages. NO_SHARD for other accounts.
+   */
+  announcerShardOf(account: string): number {
+    return this.#options.isAnnouncer(account) ? shardOf(this.#options.site, account) : NO_SHARD;
+  }
+
+  /** Whether `announcerShardOf` takes precedence over `shardOf` for a topic. */
+  isAnnounceable(topic: string): boolean {
+    return isAnnounceable(topic, this.#options.routeOf);
+  }
+
   contextOf(account: string): ReceiptContext {
     const { clock, isClockSynced, eras } = this.#options;
     return { receivedMs: Math.floor(clock.wallMs()), isClockSynced: isClockSynced(), eraTag: eras?.tag, account };
@@ -79,7 +94,8 @@ export class FeedRecorder {
 
   /** Undefined for a topic that is not ingested. */
   receiptOf(topic: string, account: string): Receipt | undefined {
-    const shard = this.shardOf(topic);
+    const own = this.announcerShardOf(account);
+    const shard = own !== NO_SHARD && this.isAnnounceable(topic) ? own : this.shardOf(topic);
     return shard === NO_SHARD ? undefined : { shard, ...this.contextIn(shard, this.contextOf(account)) };
   }
 

@@ -15,6 +15,7 @@ import type { BrokerDataDeps } from './broker-data.ts';
 
 export interface FeedDeps extends BrokerDataDeps {
   store: BrokerStore;
+  isAnnouncer: (account: string) => boolean;
   federation: LinkFederation;
   /** Called when the journal refuses QoS 0 messages. */
   onRefused: (error: unknown, messages: number) => void;
@@ -59,6 +60,7 @@ export function createFeed({ site, dataDir, ingest, inputs, wear, links }: Broke
     topics: ingest.topics,
     distinctTimes: ingest.distinctTimes,
     routeOf,
+    isAnnouncer: deps.isAnnouncer,
     store,
     clock,
     isClockSynced,

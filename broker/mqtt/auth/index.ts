@@ -1,4 +1,5 @@
 export { ANONYMOUS, isReserved } from './acl.ts';
+export { announcerTest } from './announcers.ts';
 export { ClientAuthenticator, connackCodeOf, type Login } from './client-authenticator.ts';
 export { type ClientCertificate, clientCertificateReader } from './client-certificate.ts';
 export { type AccessPolicy, mayPublish, maySubscribe, Permissions } from './permissions.ts';

@@ -31,6 +31,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   /** Names this connection and the version of its ACL, so that a route remembers an ACL decision in one number. */
   #grant = grants++;
   #aclVersion: number | undefined;
+  #announcerShard = NO_SHARD;
   #hasTaken = false;
   /** Whether it has published since the last chunk, so that something is owed to it. */
   hasPublished = false;
@@ -159,14 +160,25 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
       this.#aclVersion = aclVersion;
       this.#lastRoute = undefined;
       this.#grant = grants++;
+      this.#announcerShard = this.#fastPath.recorder.announcerShardOf(this.connection.identity?.username ?? '');
     }
     const last = this.#lastRoute;
     if (last !== undefined && isKey(last.bytes, bytes, start, end)) return last;
     const route = this.#fastPath.routes.find(bytes, start, end) ?? this.#newRoute(bytes, start, end);
     if (route === undefined || !(route.grant === this.#grant || this.#mayPublish(route.topic))) return undefined;
     route.grant = this.#grant;
-    this.#lastRoute = route;
-    return route;
+    this.#lastRoute = this.#announcerShard === NO_SHARD ? route : this.#announced(route);
+    return this.#lastRoute;
+  }
+
+  /** A copy, because routes are shared between connections and a batch reads their shards later. */
+  #announced(route: Route): Route {
+    const shard = this.#announcerShard;
+    if (route.shard === shard) return route;
+    if (route.announced?.shard === shard) return route.announced;
+    if (!this.#fastPath.recorder.isAnnounceable(route.topic)) return route;
+    route.announced = { ...route, shard, announced: undefined };
+    return route.announced;
   }
 
   /** Only for topics that are valid and allowed, so that strangers to a topic cannot fill the table. */

@@ -14,6 +14,8 @@ export interface Route extends ByteEntry<Route> {
   isAwaited: boolean;
   /** The connection and ACL version that were last allowed to publish to it. */
   grant: number;
+  /** The same route as an announcer last took it; see FeedRecorder.announcerShardOf. */
+  announced: Route | undefined;
 }
 
 const ROUTES_MAX = 65_536;
@@ -46,6 +48,7 @@ export class RouteTable {
       hasKept: false,
       isAwaited: false,
       grant: -1,
+      announced: undefined,
       next: undefined,
     };
     return this.#routes.add(route) ? route : undefined;

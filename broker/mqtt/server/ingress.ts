@@ -359,14 +359,14 @@ export class Ingress {
   }
 
   #recordOf({ topic, payload, qos, retain, properties }: IncomingPacket, account: string): PublishRecord {
-    const { brokerId, store, clock } = this.#options;
+    const { brokerId, store, clock, recorder } = this.#options;
     const stampMs = retain ? store.hlc.now() : Math.floor(clock.wallMs());
     const record: PublishRecord = { kind: 'publish', topic, payload, qos, retain, stampMs, origin: brokerId };
     if (properties !== undefined) record.properties = properties;
-    const receipt = this.#options.recorder.receiptOf(topic, account);
-    // An empty retained payload is a deletion.
-    if (receipt !== undefined)
-      record.receipt = retain && payload.length === 0 ? { ...receipt, shard: NO_SHARD } : receipt;
+    const receipt = recorder.receiptOf(topic, account);
+    // An empty retained payload is a deletion, which gateways need only where it removes a discovered entity.
+    const isDeletion = retain && payload.length === 0 && !(topic.endsWith('/config') && recorder.isAnnounceable(topic));
+    if (receipt !== undefined) record.receipt = isDeletion ? { ...receipt, shard: NO_SHARD } : receipt;
     const shares = this.#options.shares.targetsOf(topic);
     return shares.length === 0 ? record : { ...record, shares: [...shares] };
   }

@@ -1,5 +1,6 @@
 import type { Descriptor } from '../descriptor.ts';
 import { esphome } from './esphome/index.ts';
+import { homeAssistant } from './homeassistant/index.ts';
 import { homie } from './homie/index.ts';
 import { chirpstack, ttn } from './lorawan/index.ts';
 import { openMqttGateway } from './openmqttgateway/index.ts';
@@ -22,6 +23,7 @@ export const DECODERS = [
   sparkplug,
   shellyGen2,
   shellyGen1,
+  homeAssistant,
   esphome,
 ] as const;
 

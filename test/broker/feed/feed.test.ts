@@ -3,6 +3,7 @@ import { brokerConfigSchema } from '../../../broker/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { FEED_REQUEST_TOPIC, shardOf } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { accountWriter } from '../support/accounts.ts';
 import { connect, credentials, startBroker, testConfig } from '../support/harness.ts';
 import { MemoryLog } from '../support/memory-log.ts';
 import { Consumer, publishMany, stateTopic } from './consumer.ts';
@@ -60,6 +61,31 @@ describe('the feed of one broker', () => {
     expect((await consumer.state()).shards[shard]).toMatchObject({ offset: 3, counts: { stored: 3 } });
     expect(await consumer.ask('error', commit(1_000))).toMatchObject({ reason: 'epoch' });
     expect((await consumer.state()).epoch).not.toBe(epoch);
+  });
+
+  it.each([true, false])('ingests all that a device may have announced, in one shard (hotPath %s)', async (hotPath) => {
+    const { port } = await startBroker({ hotPath });
+    const write = await accountWriter(port);
+    const grant = (name: string, ...publish: string[]) => write(name, { acl: { publish, subscribe: [], deny: [] } });
+    await Promise.all([grant('d1', 'a/#', 'homeassistant/+/d1/#'), grant('d2', 'a/#'), grant('d3', '#')]);
+    const will = { topic: 'a/lwt', payload: Buffer.from('will'), qos: 0, retain: false } as const;
+    const { mqtt } = await connect(port, { ...credentials('device', 'd1'), will });
+    const config = 'homeassistant/sensor/d1/t/config';
+    await mqtt.publishAsync(config, '{}', { qos: 1 });
+    for (const qos of [0, 1] as const) await mqtt.publishAsync('a/data', `qos${qos}`, { qos });
+    await mqtt.publishAsync('a/sensor/t/state', 'matched', { qos: 1 });
+    await mqtt.publishAsync('a/debug', 'log', { qos: 1 });
+    await mqtt.publishAsync(config, '', { qos: 1, retain: true });
+    for (const name of ['d2', 'd3'])
+      await (await connect(port, credentials('device', name))).mqtt.publishAsync('a/data', name, { qos: 1 });
+    mqtt.stream.destroy();
+    const consumer = await Consumer.at(port);
+    await eventually(async () => expect((await consumer.drain()).payloads).toContain('will'));
+    const { messages } = await consumer.drain();
+    const inShard = (one: number) => messages.filter((each) => each.shard === one).map(({ payload }) => `${payload}`);
+    expect(inShard(shard)).toEqual(['{}', 'qos0', 'qos1', 'matched', '', 'will']);
+    expect(inShard(shardOf('home', 'd3'))).toEqual(['d3']);
+    expect(messages).toHaveLength(7);
   });
 
   it('ingests configured topics by their shard key', async () => {

@@ -17,10 +17,13 @@ export const esphome: Descriptor<'esphome'> = {
   settings: ({ host, port, username, password }) => [
     'esphome:',
     `  name: '${username}'`,
+    '  name_add_mac_suffix: false',
     'mqtt:',
     `  broker: '${host}'`,
     `  port: ${port}`,
     `  username: '${username}'`,
     `  password: '${password}'`,
+    // The will's topic comes from this. By default it lacks a node's MAC suffix, and a forbidden will fails the login.
+    `  topic_prefix: '${username}'`,
   ],
 };

@@ -30,6 +30,7 @@ const KINDS: Record<Kind, string> = {
   openmqttgateway: 'OpenMQTTGateway',
   ttn: 'The Things Stack',
   chirpstack: 'ChirpStack',
+  homeassistant: 'Other firmware with Home Assistant discovery',
   homie: 'Homie',
   sparkplug: 'Sparkplug B',
 };

@@ -1,0 +1,137 @@
+import { convertUnit, type FieldRole } from '../../../protocol/index.ts';
+import { asObject, asText, type JsonObject, metaOf, type Report } from '../../decoder.ts';
+import { parseTemplate, type Step } from './template.ts';
+
+/* https://www.home-assistant.io/integrations/mqtt/#mqtt-discovery */
+
+/** How to take one value from the messages on a topic. */
+export interface Reader {
+  device: string;
+  /** Null if the template is unsupported. */
+  steps: Step[] | null;
+  /** The payloads for true and false. */
+  states?: string[] | undefined;
+  /** Undefined for the device's availability. */
+  field?: string | undefined;
+  unit?: string | undefined;
+  /** The metric that the field may be named after, if it is the device's main sensor of that kind. */
+  quantity?: string | undefined;
+  type?: 'number' | 'text' | undefined;
+  role?: FieldRole | undefined;
+  /** Whether the device is online only while all of its availability topics say so. */
+  needsAll?: boolean | undefined;
+}
+
+export interface Entity {
+  topic: string;
+  /** Survives a move to another discovery topic. */
+  identity: string;
+  deviceClass: string;
+  state: Reader;
+  availability: [topic: string, Reader][];
+  meta: Report['meta'];
+}
+
+// biome-ignore format: a table
+const ABBREVIATIONS = new Map(Object.entries({
+  avty: 'availability', avty_mode: 'availability_mode', avty_t: 'availability_topic', avty_tpl: 'availability_template',
+  cmps: 'components', cns: 'connections', dev: 'device', dev_cla: 'device_class', ent_cat: 'entity_category', ids: 'identifiers',
+  mdl: 'model', mf: 'manufacturer', ops: 'options', p: 'platform', pl_avail: 'payload_available', pl_not_avail: 'payload_not_available',
+  pl_off: 'payload_off', pl_on: 'payload_on', stat_cla: 'state_class', stat_off: 'state_off', stat_on: 'state_on',
+  stat_t: 'state_topic', sw: 'sw_version', t: 'topic', uniq_id: 'unique_id', unit_of_meas: 'unit_of_measurement', val_tpl: 'value_template',
+}));
+const PLATFORMS = ['sensor', 'binary_sensor', 'switch', 'number', 'select'];
+/** Other device classes have the name of our metric, or no metric. */
+const METRIC_OF_CLASS = new Map([
+  ['atmospheric_pressure', 'pressure'],
+  ['carbon_dioxide', 'co2'],
+  ['precipitation', 'rain'],
+  ['precipitation_intensity', 'rain_rate'],
+]);
+/** Mostly a temperature difference, and the pressure in a pipe rather than of the air. */
+const UNCONVERTED = ['K', 'bar', 'psi'];
+/** These share a device class with the main measurement. */
+const SECONDARY =
+  /internal|cpu|chip|dew|frost|chill|feels|index|target|set_?point|daily|today|gust|tempin|humidityin|(?:^|[_-])m(?:in|ax)/i;
+
+function expanded(json: unknown): JsonObject {
+  return Object.fromEntries(
+    Object.entries(asObject(json)).map(([key, value]) => [ABBREVIATIONS.get(key) ?? key, value]),
+  );
+}
+
+/** The entities with a state in a discovery message on `PLATFORM/[NODE/]OBJECT`, which is `path`. */
+export function entitiesOf(path: string, json: JsonObject, account: string): Entity[] {
+  const [platform, ...levels] = path.split('/');
+  const shared = expanded(json);
+  const isDevice = platform === 'device';
+  const node = isDevice || levels.length > 1 ? levels[0] : undefined;
+  const device = expanded(shared['device']);
+  const [id, mac] = [[device['identifiers']].flat()[0], [device['connections']].flat(2)[1]].map(asText);
+  // ESPHome identifies a node by its MAC address, but its other topics by its name.
+  const name = (id === mac && /^[\da-f]{12}$/.test(id ?? '') ? node : undefined) ?? id ?? mac ?? node ?? account;
+  const { meta } = metaOf({ ...device, software: device['sw_version'] });
+  const components = isDevice ? asObject(shared['components']) : { [levels.at(-1) as string]: { platform } };
+  return Object.entries(components).flatMap(([object, own]) => {
+    const config = { ...shared, ...expanded(own) };
+    const topic = topicOf(config['state_topic'], config);
+    if (topic === undefined || !PLATFORMS.includes(config['platform'] as string)) return [];
+    // An availability topic of one entity says nothing about the device.
+    const availability = availabilityOf(config, name).filter(
+      ([other]) => other !== topic && !(node && object !== node && other.includes(`/${object}/`)),
+    );
+    const identity = asText(config['unique_id']) ?? `${path}/${object}`;
+    const deviceClass = asText(config['device_class']) ?? '';
+    return { topic, identity, deviceClass, state: stateOf(config, name, object, deviceClass), availability, meta };
+  });
+}
+
+function topicOf(topic: unknown, config: JsonObject): string | undefined {
+  return asText(topic)?.replace(/^~|~$/, (tilde) => asText(config['~']) ?? tilde);
+}
+
+function stepsOf(template: unknown): Reader['steps'] {
+  return parseTemplate(asText(template) ?? '{{ value }}') ?? null;
+}
+
+/** Home Assistant compares rendered text, in which Python writes `True`. */
+export function stateText(value: unknown): string {
+  return typeof value === 'object' ? '' : String(value).toLowerCase();
+}
+
+function availabilityOf(config: JsonObject, device: string): Entity['availability'] {
+  const single = { ...config, topic: config['availability_topic'], value_template: config['availability_template'] };
+  return [config['availability'] ?? single].flat().flatMap((json) => {
+    const entry = expanded(json);
+    const topic = topicOf(entry['topic'], config);
+    const states = [entry['payload_available'] ?? 'online', entry['payload_not_available'] ?? 'offline'].map(stateText);
+    const needsAll = config['availability_mode'] === 'all';
+    return topic === undefined ? [] : [[topic, { device, steps: stepsOf(entry['value_template']), states, needsAll }]];
+  });
+}
+
+function stateOf(config: JsonObject, device: string, object: string, deviceClass: string): Reader {
+  const { platform, state_class: stateClass } = config;
+  const reader = { device, steps: stepsOf(config['value_template']) };
+  const id = platform === 'sensor' ? object : `${platform}.${object}`;
+  const marked = config['entity_category'] === 'diagnostic' ? 'diagnostic' : undefined;
+  if (platform === 'binary_sensor' || platform === 'switch') {
+    const states = ['on', 'off'].map((word) => stateText(config[`state_${word}`] ?? config[`payload_${word}`] ?? word));
+    return states[0] === 'online' ? { ...reader, states } : { ...reader, states, field: id, role: marked ?? 'state' };
+  }
+  if (deviceClass === 'enum' || config['options'] !== undefined)
+    return { ...reader, field: id, type: 'text', role: marked ?? 'state' };
+  const unit = asText(config['unit_of_measurement']);
+  const metric = /^°[CF]$/.test(unit ?? '') ? 'temperature' : (METRIC_OF_CLASS.get(deviceClass) ?? deviceClass);
+  const isKnown = unit !== undefined && !UNCONVERTED.includes(unit) && convertUnit(metric, 1, unit) !== undefined;
+  const isMain = platform === 'sensor' && !SECONDARY.test(object) && (!marked || /battery|signal/.test(metric));
+  return {
+    ...reader,
+    // The suffix gives the field its metric's unit.
+    field: isKnown && convertUnit(id, 1, unit) === undefined ? `${id}.${metric}` : id,
+    unit,
+    quantity: isKnown && isMain ? metric : undefined,
+    type: (unit ?? stateClass) || platform === 'number' ? 'number' : undefined,
+    role: marked ?? (stateClass === 'total_increasing' ? 'counter' : undefined),
+  };
+}

@@ -1,0 +1,55 @@
+import type { Declarations } from '../../declarations.ts';
+import { parseObject, type RoutedMessage } from '../../decoder.ts';
+import { entitiesOf, type Reader } from './config.ts';
+
+/*
+ * An account's declarations. Each is small and written once, since a boiler announces hundreds of values on one topic.
+ *   N/TOPIC                    the Nth reader of a topic, or false for a free slot
+ *   config/PATH                the topics that a discovery message has readers on
+ *   meta/DEVICE                the device's name and model
+ *   quantity/QUANTITY/DEVICE   the device's only sensor of that quantity, or false if it has several
+ */
+
+export type Slot = Reader & { config: string; identity?: string };
+
+export function slotsOf(topic: string, declared: Declarations): (Slot | false)[] {
+  const slots: (Slot | false)[] = [];
+  for (;;) {
+    const slot = declared.get<Slot | false>(`${slots.length}/${topic}`);
+    if (slot === undefined) return slots;
+    slots.push(slot);
+  }
+}
+
+/** Whether another decoder or a rule stores an entity's state, so that discovery must not. */
+export type IsReadElsewhere = (topic: string, reader: Reader, deviceClass: string) => boolean;
+
+/** Replaces the entities of an earlier message on this discovery topic. An empty message removes them. */
+export function declareEntities({ key, path, payload, declared }: RoutedMessage, isTaken: IsReadElsewhere): void {
+  const entities = payload.byteLength === 0 ? [] : entitiesOf(path, parseObject(payload), key);
+  const readers = new Map<string, Slot[]>();
+  const add = (topic: string, reader: Omit<Slot, 'config'>): void => {
+    // The copy has no undefined values, like a declaration that was replicated.
+    const slot: Slot = JSON.parse(JSON.stringify({ ...reader, config: path }));
+    const others = (readers.get(topic) ?? []).filter((other) => other.field || other.device !== slot.device);
+    readers.set(topic, [...others, slot]);
+  };
+  for (const { topic, identity, deviceClass, state, availability, meta } of entities) {
+    if (isTaken(topic, state, deviceClass)) continue;
+    add(topic, { ...state, identity });
+    for (const [other, reader] of availability) if (reader.steps !== null) add(other, reader);
+    if (meta !== undefined)
+      declared.set(`meta/${state.device}`, { ...declared.get<object>(`meta/${state.device}`), ...meta });
+    const sole = `quantity/${state.quantity}/${state.device}`;
+    if (state.quantity) declared.set(sole, (declared.get(sole) ?? identity) === identity && identity);
+  }
+  for (const topic of new Set([...(declared.get<string[]>(`config/${path}`) ?? []), ...readers.keys()])) {
+    const slots = slotsOf(topic, declared);
+    const waiting = [...(readers.get(topic) ?? [])];
+    const own = [...slots.keys()].filter((at) => (slots[at] as Slot).config === path);
+    const free = [...slots.keys()].filter((at) => slots[at] === false);
+    for (const at of own) declared.set(`${at}/${topic}`, waiting.shift() ?? false);
+    for (const slot of waiting) declared.set(`${free.shift() ?? slots.push(slot) - 1}/${topic}`, slot);
+  }
+  declared.set(`config/${path}`, readers.size === 0 ? undefined : [...readers.keys()]);
+}

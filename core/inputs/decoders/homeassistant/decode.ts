@@ -1,0 +1,63 @@
+import { fieldName, parsePayload, parseValue, payloadText } from '../../../protocol/index.ts';
+import type { Report, RoutedMessage } from '../../decoder.ts';
+import { type Field, reportOf } from '../../fields.ts';
+import { stateText } from './config.ts';
+import { type Slot, slotsOf } from './declare.ts';
+import { extract } from './extract.ts';
+
+/** Decodes a message on the topic `path`. Undefined if nothing announces it. */
+export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
+  const { path: topic, payload, declared } = message;
+  const slots = slotsOf(topic, declared).filter((slot) => slot !== false);
+  if (slots.length === 0) return undefined;
+  if (payload.byteLength === 0) return [];
+  const text = payloadText(payload);
+  const json = slots.some(({ steps }) => steps?.[0]?.[0] === 'value_json') ? parsePayload(payload) : undefined;
+  return [...Map.groupBy(slots, ({ device }) => device)].flatMap(([device, readers]) => {
+    const fields: Field[] = [];
+    const report: Report = { device };
+    for (const slot of readers) {
+      const { steps, field, unit, quantity, role, identity } = slot;
+      const raw = steps === null ? null : extract(steps, text, json);
+      if (raw === undefined) continue;
+      const value = raw === null ? null : typedValue(raw, slot);
+      if (field === undefined) {
+        if (typeof value === 'boolean') report.availability = availabilityOf(message, slot, value);
+        continue;
+      }
+      const isMain = quantity !== undefined && declared.get(`quantity/${quantity}/${device}`) === identity;
+      const name = isMain ? quantity : field;
+      const isText = slot.type === 'text' || undefined;
+      fields.push({ source: field, name, value: value ?? null, unit, role, isText });
+      if (steps !== null && value !== undefined) continue;
+      const reason =
+        steps === null
+          ? 'has an unsupported value_template; add a rule for its topic'
+          : 'does not fit its discovery message';
+      report.issues = [...(report.issues ?? []), { field: fieldName(name), reason }];
+    }
+    // Availability alone creates no device: only some accounts' state topics are ingested.
+    if (fields.length === 0) return report.availability && declared.get(`seen/${device}`) ? [report] : [];
+    declared.set(`seen/${device}`, true);
+    return reportOf({ ...report, meta: declared.get(`meta/${device}`) }, fields);
+  });
+}
+
+/** Undefined if the value is not of the declared type. */
+function typedValue(raw: unknown, { states, type }: Slot): unknown {
+  if (typeof raw === 'object' || Number.isNaN(raw)) return undefined;
+  if (states?.includes(stateText(raw))) return stateText(raw) === states[0];
+  if (type === 'text') return String(raw);
+  const value = parseValue(raw);
+  if (value === null) return null;
+  if (states !== undefined) return undefined;
+  if (type !== 'number') return raw;
+  // Leading zeros make no identifier here.
+  return typeof value === 'number' ? raw : /^0\d{1,14}$/.test(String(raw)) ? Number(raw) : undefined;
+}
+
+function availabilityOf({ path, recent }: RoutedMessage, slot: Slot, isOnline: boolean): Report['availability'] {
+  const others = (recent.get<string[]>(slot.device) ?? []).filter((topic) => topic !== path);
+  recent.set(slot.device, isOnline ? others : [...others, path]);
+  return isOnline && !(slot.needsAll && others.length > 0) ? 'online' : 'offline';
+}

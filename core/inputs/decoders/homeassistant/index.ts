@@ -1,0 +1,21 @@
+import type { Descriptor } from '../../descriptor.ts';
+
+export const homeAssistant: Descriptor<'homeassistant'> = {
+  name: 'homeassistant',
+  title: 'Home Assistant discovery',
+  // State topics are not listed, since these messages name them. zigbee2mqtt and Lattice itself need no discovery.
+  topics: [
+    /^homeassistant\/(?<path>(?:device|sensor|binary_sensor|switch|number|select)\/(?!0x[\da-f]{16}\/|lattice_)(?<key>[^/]+)(?:\/[^/]+)?)\/config$/,
+  ],
+  // See ../../discovery.ts, which needs the other decoders' topics.
+  decode: () => [],
+  publish: ['%u/#', 'homeassistant/#'],
+  subscribe: ['%u/#', 'homeassistant/status'],
+  place: "Enter the login in the firmware's MQTT settings, with",
+  settings: ({ address, username }) => [
+    `Server: ${address}`,
+    `Base topic: ${username}`,
+    'Home Assistant discovery: on, with the prefix homeassistant',
+  ],
+  isHub: true,
+};

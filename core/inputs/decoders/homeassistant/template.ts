@@ -1,0 +1,161 @@
+/*
+ * Recognizes the common forms of `value_template` (https://www.home-assistant.io/docs/configuration/templating/). A template is
+ * never run: it is reduced to a list of steps that lead from the payload to one value, and anything else is unsupported.
+ * Defaults and `else` branches for a missing value are dropped, because they are not measurements.
+ */
+
+export type Literal = string | number | boolean | null;
+export type Step = readonly [operation: string, ...operands: Literal[]];
+
+/** A constant, a value taken from the payload, or a test that such values are present. */
+interface Term {
+  constant?: Literal;
+  steps?: Step[];
+  present?: Step[][];
+}
+
+const LENGTH_MAX = 1_024;
+const TOKEN = /\d+(?:\.\d+)?|\w+|'[^'\\]*'|"[^"\\]*"|[=!<>]=|\S/g;
+const OUTPUT = /^\{\{-?([^\0]*?)-?\}\}$/;
+const TAG = /\{%-?([^%]*?)-?%\}/;
+const KEYWORDS = new Map<string, Literal>(Object.entries({ true: true, false: false, none: null }));
+const COMPARISONS = ['==', '!=', '<', '>', '<=', '>='];
+
+/** Undefined if the template is unsupported. */
+export function parseTemplate(template: string): Step[] | undefined {
+  if (template.length > LENGTH_MAX) return undefined;
+  try {
+    const parts = template.split(TAG).map((part) => part.trim());
+    if (parts.length === 1) return body(parts[0]).steps;
+    const [before, condition = '', then, ...rest] = parts;
+    const hasElse = rest[0] === 'else';
+    if (before !== '' || !/^if\b/.test(condition) || rest.slice(hasElse ? 2 : 0).join() !== 'endif,') return undefined;
+    return choice(expression(condition.slice(2)), body(then), hasElse ? body(rest[1]) : undefined).steps;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+function unsupported(): never {
+  throw new SyntaxError('unsupported template');
+}
+
+function body(text = ''): Term {
+  const inner = OUTPUT.exec(text)?.[1];
+  if (inner !== undefined) return expression(inner);
+  return text.includes('{') ? unsupported() : { constant: text };
+}
+
+function followedBy({ steps }: Term, ...step: Step): Term {
+  return { steps: [...(steps ?? unsupported()), step] };
+}
+
+function constantOf({ constant }: Term): Literal {
+  return constant === undefined ? unsupported() : constant;
+}
+
+function choice(condition: Term, then: Term, otherwise: Term = { constant: null }): Term {
+  const fallback = constantOf(otherwise);
+  if (condition.present === undefined) return followedBy(condition, 'choose', constantOf(then), fallback);
+  // The test adds nothing if the value cannot be reached without what it tests.
+  const isImplied = (steps: Step[]): boolean =>
+    JSON.stringify(steps) === JSON.stringify(then.steps?.slice(0, steps.length));
+  return condition.present.every(isImplied) ? then : unsupported();
+}
+
+function arithmetic(left: Term, operator: string, right: Term): Term {
+  const isSwapped = left.steps === undefined;
+  const operand = constantOf(isSwapped ? left : right);
+  if (typeof operand !== 'number' || (isSwapped && operator === '/')) unsupported();
+  if (!isSwapped) return followedBy(left, operator, operand);
+  return operator === '-' ? followedBy(followedBy(right, '*', -1), '+', operand) : followedBy(right, operator, operand);
+}
+
+function filtered(term: Term, name: string, operands: Literal[]): Term {
+  const [first = 0] = operands;
+  if (operands.length > 1) unsupported();
+  if (['default', 'd', 'is_defined'].includes(name)) return term.steps ? term : unsupported();
+  if (name === 'multiply') return arithmetic(filtered(term, 'float', []), '*', { constant: first });
+  if (name === 'round' && !/^\d$/.test(JSON.stringify(first))) unsupported();
+  // In `x / 10 | round(1)` the filter applies to the constant.
+  if (Number.isInteger(term.constant) && ['float', 'int', 'round'].includes(name)) return term;
+  if (name === 'round') return followedBy(term, name, first);
+  return ['float', 'int', 'abs', 'lower', 'upper'].includes(name) ? followedBy(term, name) : unsupported();
+}
+
+/** Recursive descent, with Jinja's precedence. */
+function expression(text: string): Term {
+  const tokens: string[] = text.match(TOKEN) ?? [];
+  const next = (): string => tokens.shift() ?? unsupported();
+  const accept = (...words: string[]): boolean =>
+    words.every((word, at) => tokens[at] === word) && tokens.splice(0, words.length).length > 0;
+  const closedBy = <T>(result: T, bracket: string): T => (accept(bracket) ? result : unsupported());
+
+  function conditional(): Term {
+    const then = conjunction();
+    return accept('if') ? choice(conjunction(), then, accept('else') ? conditional() : undefined) : then;
+  }
+
+  function conjunction(): Term {
+    const left = comparison();
+    if (!accept('and')) return left;
+    return { present: [...(left.present ?? unsupported()), ...(conjunction().present ?? unsupported())] };
+  }
+
+  function comparison(): Term {
+    if (accept('not')) return followedBy(comparison(), 'choose', false, true);
+    const left = sum();
+    if (accept('is', 'defined') || accept('is', 'not', 'none') || accept('is', 'not', 'None'))
+      return { present: [left.steps ?? unsupported()] };
+    if (accept('in')) return { present: [followedBy(sum(), 'at', constantOf(left)).steps as Step[]] };
+    return COMPARISONS.includes(tokens[0] ?? '') ? followedBy(left, next(), constantOf(sum())) : left;
+  }
+
+  function binary(operators: string[], operand: () => Term): Term {
+    let term = operand();
+    while (operators.includes(tokens[0] ?? '')) term = arithmetic(term, next(), operand());
+    return term;
+  }
+  const sum = (): Term => binary(['+', '-'], () => binary(['*', '/'], postfix));
+
+  /** A `default=` argument is left out. */
+  function operands(): Literal[] {
+    const list: Literal[] = [];
+    while (!accept(')')) {
+      if (accept('default', '=')) constantOf(primary());
+      else list.push(constantOf(primary()));
+      accept(',');
+    }
+    return list;
+  }
+
+  function postfix(): Term {
+    for (let term = primary(); ; ) {
+      if (accept('.', 'get', '(')) term = followedBy(term, 'at', operands()[0] ?? unsupported());
+      else if (accept('.', 'split', '(')) term = followedBy(term, 'split', closedBy(constantOf(primary()), ')'));
+      else if (accept('.')) term = followedBy(term, 'at', /^\w+$/.exec(next())?.[0] ?? unsupported());
+      else if (accept('[')) term = followedBy(term, 'at', closedBy(constantOf(primary()), ']'));
+      else if (accept('|')) term = filtered(term, next(), accept('(') ? operands() : []);
+      else return term;
+    }
+  }
+
+  function primary(): Term {
+    if (accept('{', '}')) return { constant: null };
+    if (accept('(')) return closedBy(conditional(), ')');
+    const token = next();
+    if (token === 'value' || token === 'value_json') return { steps: [[token]] };
+    if (/^(?:float|int)$/.test(token) && accept('(')) return closedBy(followedBy(conditional(), token), ')');
+    if (/^['"]./s.test(token)) return { constant: token.slice(1, -1) };
+    const number = token === '-' ? -Number(next()) : Number(token);
+    return {
+      constant: Number.isFinite(number)
+        ? number
+        : constantOf({ constant: KEYWORDS.get(token.toLowerCase()) as Literal }),
+    };
+  }
+
+  const term = conditional();
+  return tokens.length === 0 ? term : unsupported();
+}

@@ -1,0 +1,73 @@
+import type { InputMessage } from '../protocol/index.ts';
+import type { InputsConfig } from './config.ts';
+import type { Report, RoutedMessage } from './decoder.ts';
+import { declareEntities } from './decoders/homeassistant/declare.ts';
+import { decodeAnnounced } from './decoders/homeassistant/decode.ts';
+import { compilePattern } from './pattern.ts';
+import { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
+
+/*
+ * Home Assistant discovery, beside the other inputs. Rules and built-in decoders keep their topics. The exceptions are patterns
+ * that unrelated firmware matches by accident: ESPHome's states, and availability such as `NAME/status`.
+ */
+
+/** Lattice's own topics, and busy ones that hold no announced state: zigbee2mqtt's log and discovery, and ESPHome's log. */
+const UNANNOUNCED = /^(?:\$|mesh\/v1\/|zigbee2mqtt\/|homeassistant\/\w+\/0x[\da-f]{16}\/.*config$)|\/debug$/;
+const AVAILABILITY_PATHS = ['status', 'online', 'LWT'];
+
+/** The topics of discovery messages; none if the input is off. */
+export function discoveryFilters({ disabled, aliases }: InputsConfig): string[] {
+  if (disabled.includes('homeassistant')) return [];
+  const prefixes = ['homeassistant', ...Object.keys(aliases).filter((prefix) => aliases[prefix] === 'homeassistant')];
+  return prefixes.flatMap((prefix) => [`${prefix}/+/+/config`, `${prefix}/+/+/+/config`]);
+}
+
+/** Whether brokers ingest the topic for an account that may publish discovery messages. */
+export function isAnnounceable(topic: string, routeOf: InputRouter): boolean {
+  return !UNANNOUNCED.test(topic) && routeOf(topic)?.input !== 'rule';
+}
+
+export const isAvailability = ({ input, captures }: InputRoute): boolean =>
+  input !== 'rule' && AVAILABILITY_PATHS.includes(captures['path'] ?? '');
+
+/** Undefined leaves the message to its route, if any. `scopeOf` gives the declarations of the message's account. */
+export type Discovery = (
+  message: InputMessage,
+  route: InputRoute | undefined,
+  scopeOf: (message: InputMessage, input: string, key: string) => Pick<RoutedMessage, 'declared' | 'recent'>,
+) => Report[] | undefined;
+
+export function createDiscovery(config: InputsConfig): Discovery | undefined {
+  if (config.disabled.includes('homeassistant')) return undefined;
+  // Discovery must not bring back what the user turned off.
+  const ownerOf = createInputRouter({ ...config, disabled: [] });
+  const ignored = config.rules.filter(({ format }) => format === 'ignore').map(({ topic }) => compilePattern(topic));
+  return (received, route, scopeOf) => {
+    const { topic, payload, receivedMs, account } = received;
+    const isConfig = route?.input === 'homeassistant';
+    if (route !== undefined && !isConfig && route.input !== 'esphome' && !isAvailability(route)) return undefined;
+    if (route === undefined && ignored.some((pattern) => pattern.test(topic))) return [];
+    const path = isConfig ? (route.captures['path'] as string) : topic;
+    const message = {
+      key: account,
+      path,
+      captures: {},
+      payload,
+      receivedMs,
+      ...scopeOf(received, 'homeassistant', account),
+    };
+    if (!isConfig) return decodeAnnounced(message);
+    declareEntities(message, (stateTopic, { steps, unit }, deviceClass) => {
+      const owner = ownerOf(stateTopic);
+      if (owner === undefined || isAvailability(owner)) return UNANNOUNCED.test(stateTopic);
+      if (owner.input !== 'esphome') return true;
+      scopeOf(received, 'esphome', owner.key).declared.set(
+        owner.captures['path'] as string,
+        unit && [unit, deviceClass],
+      );
+      // ESPHome has no templates.
+      return steps?.length === 1 && steps[0]?.[0] === 'value';
+    });
+    return [];
+  };
+}
