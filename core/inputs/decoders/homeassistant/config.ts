@@ -1,6 +1,7 @@
 import { convertUnit, type FieldRole } from '../../../protocol/index.ts';
 import { asObject, asText, type JsonObject, metaOf, type Report } from '../../decoder.ts';
-import { parseTemplate, type Step } from './template.ts';
+import type { Step } from './extract.ts';
+import { parseTemplate } from './template.ts';
 
 /* https://www.home-assistant.io/integrations/mqtt/#mqtt-discovery */
 

@@ -1,5 +1,7 @@
 import { isObject, parseValue } from '../../../protocol/index.ts';
-import type { Literal, Step } from './template.ts';
+
+export type Literal = string | number | boolean | null;
+export type Step = readonly [operation: string, ...operands: Literal[]];
 
 /** Follows a template's steps. Undefined if the payload lacks the value; NaN if a step does not fit it. */
 export function extract(steps: readonly Step[], text: string, json: unknown): unknown {

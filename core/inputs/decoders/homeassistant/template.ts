@@ -1,11 +1,10 @@
+import { extract, type Literal, type Step } from './extract.ts';
+
 /*
  * Recognizes the common forms of `value_template` (https://www.home-assistant.io/docs/configuration/templating/). A template is
  * never run: it is reduced to a list of steps that lead from the payload to one value, and anything else is unsupported.
  * Defaults and `else` branches for a missing value are dropped, because they are not measurements.
  */
-
-export type Literal = string | number | boolean | null;
-export type Step = readonly [operation: string, ...operands: Literal[]];
 
 /** A constant, a value taken from the payload, or a test that such values are present. */
 interface Term {
@@ -18,6 +17,8 @@ const LENGTH_MAX = 1_024;
 const TOKEN = /\d+(?:\.\d+)?|\w+|'[^'\\]*'|"[^"\\]*"|[=!<>]=|\S/g;
 const OUTPUT = /^\{\{-?([^\0]*?)-?\}\}$/;
 const TAG = /\{%-?([^%]*?)-?%\}/;
+/** A default that repeats the entity's last state. */
+const LAST_STATE = /\bthis\.state\b|\bstates\([^()]*\)/g;
 const KEYWORDS = new Map<string, Literal>(Object.entries({ true: true, false: false, none: null }));
 const COMPARISONS = ['==', '!=', '<', '>', '<=', '>='];
 
@@ -25,7 +26,10 @@ const COMPARISONS = ['==', '!=', '<', '>', '<=', '>='];
 export function parseTemplate(template: string): Step[] | undefined {
   if (template.length > LENGTH_MAX) return undefined;
   try {
-    const parts = template.split(TAG).map((part) => part.trim());
+    const parts = template
+      .replace(LAST_STATE, 'none')
+      .split(TAG)
+      .map((part) => part.trim());
     if (parts.length === 1) return body(parts[0]).steps;
     const [before, condition = '', then, ...rest] = parts;
     const hasElse = rest[0] === 'else';
@@ -67,15 +71,18 @@ function choice(condition: Term, then: Term, otherwise: Term = { constant: null 
 function arithmetic(left: Term, operator: string, right: Term): Term {
   const isSwapped = left.steps === undefined;
   const operand = constantOf(isSwapped ? left : right);
-  if (typeof operand !== 'number' || (isSwapped && operator === '/')) unsupported();
+  if (typeof operand !== 'number' || !Number.isFinite(operand)) unsupported();
+  if (isSwapped && typeof right.constant === 'number')
+    return { constant: extract([['value_json'], [operator, right.constant]], '', operand) as number };
+  if (isSwapped && operator === '/') unsupported();
   if (!isSwapped) return followedBy(left, operator, operand);
   return operator === '-' ? followedBy(followedBy(right, '*', -1), '+', operand) : followedBy(right, operator, operand);
 }
 
 function filtered(term: Term, name: string, operands: Literal[]): Term {
   const [first = 0] = operands;
-  if (operands.length > 1) unsupported();
   if (['default', 'd', 'is_defined'].includes(name)) return term.steps ? term : unsupported();
+  if (operands.length > 1) unsupported();
   if (name === 'multiply') return arithmetic(filtered(term, 'float', []), '*', { constant: first });
   if (name === 'round' && !/^\d$/.test(JSON.stringify(first))) unsupported();
   // In `x / 10 | round(1)` the filter applies to the constant.

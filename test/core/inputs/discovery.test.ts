@@ -1,0 +1,103 @@
+import { expect, test } from 'vitest';
+import { createInputRouter, discoveryFilters, inputsSchema } from '../../../core/inputs/index.ts';
+import { decoder, summary } from './support.ts';
+
+function account(config: Parameters<typeof decoder>[0] = {}) {
+  const decode = decoder(config);
+  const send = (topic: string, payload: unknown, name = 'hub') => decode(topic, payload, { account: name });
+  const announce = (entity: string, json: object) => send(`homeassistant/${entity}/config`, json);
+  return { send, announce };
+}
+
+test('reads the name, roles and payloads that a device declares', () => {
+  const { send, announce } = account();
+  const shared = { stat_t: 'hub/data', dev: { ids: ['b1'] } };
+  announce('sensor/n/starts', {
+    ...shared,
+    val_tpl: '{{value_json.s}}',
+    stat_cla: 'total_increasing',
+    dev: { ids: 'b1', name: 'Boiler' },
+  });
+  announce('sensor/n/free', { ...shared, val_tpl: '{{value_json.f}}', ent_cat: 'diagnostic', unit_of_meas: 'kB' });
+  announce('switch/n/pump', { ...shared, val_tpl: '{{value_json.p}}', pl_on: 'go', stat_on: 0, stat_off: 1 });
+  announce('number/n/limit', { ...shared, val_tpl: '{{value_json.l}}' });
+  expect(send('hub/data', { s: 7, f: 'low', p: 0, l: '05' })).toMatchObject([
+    {
+      device: 'b1',
+      meta: { name: 'Boiler' },
+      reading: {
+        metrics: { starts: 7, 'switch.pump': true, 'number.limit': 5 },
+        roles: { starts: 'counter', free: 'diagnostic', 'switch.pump': 'state' },
+        issues: [{ field: 'free' }],
+      },
+    },
+  ]);
+});
+
+test("follows a device's availability, but not that of one value", () => {
+  const { send, announce } = account();
+  const avty = [
+    { t: '~/data', val_tpl: "{{ 'online' if value_json.t > 0 else 'offline' }}" },
+    { t: '~/status' },
+    { t: '~/link', val_tpl: '{{ value_json.up }}', pl_avail: true, pl_not_avail: false },
+  ];
+  announce('sensor/d/t', { '~': 'hub', stat_t: '~/data', val_tpl: '{{ value_json.t }}', avty, avty_mode: 'all' });
+  expect(send('hub/data', { t: 0 })[0]?.availability).toBeUndefined();
+  const messages = [
+    ['hub/status', 'offline'],
+    ['hub/link', { up: true }],
+    ['hub/status', 'online'],
+  ] as const;
+  expect(messages.flatMap(([topic, payload]) => summary(send(topic, payload)))).toEqual([
+    ['d', 'offline'],
+    ['d', 'offline'],
+    ['d', 'online'],
+  ]);
+});
+
+test("applies an account's discovery to its own messages only", () => {
+  const { send, announce } = account();
+  announce('sensor/d/t', { stat_t: 'other/t' });
+  announce('sensor/d/u', { stat_t: 'other/sensor/u/state', unit_of_meas: '°F', dev_cla: 'temperature' });
+  expect(send('other/t', 1, 'other')).toEqual([]);
+  expect(send('homeassistant/sensor/d/t/config', '', 'other')).toEqual([]);
+  expect(summary(send('other/sensor/u/state', 50, 'other'))).toEqual([['other', { u: 50 }]]);
+  expect(summary(send('other/t', 1))).toEqual([['d', { t: 1 }]]);
+});
+
+test('follows an entity to another topic, and removes one component', () => {
+  const { send, announce } = account();
+  announce('device/d', { cmps: { a: { p: 'sensor', stat_t: 'x/a' }, b: { p: 'sensor', stat_t: 'x/b' } } });
+  announce('device/d', { cmps: { a: { p: 'sensor', stat_t: 'x/c' }, b: { p: 'sensor' } } });
+  expect(['x/a', 'x/b', 'x/c'].flatMap((topic) => summary(send(topic, 1)))).toEqual([['d', { a: 1 }]]);
+});
+
+test('leaves alone what a rule reads or ignores, and a decoder that is off', () => {
+  const rules = [
+    { topic: 'x/ruled', format: 'value', device: 'r', metric: 'v' },
+    { topic: 'x/ignored', format: 'ignore' },
+  ] as const;
+  const { send, announce } = account({ rules: [...rules], disabled: ['tasmota'] });
+  const stored = ['x/ruled', 'x/ignored', 'tele/p/SENSOR'].flatMap((topic, at) => {
+    announce(`sensor/d/e${at}`, { stat_t: topic });
+    return summary(send(topic, 1));
+  });
+  expect(stored).toEqual([['r', { v: 1 }]]);
+});
+
+test("does not read Lattice's own discovery", () => {
+  const topics = ['homeassistant/device/lattice_home_d/config', 'homeassistant/sensor/lattice_home_d/t/config'];
+  expect(topics.filter(createInputRouter(inputsSchema.parse({})))).toEqual([]);
+});
+
+test('can be turned off, or given another prefix', () => {
+  expect(discoveryFilters(inputsSchema.parse({ disabled: ['homeassistant'] }))).toEqual([]);
+  const off = account({ disabled: ['homeassistant'] });
+  off.announce('sensor/a/t', { stat_t: 'a/sensor/t/state', unit_of_meas: '°F', dev_cla: 'temperature' });
+  expect(summary(off.send('a/sensor/t/state', 50))).toEqual([['a', { temperature: 10 }]]);
+  const aliases = { ha: 'homeassistant' };
+  expect(discoveryFilters(inputsSchema.parse({ aliases }))).toContain('ha/+/+/config');
+  const { send } = account({ aliases });
+  send('ha/sensor/d/t/config', { stat_t: 'ha/sensor/d/t/state' });
+  expect(summary(send('ha/sensor/d/t/state', 1))).toEqual([['d', { t: 1 }]]);
+});
