@@ -35,7 +35,7 @@ export function isUnsafeInteger(text: string): boolean {
 
 /** As JSON.parse, but an unsafe integer becomes a string. */
 export function parseJsonExactly(text: string): unknown {
-  if (!/[:,[\s-]\d{16}/.test(text)) return JSON.parse(text);
+  if (!/(?:^|[:,[\s-])\d{16}/.test(text)) return JSON.parse(text);
   return JSON.parse(text, (_key, value: unknown, { source = '' }: { source?: string } = {}) =>
     isUnsafeInteger(source) ? source : value,
   );
