@@ -1,3 +1,4 @@
+import { oneLine } from '../command/output.ts';
 import { LatticeError } from '../errors/index.ts';
 import {
   type DecodeOptions,
@@ -9,6 +10,8 @@ import {
   storedMetrics,
 } from '../protocol/index.ts';
 import type { InputsConfig } from './config.ts';
+import { asObject, tryParse } from './decoder.ts';
+import { entitiesOf } from './decoders/homeassistant/config.ts';
 import { createInputRouter, type InputRouter } from './router.ts';
 
 export type DecodeFault = Pick<LatticeError, 'code' | 'message'>;
@@ -42,13 +45,18 @@ export function explainMessage(
   decoding: DecodeOptions & { inputsConfig: InputsConfig },
 ): Explanation {
   const { topic, receivedMs } = message;
-  const input = inputNameOf(createInputRouter(decoding.inputsConfig), topic);
+  const routeOf = createInputRouter(decoding.inputsConfig);
+  const input = inputNameOf(routeOf, topic);
   const ignored = (reason: string): Explanation => ({ outcome: 'ignored', input, reason, devices: [] });
   if (input === undefined) {
-    return ignored('No decoder or rule reads this topic. To store it, add a rule to settings.yaml (docs/devices.md).');
+    return ignored(
+      'No decoder or rule reads this topic, unless its device announces it by discovery. To store it, add a rule to settings.yaml (docs/devices.md).',
+    );
   }
   try {
     const updates = decodeMessage(message, decoding);
+    if (input === 'homeassistant')
+      return ignored(announcementOf(routeOf(topic)?.captures['path'] ?? '', message.payload));
     if (updates.length === 0) return ignored(`The input "${input}" finds no reading in this message.`);
     const devices = updates.map((update) => deviceResult(update, receivedMs));
     return { outcome: devices.some(({ error }) => error) ? 'rejected' : 'accepted', input, devices };
@@ -56,6 +64,14 @@ export function explainMessage(
     if (!(error instanceof LatticeError)) throw error;
     return { outcome: 'rejected', input, error: faultOf(error), devices: [] };
   }
+}
+
+function announcementOf(path: string, payload: Uint8Array): string {
+  const list = entitiesOf(path, asObject(tryParse(payload)), '').map(
+    ({ topic, state }) =>
+      `${state.field ?? 'availability'} on ${topic}${state.steps ? '' : ' (unsupported value_template)'}`,
+  );
+  return oneLine(`A discovery message holds no reading. This one announces ${list.join(', ') || 'no state'}.`, 2_000);
 }
 
 function faultOf({ code, message }: LatticeError): DecodeFault {

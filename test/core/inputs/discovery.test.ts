@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { createInputRouter, discoveryFilters, inputsSchema } from '../../../core/inputs/index.ts';
+import {
+  createInputRouter,
+  createInputs,
+  discoveryFilters,
+  explainMessage,
+  inputsSchema,
+} from '../../../core/inputs/index.ts';
 import { decoder, summary } from './support.ts';
 
 function account(config: Parameters<typeof decoder>[0] = {}) {
@@ -83,6 +89,19 @@ test('leaves alone what a rule reads or ignores, and a decoder that is off', () 
     return summary(send(topic, 1));
   });
   expect(stored).toEqual([['r', { v: 1 }]]);
+});
+
+test('explains a discovery message', () => {
+  const inputsConfig = inputsSchema.parse({});
+  const payload = Buffer.from('{"stat_t":"a/b","val_tpl":"{{ now() }}"}');
+  const message = { topic: 'homeassistant/sensor/d/t/config', payload, receivedMs: 0, account: '' };
+  const { reason } = explainMessage(message, {
+    site: 'home',
+    timeZone: 'UTC',
+    inputsConfig,
+    inputs: createInputs(inputsConfig),
+  });
+  expect(reason).toContain('announces t on a/b (unsupported value_template)');
 });
 
 test("does not read Lattice's own discovery", () => {
