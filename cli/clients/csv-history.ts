@@ -16,7 +16,9 @@ export async function* csvHistory(
   const { report } = file;
   const { devices, batches } = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
   if (options.device !== undefined && devices.filter(Boolean).length > 1) {
-    throw report.error(`--device would merge the rows of ${devices.length} devices; omit it`);
+    throw report.error(
+      `--device would merge the rows of ${devices.length} devices (${devices.slice(0, 3).join(', ')}); omit it, or --drop their column`,
+    );
   }
   const fileName = file.reopen === undefined ? 'csv' : basename(report.name).replace(/\.\w+(\.gz)?$/i, '');
   const ids = new Map(devices.map((name) => [name, deviceId(options.device ?? (name || fileName))]));

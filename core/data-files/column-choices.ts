@@ -36,6 +36,14 @@ export class ColumnChoices {
     return { name: last('rename'), unit: last('unit'), isDropped: last('drop') !== undefined };
   }
 
+  /** Unlike `of`, this leaves the column's other options unused. */
+  isDropped(column: string): boolean {
+    const isNamed = this.#given.some(
+      (each) => each.option === 'drop' && comparable(each.column) === comparable(column),
+    );
+    return isNamed && this.of(column).isDropped;
+  }
+
   /** Throws FILE_INVALID if an option names a column that `of` was never asked for. */
   checkUsed(available: readonly string[]): void {
     const unused = this.#given.find(({ isUsed }) => !isUsed);

@@ -19,7 +19,7 @@ const QUANTITIES = Object.entries({
   humidity: 'hum(?:i|id|idity|idite|edad)?|r ?h|hr|r f|(?:luft)?feucht(?:e|igkeit)|(?:lucht)?vochtigheid',
   co2: 'co ?2|carbon dioxide|kohlendioxid|dioxyde de carbone|dioxido de carbono',
   pm25: 'pm ?2 ?5', pm10: 'pm ?10(?: 0)?', pm1: 'pm ?1(?: 0)?', tvoc: 't?voc', uv_index: 'uv ?index|uvi',
-  pressure: '(?:(?:baro\\w*|atm\\w*) )?(?:press?(?:ure)?|pres?sion(?: atm\\w*)?)|baro(?:meter)?|bp|(?:luft)?druck|luchtdruk',
+  pressure: '(?:(?:baro\\w*|atm\\w*) )?(?:press(?:ure)?|(?<=abs )pres|pres?sion(?: atm\\w*)?)|baro(?:meter)?|bp|(?:luft)?druck|luchtdruk',
   wind_gust: '(?:wind ?)?(?:gusts?(?: speed)?|boen?)|rafales?|rachas?',
   wind_direction: 'wind ?dir(?:ection)?|windrichtung|direction du vent|direccion del viento',
   wind_speed: 'wind(?: ?speed|geschwindigkeit)?|ws|(?:vitesse du )?vent|(?:velocidad del )?viento',

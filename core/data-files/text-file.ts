@@ -54,9 +54,9 @@ export async function headOf(file: TextFile, count: number, isLast = (_line: str
   return head.flat().slice(0, count);
 }
 
-/** Two passes over a file, to be made in order. A pipe is kept in memory for the second. */
-export function twoPasses({ lines, reopen, report }: TextFile): [LineBatches, LineBatches | string[][]] {
-  if (reopen !== undefined) return [lines, reopen()];
+/** The first pass over a file, and a function that starts a later one. A pipe is kept in memory for those. */
+export function passesOf({ lines, reopen, report }: TextFile): [LineBatches, () => LineBatches | string[][]] {
+  if (reopen !== undefined) return [lines, reopen];
   const kept: string[][] = [];
   async function* keep(): LineBatches {
     let characters = 0;
@@ -68,5 +68,5 @@ export function twoPasses({ lines, reopen, report }: TextFile): [LineBatches, Li
       yield batch;
     }
   }
-  return [keep(), kept];
+  return [keep(), () => kept];
 }

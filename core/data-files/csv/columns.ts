@@ -1,42 +1,102 @@
 import type { FileOptions } from '../options.ts';
+import { standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
 import { findColumn, HEADINGS, keyOf, namedColumn } from './headings.ts';
 import type { Layout } from './layout.ts';
+import { isUnit } from './numbers.ts';
+import { cellAt } from './records.ts';
 
 /** The role of each column. */
 export interface Columns {
   /** One column; a date and a time of day; or year, month, day and so on. Empty if time is ignored. */
   time: number[];
-  device: number | undefined;
-  /** Set for the long format, where each row holds one metric. */
-  long: { metric: number; value: number; unit: number | undefined } | undefined;
+  /** Whether the time is a period, whose start counts. */
+  isPeriod: boolean;
+  /** The columns whose cells together name the device. */
+  device: number[];
+  /** Likewise for the metric, in the long format, where each row holds one. */
+  metric: number[];
+  /** The long format's values, and a column of units. */
+  value: number | undefined;
+  unit: number | undefined;
+  /** Set for an InfluxDB 2 export with tags. Includes the measurement. */
+  influxTags: number[] | undefined;
+  dropped: number[];
+  /** Whether a device column was found by its cells. */
+  isSplit?: true;
 }
 
+/** The end of `2026-03-01 00:00 to 01:00`. A dash without spaces is left to `periodOf`, since it may start an offset. */
+const PERIOD_END =
+  /(?<=\d:\d\d.{0,12}|\d[-./]\d+[-./]\d+)(?: (?:to|until|bis|au?|à|tot|[-–~/](?= \d+[-./]| \d+:.*$)) |\/(?=\d{4}-))\d.*$/;
+const CLOCK_END = /(?<=(?:^| )\d\d?:\d\d)[-–]\d\d?:\d\d$/;
 const DATE_PARTS = [/^(month|mo|mm)$/, /^(day|dy|dd)$/, /^(hour|hr|hh)$/, /^(minute|min|mn|mm)$/, /^(second|sec|ss)$/];
 
 /** Throws FILE_INVALID if a named or required column is absent. */
-export function findColumns(layout: Layout, options: FileOptions, needsTime: boolean, report: FileReport): Columns {
-  const { headings } = layout;
-  const available = `available: ${headings.join(', ')}`;
-  const named = (name: string | undefined): number | undefined => {
-    if (name === undefined) return undefined;
-    const column = namedColumn(headings, name);
-    if (column === undefined) throw report.error(`no column "${name}"; ${available}`);
-    return column;
-  };
-  const time = needsTime ? timeColumns(layout, named(options.timeColumn)) : [];
-  if (needsTime && time.length === 0)
+export function findColumns(
+  layout: Layout,
+  options: FileOptions & { needsTime: boolean; dropped: number[] },
+  report: FileReport,
+): Columns {
+  const available = `available: ${layout.headings.join(', ')}`;
+  const isFlux = layout.headings.includes('result') && layout.headings.includes('table');
+  const isUnused = (heading: string, at: number): boolean =>
+    options.dropped.includes(at) || (isFlux && /^(?:|result|table|_start|_stop)$/.test(heading));
+  const headings = layout.headings.map((heading, at) => (isUnused(heading, at) ? '' : heading));
+  const named = (name: string | undefined): number[] | undefined =>
+    (name !== undefined && headings.includes(name) ? [name] : name?.split(','))?.map((each) => {
+      const column = namedColumn(headings, each);
+      if (column === undefined) throw report.error(`no column "${each}"; ${available}`);
+      return column;
+    });
+  const found = (keys: readonly string[]): number[] => [findColumn(headings, keys) ?? []].flat();
+  const sample = layout.sample.map(({ cells }) => cells);
+  const periods = [...headings.keys()].filter((at) => isPeriodColumn(sample.map((cells) => cellAt(cells, at))));
+  const starts = sample.map((cells) => cells.map((cell, at) => (periods.includes(at) ? startOf(cell) : cell)));
+  const chosen = options.timeColumn === undefined ? undefined : namedColumn(layout.headings, options.timeColumn);
+  const time = options.needsTime ? timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]) : [];
+  if (options.needsTime && time.length === 0)
     throw report.error(`no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`);
-  const device = named(options.deviceColumn) ?? findColumn(headings, HEADINGS.device);
-  const [metric, value, unit] = [HEADINGS.metric, HEADINGS.value, HEADINGS.unit].map((keys) =>
-    findColumn(headings, keys),
+  const device = named(options.deviceColumn) ?? found(HEADINGS.device);
+  const hasUnits = (at: number): boolean => sample.every((cells) => !cells[at] || isUnit(standardUnit(cells[at])));
+  const isLong = found(HEADINGS.value).length > 0;
+  const metric = named(options.metricColumn) ?? found(HEADINGS.metric).filter((at) => isLong && !device.includes(at));
+  // Home Assistant names InfluxDB measurements after their unit.
+  const units = [
+    ...found(HEADINGS.unit),
+    ...(metric.length > 0 ? found(['name', 'measurement']).filter(hasUnits) : []),
+  ];
+  const isOpen = (at: number): boolean => !time.includes(at) && !device.includes(at) && !metric.includes(at);
+  const [value] = [...found(HEADINGS.value), ...found(HEADINGS.amount)].filter(isOpen);
+  const tags = [...headings.keys()].filter(
+    (at) => /^(?!_|$)|^_measurement$/.test(headings[at] ?? '') && !time.includes(at),
   );
-  const isLong = metric !== undefined && value !== undefined && metric !== device;
-  return { time, device, long: isLong ? { metric, value, unit } : undefined };
+  const isInflux = headings[metric[0] ?? -1] === '_field' && tags.some((at) => headings[at] !== '_measurement');
+  return {
+    time,
+    isPeriod: time.some((at) => periods.includes(at)),
+    device,
+    metric,
+    value,
+    unit: units.find((at) => isOpen(at) && (metric.length > 0 || sample.some((cells) => isUnit(cells[at] ?? '')))),
+    influxTags: isInflux && !options.keepNames ? tags : undefined,
+    dropped: [...headings.keys()].filter((at) => isUnused(layout.headings[at] ?? '', at)),
+  };
 }
 
-function timeColumns({ headings, sample }: Layout, chosen: number | undefined): number[] {
+/** In 00:00-01:00, the end differs from row to row, as an offset does not. */
+function isPeriodColumn(cells: readonly string[]): boolean {
+  const [first = '', second = ''] = cells;
+  if (first.length < 100 && PERIOD_END.test(first)) return true;
+  return CLOCK_END.test(first) && CLOCK_END.test(second) && first.slice(-5) !== second.slice(-5);
+}
+
+function startOf(cell: string): string {
+  return cell.length < 100 ? cell.replace(PERIOD_END, '').replace(CLOCK_END, '') : cell;
+}
+
+function timeColumns(headings: string[], sample: string[][], chosen: number | undefined): number[] {
   const where = (test: (cell: string) => boolean): number[] =>
     [...headings.keys()].filter((column) => sample.filter((row) => test(row[column] ?? '')).length * 2 > sample.length);
   const isTitled = (column: number): boolean => HEADINGS.time.includes(keyOf(headings[column] ?? ''));
@@ -66,7 +126,8 @@ function timeColumns({ headings, sample }: Layout, chosen: number | undefined): 
 }
 
 /** The timestamp of a row as one text. */
-export function timeText(cells: readonly string[], { time }: Columns): string {
+export function timeText(row: readonly string[], { time, isPeriod }: Columns): string {
+  const cells = isPeriod ? row.map(startOf) : row;
   if (time.length === 1) return cells[time[0] as number] ?? '';
   if (time.length === 2) {
     const day = cells[time[0] as number];

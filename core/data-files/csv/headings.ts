@@ -8,7 +8,9 @@ export const HEADINGS = {
   device: 'device deviceid devicename sensorid stationid stationsid station nodeid moteid'.split(' '),
   metric: 'entityid statisticid field series metric valuetype parameter variable'.split(' '),
   value: ['value', 'state'],
-  unit: ['unit', 'units', 'unitofmeasurement'],
+  /** These hold the values only once another column is known to name the metric. */
+  amount: 'volume reading usage consumption amount result val wert messwert verbrauch valeur valor waarde'.split(' '),
+  unit: 'unit units unitofmeasurement uom einheit unité unidad eenheid'.split(' '),
   year: ['year', 'yyyy', 'yy', 'yr'],
 } as const;
 

@@ -1,9 +1,10 @@
 import type { FileOptions } from '../options.ts';
+import { standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
 import { findColumn, HEADINGS, namedColumn } from './headings.ts';
 import { isUnit, parseNumber } from './numbers.ts';
-import { type CsvRecord, sampleRecords } from './records.ts';
+import { type CsvRecord, cellAt, sampleRecords } from './records.ts';
 
 /** The header must lie within this many lines. */
 export const HEAD_LINES = 500;
@@ -11,6 +12,9 @@ const COLUMNS_MAX = 1_000;
 /** A comma also occurs inside the cells of other dialects, and a space inside those of all. */
 const SEPARATORS = ['\t', ';', '|', ',', ' '];
 const VALUE_WORD = /^(?:nan?|n\/a|null|true|false|on|off|)$/i;
+/** The row in which Campbell and SMA loggers say how each column was sampled. */
+const SAMPLING_WORD = /^(?:Smp|Avg|Min|Max|Tot|Std|WVc|TM[nx]|SM[nxM]|Analog|Counter|Status|)$/;
+const UNIX_TIME = /^1\d{9}(?:\d{3}){0,3}(?:\.\d+)?$/;
 
 export interface Layout {
   separator: string;
@@ -20,7 +24,7 @@ export interface Layout {
   /** The last line that is not data. */
   headerEnd: number;
   /** The first rows of data. */
-  sample: string[][];
+  sample: CsvRecord[];
 }
 
 /** Rows of text, and the rows of data that follow them. */
@@ -43,7 +47,8 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     const records = sampleRecords(lines, separator);
     return blocksOf(records, namesTime).map((block) => {
       const rows = block.text.filter(
-        (row, at) => !isUnitRow(row) || (block.text[at - 1]?.cells.length ?? 0) < row.cells.length,
+        (row, at) =>
+          !(isUnitRow(row) || isSamplingRow(row)) || (block.text[at - 1]?.cells.length ?? 0) < row.cells.length,
       );
       const header = best(block.data.length > 0 ? rows.reverse() : rows, (row) => [
         namesTime(row),
@@ -57,10 +62,14 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     ({ separator, header, data }) => {
       const isTable = header.cells.length > 1 && data.some(({ width }) => width > 1);
       // The first of several tables wins, since the reader checks the later headers against it.
-      const size = namesTime(header) ? [0, 0] : [header.cells.length, data.length];
+      const isDated = data[0]?.cells.some(parseDate) ?? false;
+      const size = namesTime(header) ? [0, 0, 0] : [header.cells.length, isDated, data.length];
       return [isTable && separator !== ' ', isTable, namesTime(header), ...size];
     },
   );
+  const isTable = found !== undefined && found.header.cells.length > 1 && found.data.length > 0;
+  const unheaded = isTable ? undefined : unheadedLayout(lines, given === undefined ? SEPARATORS : [given], report);
+  if (unheaded !== undefined) return unheaded;
   const hasData = found !== undefined && found.records.at(-1) !== found.header;
   if (!hasData) throw report.error('no header row with rows of data below it');
   const { separator, header, records, text, data } = found;
@@ -68,23 +77,54 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     throw report.error(`no header row was found; add one, or set ${report.option('separator', 'CHARACTER')}`);
   }
   if (header.cells.length > COLUMNS_MAX) throw report.error(`the table exceeds the limit of ${COLUMNS_MAX} columns`);
-  for (const { line, cells } of records.slice(0, records.indexOf(header))) {
-    report.warn('skipped text above the header', line, cells.join(separator));
-  }
-  const below = text[text.indexOf(header) + 1];
-  const unitRow = below !== undefined && isUnitRow(below) ? below : undefined;
+  const above = records.slice(0, records.indexOf(header));
+  for (const { line, cells } of above) report.warn('skipped text above the header', line, cells.join(separator));
+  const below = data.length === 0 ? [] : text.slice(text.indexOf(header) + 1);
+  const unitRow = below.find(isUnitRow);
+  const subheader = below.find((row) => row.cells[0] === '' && row !== unitRow && !isSamplingRow(row));
+  const last = below.findLast((row) => row === unitRow || row === subheader || isSamplingRow(row));
+  const headings = subheader ? grouped(subheader.cells, [header], true) : grouped(header.cells, above, false);
+  // SMA has the date format there.
+  headings[0] ||= cellAt(unitRow?.cells ?? [], 0);
   return {
     separator,
-    headings: header.cells.map((cell) =>
+    headings: headings.map((cell) =>
       cell
         .replace(/^#\s*(?=\S)/, '')
         .replace(/\s+/g, ' ')
         .normalize(),
     ),
     units: unitRow?.cells.map(bareUnit).map((unit) => (isUnit(unit) ? unit : '')) ?? [],
-    headerEnd: (unitRow ?? header).line,
-    sample: data.map(({ cells }) => cells),
+    headerEnd: (last ?? header).line,
+    sample: data,
   };
+}
+
+/** Numbers the columns of a file whose first row already has a timestamp. */
+function unheadedLayout(lines: readonly string[], separators: string[], report: FileReport): Layout | undefined {
+  for (const separator of separators) {
+    const sample = sampleRecords(lines, separator).filter(({ cells }) => !cells[0]?.startsWith('#'));
+    const { cells = [], width = 0, line = 1 } = sample[0] ?? {};
+    const time = cells.findIndex((cell) => UNIX_TIME.test(cell) || parseDate(cell));
+    if (time < 0 || width < 2 || width > COLUMNS_MAX) continue;
+    const option = report.option('rename', 'column2=temperature');
+    report.warn(`no header row, so the columns are numbered; ${option} names one`);
+    const headings = Array.from({ length: width }, (_, at) => (at === time ? 'time' : `column${at + 1}`));
+    return { separator, headings, units: [], headerEnd: line - 1, sample };
+  }
+  return undefined;
+}
+
+/** Prefixes equal headings, or else all, with their group from a row above. A merged cell fills only its first column. */
+function grouped(headings: readonly string[], above: readonly CsvRecord[], isAlways: boolean): string[] {
+  const groupOf = ({ cells }: CsvRecord, at: number): string => cells.slice(0, at + 1).findLast(Boolean) ?? '';
+  return headings.map((heading, at) => {
+    const equal = [...headings.keys()].filter((other) => headings[other] === heading).slice(0, 2);
+    const isDistinct = (row: CsvRecord): boolean =>
+      row.cells[0] === '' && equal.length > 1 && new Set(equal.map((other) => groupOf(row, other))).size > 1;
+    const row = isAlways ? above[0] : above.findLast(isDistinct);
+    return row === undefined ? heading : `${groupOf(row, at)} ${heading}`.trim();
+  });
 }
 
 function blocksOf(records: readonly CsvRecord[], namesTime: (record: CsvRecord) => boolean): Block[] {
@@ -103,12 +143,17 @@ function blocksOf(records: readonly CsvRecord[], namesTime: (record: CsvRecord) 
 }
 
 function bareUnit(cell: string): string {
-  return cell.replace(/^[([](.*)[)\]]$/, '$1').normalize('NFKC');
+  return standardUnit(cell.replace(/^[([](.*)[)\]]$/, '$1').normalize('NFKC'));
+}
+
+function isSamplingRow({ cells }: CsvRecord): boolean {
+  return cells[0] === '' && cells.every((cell) => SAMPLING_WORD.test(cell));
 }
 
 /** Single letters do not count: V, A and h are also headings. */
 function isUnitRow({ cells }: CsvRecord): boolean {
   const units = cells.filter((cell) => !/^[a-z]$/i.test(cell) && isUnit(bareUnit(cell)));
+  if (cells[0] === 'TS' && cells[1] === 'RN') return true;
   return units.length > 0 && findColumn(cells, ['time', 'timestamp', 'date', 'datetime']) === undefined;
 }
 

@@ -17,6 +17,10 @@ const RECORD_BYTES_MAX = 1024 ** 2;
 /** Within RECORD_BYTES_MAX in any script. */
 const SIMPLE_LENGTH_MAX = RECORD_BYTES_MAX / 4;
 
+export function cellAt(cells: readonly string[], column: number | undefined): string {
+  return column === undefined || column >= cells.length ? '' : (cells[column] as string);
+}
+
 /** The records of a file's first lines, as far as this separator can parse them. */
 export function sampleRecords(lines: readonly string[], separator: string): CsvRecord[] {
   const text = textOf(lines, separator);

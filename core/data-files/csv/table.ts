@@ -1,20 +1,24 @@
-import { fieldName, isMetricName, isTimeZone, type MetricValue } from '../../protocol/index.ts';
+import type { MetricValue } from '../../protocol/index.ts';
+import { ColumnChoices } from '../column-choices.ts';
+import { recognize } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
-import { headOf, type TextFile, twoPasses } from '../text-file.ts';
+import { headOf, type LineBatches, passesOf, type TextFile } from '../text-file.ts';
 import { type Columns, findColumns, timeText } from './columns.ts';
+import { fieldNames } from './field-names.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { parseNumber } from './numbers.ts';
-import { type CsvRecord, readRecords } from './records.ts';
+import { type CsvRecord, cellAt, readRecords } from './records.ts';
+import { type Series, seriesReader } from './series.ts';
+import { SeriesFinder } from './series-finder.ts';
 import { TimeColumn, type TimeOptions } from './time-column.ts';
 import { ValueColumn } from './value-column.ts';
 
 /** Half of the fields that the store allows in one measurement by default. */
 const METRICS_MAX = 500;
 const DEVICES_MAX = 100_000;
-const RESERVED = new Set(['ts', 'seq', 'boot', 'tq', 'time', 'site', 'device', '_field', '_measurement']);
 
 export interface TableOptions extends TimeOptions {
-  /** For a replay: no text, the device column is ordinary, `Temperature` keeps its case, and time needs `timeColumn`. */
+  /** For a replay: no text, the device column is ordinary, headings keep their names, and time needs `timeColumn`. */
   isReplay?: boolean;
 }
 
@@ -42,19 +46,32 @@ export interface Table {
 
 /**
  * Reads CSV in two streaming passes. The first settles the formats from the whole file, so an ambiguous file is refused
- * (FILE_INVALID) before any row is used. Everything that is skipped goes to the file's report.
+ * (FILE_INVALID) before any row is used. It is repeated if it finds a column that identifies series, unless the first
+ * rows already show that. Everything that is skipped goes to the file's report.
  */
 export async function readTable(file: TextFile, options: TableOptions): Promise<Table> {
   const { report } = file;
-  if (!isTimeZone(options.timeZone ?? 'UTC'))
-    throw report.error(`unknown time zone "${options.timeZone}"; an example is Europe/Berlin`);
   const layout = findLayout(await headOf(file, HEAD_LINES), options, report);
-  const reader = new RowReader(layout, options, report);
-  const [first, second] = twoPasses(file);
+  const choices = new ColumnChoices(options, report);
+  const dropped = [...layout.headings.keys()].filter((at) => choices.isDropped(cellAt(layout.headings, at)));
+  const needsTime = !options.isReplay || options.timeColumn !== undefined;
+  const keepNames = options.keepNames || options.isReplay;
+  const settings = { ...options, keepNames, needsTime, dropped };
+  const [first, again] = passesOf(file);
+  let columns = findColumns(layout, settings, report);
+  let reader: RowReader;
   let rowCount = 0;
-  for await (const records of readRecords(first, layout, report)) {
-    for (const record of records) reader.survey(record);
-    rowCount += records.length;
+  for (let lines: LineBatches | string[][] | undefined; ; ) {
+    reader = new RowReader(layout, columns, settings, choices, report);
+    rowCount = 0;
+    for await (const records of lines === undefined ? [layout.sample] : readRecords(lines, layout, report)) {
+      for (const record of records) reader.survey(record);
+      rowCount += records.length;
+    }
+    const split = reader.finder?.split();
+    if (split === undefined && lines !== undefined) break;
+    columns = split ?? columns;
+    lines = lines === undefined ? (split === undefined ? first : undefined) : again();
   }
   // Lazy, so that a caller's warnings and the reader's come in file order.
   function* rowsOf(records: readonly CsvRecord[]): Generator<TableRow> {
@@ -65,7 +82,7 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
   }
   async function* batches(): AsyncGenerator<Iterable<TableRow>> {
     let left = rowCount;
-    for await (const records of readRecords(second, layout, report)) {
+    for await (const records of readRecords(again(), layout, report)) {
       yield rowsOf(records.slice(0, left));
       const appended = records[left];
       if (appended !== undefined) return report.skip('rows that were appended during the read', appended.line);
@@ -80,76 +97,94 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
 
 class RowReader {
   readonly devices = new Set<string>();
+  readonly finder: SeriesFinder | undefined;
+  readonly #seriesOf: (cells: readonly string[]) => Series;
+  readonly #choices: ColumnChoices;
   readonly #layout: Layout;
   readonly #options: TableOptions;
   readonly #report: FileReport;
   readonly #columns: Columns;
   readonly #time: TimeColumn | undefined;
   readonly #valueColumns: number[];
+  readonly #unused: number[];
   readonly #missing: Set<string | number>;
   readonly #values: ValueColumn[] = [];
   /** By series, then by column number. */
   readonly #bySeries = new Map<string, ValueColumn[]>();
-  readonly #names = new Map<ValueColumn, string>();
+  #names = new Map<ValueColumn, string>();
+  /** The column that the column of units describes. */
+  readonly #unitOwner: number | undefined;
 
-  constructor(layout: Layout, options: TableOptions, report: FileReport) {
-    const { isReplay, timeColumn, missing = [] } = options;
-    const { headings } = layout;
+  constructor(layout: Layout, columns: Columns, options: TableOptions, choices: ColumnChoices, report: FileReport) {
+    const { isReplay, oneSeries, missing = [] } = options;
+    const { headings, sample } = layout;
+    const { time, device, metric, value, unit, dropped, influxTags } = columns;
     this.#layout = layout;
+    this.#columns = columns;
     this.#options = options;
+    this.#choices = choices;
     this.#report = report;
     this.#missing = new Set(missing.flatMap((text) => [text, numberOf(text) ?? text]));
-    this.#columns = findColumns(layout, options, !isReplay || timeColumn !== undefined, report);
-    const { time, device, long } = this.#columns;
     this.#time =
       time.length === 0 ? undefined : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
-    const special = [...time, isReplay ? undefined : device, long?.metric, long?.unit];
-    // Home Assistant adds a column for each attribute of a thermostat; other long tables add only tags.
-    const hasAttributes = long === undefined || /entity/i.test(headings[long.metric] ?? '');
-    this.#valueColumns = [...headings.keys()].filter((at) => {
-      if (special.includes(at)) return false;
-      const isValue = headings[at] !== '' && (hasAttributes || at === long.value);
-      if (!isValue)
-        report.warn(
-          headings[at]
-            ? `skipped column "${headings[at]}": it is not the value column`
-            : `skipped column ${at + 1}: it has no heading`,
-        );
-      return isValue;
-    });
-    if (long === undefined) for (const at of this.#valueColumns) this.#addColumn(at, '');
+    this.#seriesOf = seriesReader(headings, columns);
+    this.finder = isReplay || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns);
+    const isLong = metric.length > 0 && value !== undefined;
+    const before = (unit ?? 0) - 1;
+    this.#unitOwner = isLong ? value : recognize(headings[before] ?? '') && before;
+    const special = [
+      time,
+      isReplay ? [] : device,
+      metric,
+      dropped,
+      influxTags ?? [],
+      isLong ? (unit ?? []) : [],
+    ].flat();
+    // Home Assistant adds a column for each attribute of a thermostat; other long tables add tags, and sometimes a cost.
+    const isEntity = /entity/i.test(cellAt(headings, metric[0])) && !headings.includes('domain');
+    const isMeasured = (at: number): boolean => sample.some(({ cells }) => /^\W?\d+[.,]\d+$/.test(cellAt(cells, at)));
+    const others = [...headings.keys()].filter((at) => !special.includes(at));
+    this.#valueColumns = others.filter(
+      (at) => headings[at] !== '' && (!isLong || isEntity || at === value || isMeasured(at)),
+    );
+    this.#unused = others.filter((at) => !this.#valueColumns.includes(at));
+    if (metric.length === 0) for (const at of this.#valueColumns) this.#addColumn(at, '');
   }
 
   survey(record: CsvRecord): void {
     const { cells, line } = record;
     if (this.#isHeader(record) || this.#problemOf(cells) !== undefined) return;
-    this.#time?.survey(timeText(cells, this.#columns), line);
-    this.devices.add(cellAt(cells, this.#columns.device));
-    if (this.devices.size > DEVICES_MAX)
+    const position = this.#time?.survey(timeText(cells, this.#columns), line);
+    const series = this.#seriesOf(cells);
+    if (this.devices.add(series.device).size > DEVICES_MAX)
       throw this.#report.error(`the table exceeds the limit of ${DEVICES_MAX} devices`, line);
-    this.#eachValue(cells, (column, cell, unit) => column.survey(cell, unit, line));
+    if (position !== undefined) this.finder?.survey(cells, series.key, position);
+    this.#eachValue(cells, series, (column, cell, unit) => column.survey(cell, unit, line));
   }
 
   /** Returns the names of the metrics. */
   settle(): string[] {
     const report = this.#report;
-    const { decimal, isReplay } = this.#options;
-    if (this.devices.size === 0) {
-      const [cells = []] = this.#layout.sample;
-      throw report.error(`no usable row; the first is ${this.#problemOf(cells) ?? 'empty'}`);
-    }
+    const { decimal, isReplay = false, keepNames = false } = this.#options;
+    const { headings, sample } = this.#layout;
+    for (const at of this.#unused)
+      report.warn(
+        headings[at]
+          ? `skipped column "${headings[at]}": it is not the value column`
+          : `skipped column ${at + 1}: it has no heading`,
+      );
+    if (this.devices.size === 0)
+      throw report.error(`no usable row; the first is ${this.#problemOf(sample[0]?.cells ?? []) ?? 'empty'}`);
+    this.#choices.checkUsed(this.#values.map(({ label }) => label));
     this.#time?.settle();
-    const columns = this.#values;
+    this.finder?.check(report);
+    const columns = this.#values.filter(({ choice }) => !choice.isDropped);
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
-    for (const column of columns) column.settle(marks, decimal, !isReplay);
-    for (const column of columns) {
-      const skip = (reason: string): void => report.warn(`skipped column "${column.label}": ${reason}`);
-      if (RESERVED.has(column.label)) skip('the name is reserved');
-      else if (column.type === 'empty') skip('it has no values');
-      else if (column.type === 'text' && isReplay) skip('it is not numeric');
-      else this.#names.set(column, this.#nameOf(column, columns));
-    }
-    if (this.#names.size === 0) throw report.error(`no numeric column among ${this.#layout.headings.join(', ')}`);
+    for (const column of columns) column.settle(marks, { decimal, keepsText: !isReplay, keepsName: keepNames });
+    for (const role of ['device', 'metric'] as const)
+      for (const at of this.#columns[role]) report.mapping.push({ from: cellAt(headings, at), to: `(${role})` });
+    this.#names = fieldNames(columns, isReplay, report);
+    if (this.#names.size === 0) throw report.error(`no numeric column among ${headings.join(', ')}`);
     return [...this.#names.values()];
   }
 
@@ -160,22 +195,20 @@ class RowReader {
     const skip = (what: string): undefined => void report.skip(what, line, cells.join(this.#layout.separator));
     const problem = this.#problemOf(cells);
     if (problem !== undefined) return skip(problem);
-    const device = cellAt(cells, this.#columns.device);
-    const series = cellAt(cells, this.#columns.long?.metric);
-    const timeNs =
-      this.#time === undefined
-        ? 0n
-        : this.#time.read(timeText(cells, this.#columns), series === '' ? device : `${device}\n${series}`);
+    const series = this.#seriesOf(cells);
+    if (series.isAttribute)
+      return void report.warn('skipped an attribute of a Home Assistant entity', line, series.metric);
+    const timeNs = this.#time === undefined ? 0n : this.#time.read(timeText(cells, this.#columns), series.key);
     if (timeNs === undefined) return skip('a row without a valid timestamp');
     if (record.width < this.#layout.headings.length) report.warn('the row is shorter than the header', line);
     const values: TableRow['values'] = {};
-    this.#eachValue(cells, (column, cell, unit) => {
+    this.#eachValue(cells, series, (column, cell, unit) => {
       const name = this.#names.get(column);
       const value = name === undefined ? undefined : column.read(cell, unit, line);
       if (name !== undefined && value !== undefined) values[name] = value;
     });
     if (Object.keys(values).length === 0) report.warn('the row has no values', line);
-    return { line, timeNs, device, series, values };
+    return { line, timeNs, device: series.device, series: series.metric, values };
   }
 
   /** Loggers repeat the header after a restart. A different header would silently change the meaning of the columns. */
@@ -189,24 +222,27 @@ class RowReader {
   }
 
   #problemOf(cells: readonly string[]): string | undefined {
-    const { long } = this.#columns;
+    const { metric, unit } = this.#columns;
     if (cells.length > this.#layout.headings.length)
       return 'a row with more cells than the header, as an unquoted decimal comma causes';
     if (this.#layout.separator === ' ' && cells.length < this.#layout.headings.length)
       return 'a row with a gap in an unknown column';
-    if (long !== undefined && !cells[long.metric]) return 'a row without a metric name';
+    if (metric.length > 0 && metric[0] !== unit && !cells[metric[0] as number]) return 'a row without a metric name';
     return undefined;
   }
 
-  #eachValue(cells: readonly string[], use: (column: ValueColumn, cell: string, unit: string) => void): void {
-    const { long } = this.#columns;
-    const series = cellAt(cells, long?.metric);
-    const columns = this.#bySeries.get(series);
+  #eachValue(
+    cells: readonly string[],
+    series: Series,
+    use: (column: ValueColumn, cell: string, unit: string) => void,
+  ): void {
+    if (series.isAttribute) return;
+    const columns = this.#bySeries.get(series.metric);
     for (const at of this.#valueColumns) {
       const cell = cells[at];
       if (!cell || (this.#missing.size > 0 && this.#missing.has(numberOf(cell) ?? cell))) continue;
-      const unit = at === long?.value ? cellAt(cells, long.unit).normalize('NFKC') : cellAt(this.#layout.units, at);
-      use(columns?.[at] ?? this.#addColumn(at, series), cell, unit);
+      const stated = at === this.#unitOwner && (series.unit || cellAt(cells, this.#columns.unit).normalize('NFKC'));
+      use(columns?.[at] ?? this.#addColumn(at, series.metric), cell, stated || cellAt(this.#layout.units, at));
     }
   }
 
@@ -214,33 +250,18 @@ class RowReader {
     const columns = this.#bySeries.get(series) ?? [];
     if (this.#values.length >= METRICS_MAX)
       throw this.#report.error(`the table exceeds the limit of ${METRICS_MAX} metrics`);
-    const heading = at === this.#columns.long?.value ? '' : cellAt(this.#layout.headings, at);
-    const column = new ValueColumn([series, heading].filter(Boolean).join('.'), this.#report);
+    const heading = cellAt(this.#layout.headings, at);
+    const isValue = series !== '' && at === this.#columns.value;
+    const label = isValue ? series : [series, heading].filter(Boolean).join('.');
+    const { name, unit, isDropped } = this.#choices.of(label);
+    // In the long format, the unit may be stated for the whole column of values, in its heading or by the user.
+    const stated = unit ?? (isValue ? this.#choices.of(heading).unit : undefined);
+    const column = new ValueColumn(label, heading, { name, unit: stated, isDropped }, this.#report);
     columns[at] = column;
     this.#bySeries.set(series, columns);
     this.#values.push(column);
     return column;
   }
-
-  /** A known quantity gets its name from the metric table, and any other column its heading. Two never share a name. */
-  #nameOf(column: ValueColumn, all: readonly ValueColumn[]): string {
-    const { label, metric } = column;
-    // The store's text fields end in _text, and a field has one type.
-    const typed = label.replace(/(?<=.)_text$/, column.type === 'text' ? '' : '_text_value');
-    const wanted = fieldName(this.#options.isReplay && isMetricName(label) ? label : (metric ?? typed));
-    const taken = new Set([
-      ...this.#names.values(),
-      ...all.map((other) => other.label).filter((other) => other !== label),
-    ]);
-    let name = wanted;
-    for (let number = 2; taken.has(name); number++) name = fieldName(`${wanted}_${number}`);
-    if (name !== wanted) this.#report.warn(`column "${label}" was named ${name}, because ${wanted} is taken`);
-    return name;
-  }
-}
-
-function cellAt(cells: readonly string[], column: number | undefined): string {
-  return column === undefined || column >= cells.length ? '' : (cells[column] as string);
 }
 
 /** Lets the placeholder -200 match -200,0. */

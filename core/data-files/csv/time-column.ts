@@ -1,4 +1,4 @@
-import { zonedToUtcMs } from '../../protocol/index.ts';
+import { isTimeZone, zonedToUtcMs } from '../../protocol/index.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
 import type { FileReport } from '../report.ts';
 import { type DateCell, type DateOrder, parseDate, zoneOffsetMs } from './dates.ts';
@@ -8,7 +8,9 @@ const NUMBER = /^(-?\d{1,20})(?:[.,](\d+))?(e\+?\d\d?)?$/i;
 const SERIAL = { min: 30_000, max: 60_000, unixEpoch: 25_569 };
 /** 1973; anything smaller is an elapsed time. */
 const EPOCH_S_MIN = 1e8;
-const DAY_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const FIXED_ZONE = /^(?:UTC|GMT)?[+-](?:0?\d|1[0-4])(?::?[0-5]\d)?$/i;
 
 type Kind = 'date' | 'epoch' | 'serial' | 'elapsed';
 
@@ -41,6 +43,10 @@ export class TimeColumn {
   /** The first cell of each sort; `dmy` and `mdy` fit that order and not the other. */
   readonly #first: Partial<Record<'any' | 'ambiguous' | 'dmy' | 'mdy', Example>> = {};
   readonly #lastMs = new Map<string, number>();
+  /** By day since 1970: whether the clocks go forward around it. */
+  readonly #isShortDay = new Map<number, boolean>();
+  /** The local times of those days. */
+  readonly #nearGaps = new Map<string, Example>();
   /** The zone of the previous cell. */
   #zone = { text: '', offsetMs: undefined as number | undefined };
   #stepMs = 0;
@@ -53,12 +59,19 @@ export class TimeColumn {
 
   constructor(heading: string, options: TimeOptions, report: FileReport) {
     this.#heading = heading;
-    this.#headingZone = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?/i.exec(heading)?.[0].trim() ?? '';
+    const { timeZone = 'UTC' } = options;
+    const fixed = FIXED_ZONE.exec(timeZone)?.[0];
+    if (fixed === undefined && !isTimeZone(timeZone))
+      throw report.error(`unknown time zone "${timeZone}"; examples are Europe/Berlin and UTC+01:00`);
+    // (CET) often means local time, but (CEST) is one offset.
+    const stated = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=\()(?:[ECMP]DT|CEST|MESZ)(?=\))/i.exec(heading);
+    this.#headingZone = stated?.[0].trim() ?? fixed ?? '';
     this.#options = options;
     this.#report = report;
   }
 
-  survey(text: string, line: number): void {
+  /** Returns a number that orders the cells, or undefined if this one is invalid. */
+  survey(text: string, line: number): number | undefined {
     this.#first.any ??= { line, text };
     const value = numberOf(text);
     const date = parseDate(text);
@@ -67,17 +80,21 @@ export class TimeColumn {
       if (date !== undefined) this.#counts.compact++;
       this.#hasFractions ||= !Number.isInteger(value);
     } else if (date !== undefined) this.#surveyDate(date, { line, text });
-    else return;
-    const position = value ?? firstOf(date as DateCell);
+    else return undefined;
+    const position = value ?? this.#positionOf(date as DateCell);
     this.#direction += Math.sign(position - (this.#previous ?? position));
     this.#previous = position;
+    if (value !== undefined || date?.zone !== '' || this.#headingZone !== '') return position;
+    for (const order in date.localMs) this.#surveyLocal(date.localMs[order as DateOrder] as number, text, line);
+    return position;
   }
 
   /** Throws FILE_INVALID, naming the option that resolves an ambiguity. */
   settle(): void {
     this.#kind = this.#settledKind();
-    const { dateFormat } = this.#options;
+    const { dateFormat, allowsElapsed } = this.#options;
     this.#order = dateFormat === undefined || dateFormat === 'serial' ? this.#provenOrder() : dateFormat;
+    if (!allowsElapsed) this.#checkGaps();
   }
 
   /** Nanoseconds since 1970, or undefined if the cell is invalid. The rows of one `series` are assumed to be in order. */
@@ -112,6 +129,58 @@ export class TimeColumn {
     if (this.#first.ambiguous === undefined && new Set(Object.values(localMs)).size > 1)
       this.#first.ambiguous = example;
     if ('dmy' in localMs !== 'mdy' in localMs) this.#first['dmy' in localMs ? 'dmy' : 'mdy'] ??= example;
+  }
+
+  #positionOf({ localMs, fractionNs, zone }: DateCell): number {
+    const { dateFormat } = this.#options;
+    const likely = this.#fits.mdy > this.#fits.dmy ? localMs.mdy : localMs.dmy;
+    const chosen = dateFormat === undefined || dateFormat === 'serial' ? likely : localMs[dateFormat];
+    const ms = localMs.certain ?? chosen ?? localMs.mdy ?? localMs.dmy ?? (localMs.ymd as number);
+    return ms + fractionNs / 1e6 - (zone === '' ? 0 : (this.#offsetMs(zone) ?? 0));
+  }
+
+  #utcMs(localMs: number): number {
+    return zonedToUtcMs(localMs, this.#options.timeZone ?? this.#options.defaultTimeZone);
+  }
+
+  #surveyLocal(localMs: number, text: string, line: number): void {
+    const day = Math.floor(localMs / DAY_MS);
+    let isShort = this.#isShortDay.get(day);
+    if (isShort === undefined) {
+      isShort = this.#utcMs((day + 1) * DAY_MS + HOUR_MS) - this.#utcMs(day * DAY_MS - HOUR_MS) < DAY_MS + 2 * HOUR_MS;
+      this.#isShortDay.set(day, isShort);
+    }
+    if (isShort && !this.#nearGaps.has(text)) this.#nearGaps.set(text, { line, text });
+  }
+
+  /** A time that daylight saving skips is read as an hour later, where it must not meet the rows of that hour. */
+  #checkGaps(): void {
+    const times = [...this.#nearGaps.values()].map((example) => {
+      const { localMs } = parseDate(example.text) as DateCell;
+      return { ...example, ms: localMs.certain ?? localMs[this.#order] ?? 0 };
+    });
+    const isSkipped = (ms: number): boolean =>
+      [HOUR_MS, HOUR_MS / 2].some((gap) => this.#utcMs(ms + gap) === this.#utcMs(ms));
+    const skipped = times.filter(({ ms }) => isSkipped(ms));
+    const latest = new Map<number, number>();
+    for (const { ms } of skipped)
+      latest.set(Math.floor(ms / DAY_MS), Math.max(ms, latest.get(Math.floor(ms / DAY_MS)) ?? 0));
+    const zone = this.#options.timeZone ?? this.#options.defaultTimeZone;
+    for (const { ms } of times) {
+      const skippedMs = latest.get(Math.floor(ms / DAY_MS));
+      if (skippedMs === undefined || ms <= skippedMs || this.#utcMs(ms) > this.#utcMs(skippedMs)) continue;
+      const { text, line } = skipped.find((each) => skippedMs - each.ms < HOUR_MS && each.ms <= skippedMs) as Example;
+      const minutes = (skippedMs - this.#utcMs(skippedMs)) / 60_000;
+      const parts = [minutes / 60, minutes % 60].map((part) => String(Math.trunc(Math.abs(part))).padStart(2, '0'));
+      const offset = `${minutes < 0 ? '-' : '+'}${parts.join(':')}`;
+      const option = this.#report.option('timeZone', `UTC${offset}`);
+      throw this.#report.error(
+        `"${text}" did not exist in ${zone}; if the logger stays on standard time, set ${option}`,
+        line,
+      );
+    }
+    for (const { line, text } of skipped)
+      this.#report.warn(`this time did not exist in ${zone}, and was read as standard time`, line, text);
   }
 
   #settledKind(): Kind {
@@ -157,6 +226,12 @@ export class TimeColumn {
     // Locales that write 01.03.2026 put the day first.
     if (orders.length === 1 || ambiguous === undefined || /^\d+\. ?\d+\. ?\d{4}/.test(ambiguous.text))
       return orders[0] as DateOrder;
+    const stated = /dd?\W(?:mm?)\Wyy/i.test(this.#heading)
+      ? 'dmy'
+      : /mm?\Wdd?\Wyy/i.test(this.#heading)
+        ? 'mdy'
+        : 'ymd';
+    if (orders.includes(stated) && /yy\W|\Wyy/i.test(this.#heading)) return stated;
     throw report.error(`the date "${ambiguous.text}" is ambiguous; set ${choice(orders)}`, ambiguous.line);
   }
 
@@ -190,10 +265,6 @@ export class TimeColumn {
     this.#lastMs.set(series, instantMs);
     return instantMs;
   }
-}
-
-function firstOf({ localMs }: DateCell): number {
-  return localMs.certain ?? localMs.dmy ?? localMs.mdy ?? (localMs.ymd as number);
 }
 
 function numberOf(text: string): number | undefined {

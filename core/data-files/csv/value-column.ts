@@ -1,5 +1,7 @@
-import { convertUnit, type MetricValue, metricOf, parseValue } from '../../protocol/index.ts';
+import { type Converter, converterOf, type MetricValue, metricOf, parseValue } from '../../protocol/index.ts';
+import type { ColumnChoice } from '../column-choices.ts';
 import type { DecimalMark } from '../options.ts';
+import { type Quantity, quantityOf, recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { splitUnit } from './headings.ts';
 import { type NumberCell, parseFormatted, parsePlain, provenMark, rescale } from './numbers.ts';
@@ -9,27 +11,42 @@ const IDENTIFIER = /^(?:0\d{2,}|\d{16,})$/;
 const PLACEHOLDER = /^(?:-999+|999+[.,]9+)(?:[.,][09]+)?$/;
 /** As spreadsheets and people write them. */
 const BOOLEAN = /^(?:(yes|wahr|vrai|verdadero)|no|falsch|faux|falso)$/i;
+/** As displays and loggers show a missing value. */
+const NO_VALUE = /^(?:-+[.,:]-+|[*–—]+|n\.? ?[acv]\.?|k\. ?a\.|no ?data|missing)(?: ?[°%].*)?$/i;
+/** No such quantity can be -999. */
+const BOUNDED = /(?:temperature|dew_point|humidity|moisture|co2|rain|wind_\w+)$/;
 const UNITS_MAX = 16;
+
+interface Settings {
+  decimal: DecimalMark | undefined;
+  keepsText: boolean;
+  keepsName: boolean;
+}
 
 /** Reads one metric in two passes: `survey` every cell, `settle` on a type, decimal mark and unit, then `read` every cell. */
 export class ValueColumn {
   readonly label: string;
   /** The decimal marks that its numbers prove. */
   readonly marks = new Set<DecimalMark>();
-  /** Its name in the metric table, if it is a known quantity in a convertible unit. */
-  metric: string | undefined;
+  /** Set if it is a known quantity in a convertible unit. */
+  quantity: Quantity | undefined;
+  /** Whether the label is that metric's own name. */
+  isExact = false;
+  readonly choice: ColumnChoice;
   type: 'number' | 'text' | 'empty' = 'empty';
   readonly #report: FileReport;
-  readonly #headingUnit: string;
+  #headingUnit: string;
+  readonly #converters = new Map<string, Converter | undefined>();
   readonly #units = new Set<string>();
   readonly #counts = { numbers: 0, booleans: 0, texts: 0, identifiers: 0 };
   #ambiguous: { line: number; cell: string } | undefined;
   #mark: DecimalMark = 'point';
   #unit = '';
 
-  constructor(label: string, report: FileReport) {
+  constructor(label: string, heading: string, choice: ColumnChoice, report: FileReport) {
     this.label = label;
-    this.#headingUnit = splitUnit(label).unit;
+    this.choice = choice;
+    this.#headingUnit = splitUnit(label).unit || splitUnit(heading).unit;
     this.#report = report;
   }
 
@@ -50,24 +67,32 @@ export class ValueColumn {
   }
 
   /** `keepsText`: whether text is of any use to the caller. Throws FILE_INVALID if the decimal mark is ambiguous. */
-  settle(fileMarks: ReadonlySet<DecimalMark>, decimal: DecimalMark | undefined, keepsText: boolean): void {
-    const name = splitUnit(this.label).quantity.toLowerCase().replace(/[ -]/g, '_');
+  settle(fileMarks: ReadonlySet<DecimalMark>, { decimal, keepsText, keepsName }: Settings): void {
     const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
-    const isKnown =
-      metricOf(name) !== undefined &&
-      (units.length === 0 || units.some((unit) => convertUnit(name, 1, unit) !== undefined));
+    const quantity = this.#quantityIn(this.choice.unit === undefined ? units : [this.choice.unit], keepsName);
+    const isKnown = quantity !== undefined;
     const { numbers, booleans, texts, identifiers } = this.#counts;
     if (numbers + booleans + texts === 0) return;
     const isText = numbers === 0 ? texts > 0 : keepsText && !isKnown && (identifiers > 0 || texts > numbers);
     this.type = isText ? 'text' : 'number';
     if (isText) return;
-    if (isKnown) this.metric = name;
+    this.quantity = quantity;
+    if (this.choice.unit !== undefined && !isKnown) {
+      const option = this.#report.option('rename', `"${this.label}=NAME"`);
+      throw this.#report.error(`"${this.label}" is no known quantity in ${this.choice.unit}; name one with ${option}`);
+    }
+    if (units.length === 0) this.#headingUnit ||= quantity?.unit ?? '';
     // Grafana's short format has a bare multiplier: 950, then 1.2 K.
     const isShort = units.every((unit) => /^(K|Mil|Bil)$/.test(unit)) && this.#units.size > 1;
     this.#unit = this.#headingUnit || (isShort ? '' : (units[0] ?? ''));
     if (!isKnown && units.length > 1 && !isShort)
       this.#report.warn(`"${this.label}" has several units, and was read in ${this.#unit}`);
     this.#mark = decimal ?? this.#settledMark(fileMarks);
+  }
+
+  /** Its unit in the file; empty if unknown. */
+  get unit(): string {
+    return this.quantity?.unit || this.#unit;
   }
 
   /** Undefined, with a warning, if the cell has no usable value. */
@@ -79,14 +104,16 @@ export class ValueColumn {
     if (typeof value === 'string')
       return void report.skip(`a value of "${this.label}" that is not a number`, line, cell);
     if (typeof value === 'boolean') return Number(value);
-    if (
-      cell.includes('999') &&
-      PLACEHOLDER.test(cell) &&
-      (cell.startsWith('-') || !this.metric?.includes('pressure'))
-    ) {
+    const metric = this.quantity?.metric ?? '';
+    if (cell.includes('999') && PLACEHOLDER.test(cell) && (cell.startsWith('-') || !metric.includes('pressure'))) {
+      if (cell.startsWith('-') && BOUNDED.test(metric))
+        return void report.warn(`"${this.label}" is unavailable`, line, cell);
       report.warn(`"${this.label}" has ${cell}; if that means no value, set ${report.option('missing', cell)}`, line);
     }
-    const converted = this.#convert(value[provenMark(value) ?? this.#mark], value.unit || unit || this.#headingUnit);
+    const converted = this.#convert(
+      value[provenMark(value) ?? this.#mark],
+      this.choice.unit ?? (value.unit || unit || this.#headingUnit),
+    );
     return Number.isFinite(converted)
       ? converted
       : void report.skip(`a value of "${this.label}" in another unit`, line, cell);
@@ -94,7 +121,33 @@ export class ValueColumn {
 
   #convert(value: number, unit: string): number | undefined {
     if (unit === '') return value;
-    return this.metric === undefined ? rescale(value, unit, this.#unit) : convertUnit(this.metric, value, unit);
+    if (this.quantity === undefined) return rescale(value, unit, this.#unit);
+    const convert = this.#converters.get(unit) ?? converterOf(this.quantity.metric, standardUnit(unit));
+    if (this.#converters.size < UNITS_MAX) this.#converters.set(unit, convert);
+    return convert?.(value);
+  }
+
+  #quantityIn(stated: readonly string[], keepsName: boolean): Quantity | undefined {
+    const { label, choice } = this;
+    const named = (metric: string, units: readonly string[]): Quantity | undefined => {
+      const unit = units.length === 0 ? '' : units.map(standardUnit).find((each) => converterOf(metric, each));
+      return unit === undefined || metricOf(metric) === undefined ? undefined : { metric, unit, sensor: '' };
+    };
+    const exact = named(splitUnit(label).quantity.toLowerCase().replace(/[ -]/g, '_'), stated);
+    this.isExact = exact !== undefined;
+    const isChosen = (choice.name ?? choice.unit) !== undefined;
+    const found =
+      exact ??
+      (isChosen
+        ? recognize(label, stated[0])
+        : keepsName || metricOf(label)
+          ? undefined
+          : quantityOf(label, stated[0]));
+    if (choice.name === undefined || metricOf(choice.name) === undefined) return found;
+    const units = stated.length > 0 || !found?.unit ? stated : [found.unit];
+    const renamed = named(choice.name, units);
+    if (renamed !== undefined) return renamed;
+    throw this.#report.error(`"${label}" is in ${units[0]}, which is no unit of ${choice.name}`);
   }
 
   #settledMark(fileMarks: ReadonlySet<DecimalMark>): DecimalMark {
@@ -112,6 +165,7 @@ export class ValueColumn {
 function parseCell(cell: string): NumberCell | boolean | string | null {
   const number = parsePlain(cell) ?? parseFormatted(/^0x[\da-f]{1,8}$/i.test(cell) ? String(Number(cell)) : cell);
   if (number !== undefined) return number;
+  if (NO_VALUE.test(cell)) return null;
   const flag = BOOLEAN.exec(cell);
   if (flag !== null) return flag[1] !== undefined;
   const value = parseValue(cell);

@@ -20,5 +20,5 @@ export async function read(content: string | Uint8Array, options: Partial<TableO
   );
   const rows: TableRow[] = await Readable.from(table.rows).toArray();
   const timesMs = rows.map(({ timeNs }) => Number(timeNs / 1_000_000n));
-  return { rows, timesMs, values: rows.map(({ values }) => values), warnings: report.warnings.join('\n') };
+  return { rows, timesMs, values: rows.map(({ values }) => values), warnings: report.warnings.join('\n'), report };
 }

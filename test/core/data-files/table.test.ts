@@ -111,7 +111,7 @@ it.each([
   ['--precision', timed('0', '10')],
   ['--decimal comma', column('v', '1,013')],
   ['--time-column', 'a,b\n1,2'],
-  ['no header row', `${ISO},1\n${ISO},2`],
+  ['no header row', '1,2\n3,4'],
   ['other columns', `time,a\n${ISO},1\n\ntime,b\n${ISO},2`],
   ['Quote Not Closed', `time,a\n${ISO},1\n${ISO},"2`],
   ['save the sheet as CSV', 'PK\x03\x04'],

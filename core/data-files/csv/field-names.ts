@@ -1,0 +1,45 @@
+import { fieldName, isMetricName, textField } from '../../protocol/index.ts';
+import type { FileReport } from '../report.ts';
+import type { ValueColumn } from './value-column.ts';
+
+const RESERVED = new Set(['ts', 'seq', 'boot', 'tq', 'time', 'site', 'device', '_field', '_measurement']);
+
+/**
+ * Names the usable columns, and records that in the report. A known quantity gets its name from the metric table, and any
+ * other column its heading. Two never share a name. Throws FILE_INVALID if the user's names do.
+ */
+export function fieldNames(
+  all: readonly ValueColumn[],
+  isReplay: boolean,
+  report: FileReport,
+): Map<ValueColumn, string> {
+  const usable = all.filter(({ label, type, choice }) => {
+    const skip = (reason: string): void => report.warn(`skipped column "${label}": ${reason}`);
+    if (RESERVED.has(choice.name ?? label)) return skip('the name is reserved');
+    if (type === 'empty') return skip('it has no values');
+    return type === 'text' && isReplay ? skip('it is not numeric') : true;
+  });
+  const names = new Map(usable.map((column) => [column, '']));
+  // A column that has the metric's own name must not lose it to a synonym.
+  const rank = ({ choice, isExact }: ValueColumn): number => (choice.name === undefined ? Number(!isExact) : -1);
+  for (const column of usable.toSorted((a, b) => rank(a) - rank(b))) {
+    const { label, quantity, choice, type } = column;
+    // The store's text fields end in _text, and a field has one type.
+    const typed = (choice.name ?? label).replace(/(?<=.)_text$/, type === 'text' ? '' : '_text_value');
+    const isShared = all.some((other) => other !== column && other.quantity?.metric === quantity?.metric);
+    const metric = quantity?.sensor && isShared ? `${quantity.sensor}.${quantity.metric}` : quantity?.metric;
+    const isKept = choice.name !== undefined || (isReplay && isMetricName(label));
+    const wanted = fieldName(isKept ? typed : (metric ?? typed));
+    const kept = all.filter((other) => other.label !== label && other.choice.name === undefined);
+    const taken = new Set([...names.values(), ...kept.map((other) => other.label)]);
+    if (choice.name !== undefined && taken.has(wanted))
+      throw report.error(`"${label}" cannot be renamed to ${wanted}, which another column has`);
+    let name = wanted;
+    for (let number = 2; taken.has(name); number++) name = fieldName(`${wanted}_${number}`);
+    if (name !== wanted) report.warn(`column "${label}" was named ${name}, because ${wanted} is taken`);
+    names.set(column, name);
+  }
+  for (const [{ label, type, unit }, name] of names)
+    report.mapping.push({ from: label, to: type === 'text' ? textField(name) : name, ...(unit && { unit }) });
+  return names;
+}

@@ -1,0 +1,68 @@
+import { mapSeries } from '../influx-series.ts';
+import { recognize } from '../quantities.ts';
+import type { Columns } from './columns.ts';
+import { cellAt } from './records.ts';
+
+/** Whose values a row holds. */
+export interface Series {
+  /** Empty without a device column. */
+  device: string;
+  /** Empty unless a column names the metric. */
+  metric: string;
+  /** Unique for a device and metric. */
+  key: string;
+  /** Empty if the series states none. */
+  unit: string;
+  /** It is no reading, but describes a Home Assistant entity. */
+  isAttribute?: boolean;
+}
+
+const WHOLE_TABLE: Series = { device: '', metric: '', key: '', unit: '' };
+
+/** Returns a function from a row to its series. It keeps each series, so its caller must limit their number. */
+export function seriesReader(headings: readonly string[], columns: Columns): (cells: readonly string[]) => Series {
+  const { device, metric, influxTags } = columns;
+  const identity = [...device, ...metric, ...(influxTags ?? [])];
+  if (identity.length === 0) return () => WHOLE_TABLE;
+  const known = new Map<string, Series>();
+  const taken = new Set<string>();
+  return (cells) => {
+    let key = cellAt(cells, identity[0]);
+    for (let at = 1; at < identity.length; at++) key += `\n${cellAt(cells, identity[at])}`;
+    const found = known.get(key);
+    if (found !== undefined) return found;
+    const series = { key, ...(influxTags ? influxSeries : plainSeries)(cells, headings, columns) };
+    // Other labels must not end in the same series, as a.b and c do with a and b.c.
+    if (taken.has(`${series.device}\n${series.metric}`)) series.device = key.replaceAll('\n', ' ');
+    taken.add(`${series.device}\n${series.metric}`);
+    known.set(key, series);
+    return series;
+  };
+}
+
+function plainSeries(cells: readonly string[], headings: readonly string[], columns: Columns): Omit<Series, 'key'> {
+  // InfluxDB 1 has all tags in one column: host=pi,room=hall.
+  const label = (at: number): string =>
+    headings[at] === 'tags'
+      ? cellAt(cells, at).replace(/(^|,)[^=,]+=/g, (_, comma) => comma && '.')
+      : cellAt(cells, at);
+  const join = (among: number[]): string => among.map(label).filter(Boolean).join('.');
+  const name = join(columns.metric.filter((at) => at !== columns.unit));
+  const unit = columns.metric.includes(columns.unit ?? -1) ? cellAt(cells, columns.unit) : undefined;
+  const metric = unit === undefined ? name : `${name || cellAt(headings, columns.value)}${unit && ` (${unit})`}`;
+  // Sensors in °C and in °F have one metric.
+  return { device: join(columns.device), metric: (unit && recognize(metric)?.metric) || metric, unit: '' };
+}
+
+function influxSeries(cells: readonly string[], headings: readonly string[], columns: Columns): Omit<Series, 'key'> {
+  const tags = new Map(columns.influxTags?.flatMap((at) => (cells[at] ? [[cellAt(headings, at), cells[at]]] : [])));
+  const [measurement = '', field] = [tags.get('_measurement'), cellAt(cells, columns.metric[0])];
+  tags.delete('_measurement');
+  const deviceTags = columns.device.map((at) => cellAt(headings, at));
+  const target = mapSeries({ measurement, tags, field }, { deviceTags });
+  // As in Home Assistant's own export, an entity is a metric.
+  const entity = tags.has('domain') && deviceTags.length === 0 ? tags.get('entity_id') : undefined;
+  return entity === undefined
+    ? target
+    : { ...target, device: '', metric: field === 'value' ? entity : `${entity}.${field}` };
+}

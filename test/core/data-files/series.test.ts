@@ -1,0 +1,214 @@
+import { readFileSync } from 'node:fs';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { TableOptions } from '../../../core/data-files/index.ts';
+import { read, sample } from './read.ts';
+
+type Options = Partial<TableOptions>;
+const BERLIN = { timeZone: 'Europe/Berlin' };
+
+/** The values by device and field. Fails if the command would exit with 1. */
+async function seriesOf(content: string | Buffer, options: Options = {}): Promise<Record<string, unknown[]>> {
+  const { rows, report } = await read(content, { ...BERLIN, ...options });
+  expect(report.skipped, report.warnings.join('\n')).toBe(0);
+  const series: Record<string, unknown[]> = {};
+  for (const { device, values } of rows) {
+    for (const [field, value] of Object.entries(values)) {
+      const key = `${device} ${field}`.trim();
+      series[key] = [...(series[key] ?? []), value];
+    }
+  }
+  return series;
+}
+
+/** Rows are separated by spaces, and start with the minute. */
+const table = (header: string, rows: string): string =>
+  [
+    `time,${header}`,
+    ...rows.split(' ').map((row) => row.replace(/^\d+/, (minute) => `${1_793_696_400 + 60 * Number(minute)}`)),
+  ].join('\n');
+const file = (name: string): Buffer => readFileSync(sample(name));
+
+// biome-ignore format: one file per line
+it.each<[name: string, firstTime: string, series: object]>([
+  ['sensors-by-name.csv', '2026-11-03T09:00Z', { 'hall temperature': [20.5, 20.7], 'freezer temperature': [-18.5, -18.25] }],
+  ['influx2-tags.csv', '2026-11-03T09:00Z', { 'hall temperature': [20.5, 20.7], 'freezer temperature': [-18.5, -18.25] }],
+  ['influx2-ha.csv', '2026-11-03T09:00Z', { hall_temperature: [20.5, 20.7], porch_temperature: [4.5], house_power: [830] }],
+  ['two-registers.csv', '2026-11-21T23:00Z', { Offtake: [0.25, 0.5], Injection: [0, 0.75] }],
+  ['govee-f.csv', '2026-11-03T08:00Z', { temperature: [20, 21], humidity: [51.2, 50.4] }],
+  ['inverter-two-header-rows.csv', '2026-11-22T23:00Z', { 'Metering.TotWhOut': [10_500, 14_250], 'Metering.GridMs.TotWhIn': [300, 450] }],
+  ['toa5.dat', '2026-11-03T08:00Z', { RECORD: [0, 1, 2], BattV_Min: [12.61, 12.64, 12.7], temperature: [4.25, 6.5], humidity: [81.5, 79.25, 75], pressure: [994.2, 994, 993.7] }],
+  ['interval-column.csv', '2026-11-18T23:00Z', { 'Usage (kWh)': [0.25, 0.5] }],
+  ['noheader.csv', '2026-11-03T09:00Z', { column3: [14.5, 12.25, 12.5], column5: [0, 0, 0] }],
+  ['ecowitt.csv', '2026-11-03T08:00Z', {
+    'indoor.temperature': [20, expect.closeTo(20.11)], 'indoor.humidity': [45, 45], 'outdoor.temperature': [5], 'outdoor.humidity': [80],
+    dew_point: [expect.closeTo(1.83)], wind_speed: [2.01168, 1.78816], wind_gust: [2.995168, 2.592832], wind_direction: [225, 230],
+    'abs.pressure': Array(2).fill(expect.closeTo(1000)), 'rel.pressure': Array(2).fill(expect.closeTo(1013.21)), 'daily.rain': [2.54, 2.54],
+  }],
+])('reads %s', async (name, firstTime, series) => {
+  expect(await seriesOf(file(name))).toEqual(series);
+  expect((await read(file(name), BERLIN)).timesMs[0]).toBe(Date.parse(firstTime));
+});
+
+// Made-up values in each program's layout.
+// biome-ignore format: one file per line
+it.each<[string, string, object]>([
+  ['SwitchBot', 'Date,Temperature_Celsius(°C),Relative_Humidity(%),DPT_Celsius(°C),VPD(kPa)\n"Nov 3, 2026 10:00 AM",20,50,9.3,1.17', { temperature: [20], humidity: [50], dew_point: [9.3], 'VPD(kPa)': [1.17] }],
+  ['Aranet', 'Time(MM/DD/YYYY h:mm:ss A),Carbon dioxide(ppm),Temperature(°F)\n11/03/2026 10:00:00 AM,"700","68.0"', { co2: [700], temperature: [20] }],
+  ['HOBO with two probes', '"#","Date Time, GMT+01:00","Temp, °F (LGR S/N: 1, SEN S/N: 21)","Temp, °F (LGR S/N: 1, SEN S/N: 22, LBL: soil)"\n1,2026-11-03 10:00,68,41', { '#': [1], '21.temperature': [20], 'soil.temperature': [5] }],
+  ['HOBOconnect', '#,Date-Time (CEST),Ch: 1 - Temperature   (°C ),Ch: 2 - Light   (lux)\n1,2026-11-03 11:00,20,300', { '#': [1], temperature: [20], illuminance: [300] }],
+  ['Elitech', 'Device Model,RC-4HC\n\nNo.,Time,Temperature°F,Humidity%\n1,2026-11-03 10:00:00,68,NC', { 'No.': [1], temperature: [20] }],
+  ['SensorPush', '"SensorId","Timestamp","Temperature (°F)"\n"16.25","2026-11-03 10:00","68"', { '16.25 temperature': [20] }],
+  ['SMA with two inverters', 'sep=;\n\n;SN: 1;SN: 1;SN: 2;SN: 2\n;SB 4;SB 4;SB 4;SB 4\n;21;21;22;22\n;Ertrag;Leistung;Ertrag;Leistung\n;Counter;Analog;Counter;Analog\ndd/MM/yyyy HH:mm;kWh;kW;kWh;kW\n03/11/2026 10:00;7,5;1,5;8,5;2,5', { '21 Ertrag': [7.5], '21.power': [1500], '22 Ertrag': [8.5], '22.power': [2500] }],
+  ['merged cells above', ',Outdoor,,Indoor,\nTime,Temperature(℉),Humidity(%),Temperature(℉),Humidity(%)\n2026-11-03 10:00,41,80,68,45', { 'outdoor.temperature': [5], 'outdoor.humidity': [80], 'indoor.temperature': [20], 'indoor.humidity': [45] }],
+  ['a second row of headings', 'Time,Outdoor,Indoor\n,Temp,Temp\n,°F,°F\n2026-11-03 10:00,41,68', { 'outdoor.temperature': [5], 'indoor.temperature': [20] }],
+  ['a column of units', 'time,temperature,unit\n2026-11-03 10:00,68,F', { temperature: [20], unit: ['F'] }],
+  ['a synonym beside the name', 'time,Temp (°F),Temperature\n2026-11-03 10:00,41,20', { temperature_2: [5], temperature: [20] }],
+  ['an impossible placeholder', 'time,Temp (°F),v\n2026-11-03 10:00,-9999,1', { v: [1] }],
+  ['periods with a dash', 'Zeitraum;v\n03.11.2026 10:00 - 03.11.2026 10:15;1', { v: [1] }],
+  ['periods in ISO 8601', 'period,v\n2026-11-03T09:00Z/2026-11-03T10:00Z,1', { v: [1] }],
+  ['periods beside a date', 'Date,Time,v\n2026-11-03,10:00-10:30,1\n2026-11-03,10:30-11:00,2', { v: [1, 2] }],
+  ['a utility with two services', 'TYPE,DATE,START TIME,USAGE,UNITS,COST\nElectric,2026-11-03,10:00,1.5,kWh,0.25\nGas,2026-11-03,10:00,0.5,therms,0.75', { Electric: [1.5], 'Electric.COST': [0.25], Gas: [0.5], 'Gas.COST': [0.75] }],
+  ['InfluxDB 1 with tags', 'name,tags,time,co2\nair,"floor=1,room=a",1793696400,1\nair,"floor=1,room=b",1793696400,2', { '1.a name': ['air'], '1.a co2': [1], '1.b name': ['air'], '1.b co2': [2] }],
+  ['Home Assistant in InfluxDB 1', 'name,time,domain,entity_id,value\n°F,1793696400,sensor,hall_temperature,68', { 'hall.temperature': [20] }],
+  ['InfluxDB 2, pivoted', ',result,table,_start,_time,box,co2\n,,0,2026-11-03,1793696400,a,1\n,,1,2026-11-03,1793696400,b,2', { 'a co2': [1], 'b co2': [2] }],
+  ['no header, with names', '2026-11-03 10:00;a;1,5\n2026-11-03 10:00;b;2,5', { 'a column3': [1.5], 'b column3': [2.5] }],
+])('reads %s', async (_, content, series) => {
+  expect(await seriesOf(content)).toEqual(series);
+  expect((await read(content, BERLIN)).timesMs[0]).toBe(Date.parse('2026-11-03T09:00Z'));
+});
+
+describe('series', () => {
+  const APART = { 'a v': [20.5, 20.6], 'b v': [4.5, 4.6] };
+  const STATES = '0,a,20.5 1,b,20.6 2,a,20.7 3,b,20.8';
+
+  // biome-ignore format: one file per line
+  it.each<[string, string, string, object]>([
+    ['a known heading', 'Raum,v', '0,a,20.5 1,a,20.6 2,b,4.5 3,b,4.6', APART],
+    ['shared timestamps', 'box,v', '0,a,20.5 0,b,4.5 1,a,20.6 1,b,4.6', APART],
+    ['time that starts again', 'box,v', '0,a,20.5 2,a,20.6 1,b,4.5 3,b,4.6', APART],
+    ['numbered channels', 'channel,v', '0,1,20.5 1,2,4.5 2,1,20.6 3,2,4.6', { '1 v': [20.5, 20.6], '2 v': [4.5, 4.6] }],
+    ['two columns', 'device,probe,v', '0,x,a,1.5 1,x,b,9.5 2,x,a,1.6 3,x,b,9.6', { 'x.a v': [1.5, 1.6], 'x.b v': [9.5, 9.6] }],
+    ['quantities as labels', 'name,value', '0,temperature,20 1,humidity,50', { temperature: [20], humidity: [50] }],
+    ['phases', 'phase,voltage,x', '0,L1,230,1 0,L2,231,2', { 'l1.voltage': [230], 'L1.x': [1], 'l2.voltage': [231], 'L2.x': [2] }],
+    ['sensor and type', 'sensor,type,value,unit', '0,a,temperature,68,°F 0,a,humidity,50,% 0,b,temperature,5,°C', { 'a temperature': [20], 'a humidity': [50], 'b temperature': [5] }],
+    ['sensor and unit', 'sensor,value,unit', '0,a,68,°F 1,a,50,% 2,b,41,°F', { 'a temperature': [20], 'a value (%)': [50], 'b temperature': [5] }],
+    ['a tag of a long table', 'metric,box,value', '0,co2,a,1 0,co2,b,2', { 'a co2': [1], 'b co2': [2] }],
+    ['InfluxDB hosts of one topic', '_value,_field,host,topic', '0,1,co2,x,a 1,2,co2,y,a', { 'a co2': [1], 'co2 y a co2': [2] }],
+  ])('are separated by %s', async (_, header, rows, series) => {
+    expect(await seriesOf(table(header, rows))).toEqual(series);
+  });
+
+  it('are found after the first rows, also in a pipe', async () => {
+    const rows = (name: string): string[] => Array.from({ length: 600 }, (_, minute) => `${minute},${name},1.5`);
+    const series = await seriesOf(table('box,v', [...rows('a'), ...rows('b')].join(' ')));
+    expect(series).toEqual({ 'a v': Array(600).fill(1.5), 'b v': Array(600).fill(1.5) });
+  });
+
+  // biome-ignore format: one file per line
+  it.each([
+    ['a state', 'mode,v', '0,a,20.5 1,b,4.5 2,a,20.6 3,b,4.6'],
+    ['labels that the values ignore', 'fan,v', STATES],
+    ['one sensor', 'sensor,v', '0,a,1 1,a,2'],
+    ['a reading named like a place', 'room,v', '0,20,1.5 1,20,1.6 2,21,1.7 3,21,1.8'],
+    ['row ids', 'id,v', '0,1,1.5 1,2,1.6 2,3,1.7'],
+    ['a logger that is faster than its timestamps', 'x,v', '0,a,1.1 0,a,1.2 1,a,1.3 1,a,1.4 2,a,1.5 2,a,1.6'],
+  ])('are not made of %s', async (_, header, rows) => {
+    expect(Object.keys(await seriesOf(table(header, rows)))).toEqual(header.split(','));
+  });
+
+  it('need an option if labels only take turns, or nothing names them', async () => {
+    const turns = table('box,v', '0,a,20.5 1,b,4.5 2,a,20.6 3,b,4.6');
+    await expect(read(turns)).rejects.toThrow(/--device-column "box".*--one-series/);
+    expect(await seriesOf(turns, { deviceColumn: 'box' })).toEqual(APART);
+    expect(await seriesOf(turns, { metricColumn: 'box' })).toEqual({ 'a.v': APART['a v'], 'b.v': APART['b v'] });
+    expect(Object.keys(await seriesOf(turns, { oneSeries: true }))).toEqual(['box', 'v']);
+    await expect(read(table('v', '0,20.5 0,4.5 1,20.6 1,4.6'))).rejects.toThrow('2 rows repeat a timestamp');
+  });
+
+  it('never merge, under any heading and in any order of rows', async () => {
+    const input = fc.record({
+      heading: fc.constantFrom('sensor', 'box', 'Messstelle', 'id', 'type'),
+      labels: fc.constantFrom(['hall', 'freezer', 'shed'], ['1', '2', '3']),
+      sensors: fc.integer({ min: 2, max: 3 }),
+      length: fc.integer({ min: 3, max: 12 }),
+      stagger: fc.constantFrom(0, 1),
+      order: fc.constantFrom('time', 'newest', 'sensor'),
+    });
+    const property = fc.asyncProperty(input, async ({ heading, labels, sensors, length, stagger, order }) => {
+      const rows = labels.slice(0, sensors).flatMap((label, sensor) =>
+        Array.from({ length }, (_, step) => ({
+          minute: 5 * step + stagger * sensor,
+          label,
+          value: 10 * sensor + 0.5 + step / 4,
+        })),
+      );
+      if (order !== 'sensor') rows.sort((a, b) => (order === 'time' ? 1 : -1) * (a.minute - b.minute));
+      const content = table(`${heading},v`, rows.map((row) => `${row.minute},${row.label},${row.value}`).join(' '));
+      await seriesOf(content).then(
+        (series) => expect(Object.values(series).map((values) => values.length)).toEqual(Array(sensors).fill(length)),
+        (error) => expect(error.message).toContain(`--device-column "${heading}"`),
+      );
+    });
+    await fc.assert(property, { numRuns: 150 });
+  });
+});
+
+describe('a local time that does not exist', () => {
+  it('is refused if it would meet another row, and read with a fixed offset', async () => {
+    const content = file('dst-standard-time-logger.csv');
+    await expect(read(content, BERLIN)).rejects.toThrow(
+      /line 3: "2026-03-29 02:00" did not exist.*--time-zone UTC\+01:00/,
+    );
+    const { timesMs } = await read(content, { timeZone: 'UTC+01:00' });
+    expect(timesMs).toEqual([0, 1, 2, 3, 4].map((step) => Date.parse('2026-03-29T00:30Z') + step * 1_800_000));
+  });
+
+  it('is refused in any date format and zone', async () => {
+    const content = 'time,v\n3/8/2026 2:10 AM,1\n3/8/2026 3:10 AM,2\n3/14/2026 2:10 AM,3';
+    await expect(read(content, { timeZone: 'America/New_York' })).rejects.toThrow('--time-zone UTC-05:00');
+  });
+
+  it('is kept as the end of an interval', async () => {
+    const { timesMs } = await read('time,v\n2026-03-29 01:45,1\n2026-03-29 02:00,2\n2026-03-29 03:15,3', BERLIN);
+    expect(timesMs).toEqual(['00:45', '01:00', '01:15'].map((clock) => Date.parse(`2026-03-29T${clock}Z`)));
+  });
+});
+
+describe('column options', () => {
+  const content = table('A,Temp (°F),p,x', '0,41,68,101325,1');
+
+  it('rename, convert and drop, and the report has the mapping', async () => {
+    const options = {
+      rename: ['a=cellar.temperature', 'Temp (°F)=hall', 'p=pressure'],
+      unit: ['A=F', 'p=Pa'],
+      drop: ['x'],
+    };
+    const { values, report } = await read(content, options);
+    expect(values).toEqual([{ 'cellar.temperature': 5, hall: 20, pressure: 1013.25 }]);
+    expect(report.mapping).toEqual([
+      { from: 'A', to: 'cellar.temperature', unit: 'F' },
+      { from: 'Temp (°F)', to: 'hall', unit: '°F' },
+      { from: 'p', to: 'pressure', unit: 'Pa' },
+    ]);
+  });
+
+  it('apply to the metrics of a long table', async () => {
+    const options = { rename: ['Offtake=grid.energy'], drop: ['Injection'] };
+    expect(await seriesOf(file('two-registers.csv'), options)).toEqual({ 'grid.energy': [0.25, 0.5] });
+  });
+
+  it('can keep the headings', async () => {
+    expect(await seriesOf(content, { keepNames: true })).toMatchObject({ 'Temp (°F)': [68] });
+  });
+
+  it.each<[Options, string]>([
+    [{ rename: ['B=c'] }, '--rename "B" names no column'],
+    [{ rename: ['A'] }, 'COLUMN=NAME'],
+    [{ rename: ['A=x'] }, 'which another column has'],
+    [{ rename: ['Temp (°F)=pressure'] }, 'no unit of pressure'],
+    [{ unit: ['p=Pa'] }, '--rename "p=NAME"'],
+  ])('refuse %j', async (options, message) => {
+    await expect(read(content, options)).rejects.toThrow(message);
+  });
+});
