@@ -7,7 +7,7 @@ import { tlsSchema } from '../core/tls/index.ts';
 import { adminConfigSchema } from './admin/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
 import { clockConfigSchema } from './clock-sync/index.ts';
-import { agreementSchema } from './cluster/bootstrap/index.ts';
+import { consensusSchema } from './cluster/bootstrap/index.ts';
 import { membershipConfigSchema } from './cluster/membership/index.ts';
 import { artifactsConfigSchema } from './devices/artifacts/index.ts';
 import { stateConfigSchema } from './devices/live-state/index.ts';
@@ -105,7 +105,7 @@ export const gatewayConfigSchema = z.strictObject({
     })
     .prefault({})
     .describe('Writes from the buffer to the stores.'),
-  agreement: agreementSchema.optional().describe('Consensus for leader election, locks and KV. Default: disabled.'),
+  agreement: consensusSchema.optional().describe('Consensus for leader election, locks and KV. Default: disabled.'),
   time: clockConfigSchema.prefault({}).describe('Berkeley clock synchronization. Needs `agreement`.'),
   membership: membershipConfigSchema.prefault({}).describe('SWIM failure detection. Needs `agreement`.'),
   state: stateConfigSchema.prefault({}).describe('CRDT fleet state replicated between gateways.'),

@@ -4,11 +4,11 @@ import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import type { ClockNote } from './core/index.ts';
 import type { GatewayProbes } from './probe/index.ts';
 
-const REFUSALS_LOOK_MS = 5_000;
+const REFUSALS_POLL_MS = 5_000;
 /** Minimum interval between log lines for the same rejection; counters cover the rest. */
 const REFUSAL_LOG_MS = 60_000;
 /** Maximum sender and reason pairs tracked for log throttling. */
-const REFUSALS_TOLD_MAX = 1_000;
+const REFUSALS_LOGGED_MAX = 1_000;
 
 export interface ClockNotesOptions {
   log: Logger;
@@ -21,19 +21,19 @@ export interface ClockNotesOptions {
 export class ClockNotes {
   readonly #options: ClockNotesOptions;
   /** Time of the last log line, by sender and reason. */
-  readonly #refusalsTold = new Map<string, number>();
-  #looking: Timer | undefined;
+  readonly #refusalsLogged = new Map<string, number>();
+  #pollTimer: Timer | undefined;
 
   constructor(options: ClockNotesOptions) {
     this.#options = options;
   }
 
   start(): void {
-    this.#looking = repeat(this.#options.clock, REFUSALS_LOOK_MS, () => this.#tellRefusedProbes());
+    this.#pollTimer = repeat(this.#options.clock, REFUSALS_POLL_MS, () => this.#logRefusedProbes());
   }
 
   stop(): void {
-    this.#looking?.cancel();
+    this.#pollTimer?.cancel();
   }
 
   tell(note: ClockNote): void {
@@ -46,7 +46,7 @@ export class ClockNotes {
         log.warn(note, 'mesh time was set');
         break;
       case 'refused':
-        this.#tellRefusal(note.from, note.reason, note);
+        this.#logRefusal(note.from, note.reason, note);
         break;
       case 'disagreement':
         log.warn({ code: 'CLOCK_DISAGREEMENT' satisfies ErrorCode, ...note }, 'no majority of the clocks agrees');
@@ -64,22 +64,22 @@ export class ClockNotes {
   }
 
   /** Polls the rejections that the probe thread has recorded. */
-  #tellRefusedProbes(): void {
+  #logRefusedProbes(): void {
     const { clock, probes } = this.#options;
-    const sinceMs = clock.monotonicMs() - 2 * REFUSALS_LOOK_MS;
+    const sinceMs = clock.monotonicMs() - 2 * REFUSALS_POLL_MS;
     for (const { reason, address, claims, detail, count, lastMs } of probes.refusals()) {
-      if (lastMs >= sinceMs) this.#tellRefusal(address, reason, { reason, address, claims, detail, count });
+      if (lastMs >= sinceMs) this.#logRefusal(address, reason, { reason, address, claims, detail, count });
     }
   }
 
   /** Logs at most once a minute per sender and reason. */
-  #tellRefusal(from: string, reason: string, details: object): void {
+  #logRefusal(from: string, reason: string, details: object): void {
     const { log, clock } = this.#options;
     const key = `${from} ${reason}`;
     const nowMs = clock.monotonicMs();
-    if (nowMs - (this.#refusalsTold.get(key) ?? Number.NEGATIVE_INFINITY) < REFUSAL_LOG_MS) return;
-    if (this.#refusalsTold.size > REFUSALS_TOLD_MAX) this.#refusalsTold.clear();
-    this.#refusalsTold.set(key, nowMs);
+    if (nowMs - (this.#refusalsLogged.get(key) ?? Number.NEGATIVE_INFINITY) < REFUSAL_LOG_MS) return;
+    if (this.#refusalsLogged.size > REFUSALS_LOGGED_MAX) this.#refusalsLogged.clear();
+    this.#refusalsLogged.set(key, nowMs);
     log.warn(
       { code: 'CLOCK_MESSAGE_REFUSED' satisfies ErrorCode, ...details },
       'rejected a clock sync message or probe',

@@ -12,7 +12,7 @@ export interface Role {
   peers: ProbePeer[];
 }
 
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
 /** Reports the site's leader and members: immediately when this gateway gains or loses leadership, and by polling every second. */
 export class RoleWatch {
@@ -39,7 +39,7 @@ export class RoleWatch {
     this.#stops = [
       this.#agreement.onLeadership((token) => {
         this.#token = token;
-        void this.#look();
+        void this.#poll();
       }),
       this.#agreement.onMembers((names) => {
         this.#members = names;
@@ -55,11 +55,11 @@ export class RoleWatch {
   }
 
   async #again(): Promise<void> {
-    await this.#look();
-    if (!this.#isStopped) this.#timer = this.#clock.setTimer(LOOK_EVERY_MS, () => void this.#again(), 'coarse');
+    await this.#poll();
+    if (!this.#isStopped) this.#timer = this.#clock.setTimer(POLL_INTERVAL_MS, () => void this.#again(), 'coarse');
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     // While etcd is unreachable, report no leader and keep the rest unchanged.
     const status = await this.#agreement.status().catch(() => undefined);
     if (this.#isStopped) return;

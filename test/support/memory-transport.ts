@@ -142,12 +142,12 @@ export class MemoryTransport implements Transport {
       if (isReached) {
         this.#up.set(id, new AbortController());
         this.#counters.connectionsOpened += 1;
-        this.#listeners.tellUp(id);
+        this.#listeners.notifyUp(id);
       } else {
         this.#up.get(id)?.abort();
         this.#up.delete(id);
         this.#counters.connectionsLost += 1;
-        this.#listeners.tellDown(id, { refused: !this.#network.isMember(identity) });
+        this.#listeners.notifyDown(id, { refused: !this.#network.isMember(identity) });
       }
     }
   }

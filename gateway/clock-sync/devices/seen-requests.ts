@@ -1,4 +1,4 @@
-const QUESTIONS_MAX = 8_192;
+const REQUESTS_MAX = 8_192;
 
 /**
  * Remembers recent requests to detect replays. When full, it evicts the oldest, whose replay is then answered. That is harmless:
@@ -12,7 +12,7 @@ export class SeenRequests {
     const name = `${device}/${id}`;
     if (this.#seen.has(name)) return false;
     const [oldest] = this.#seen;
-    if (this.#seen.size >= QUESTIONS_MAX && oldest !== undefined) this.#seen.delete(oldest);
+    if (this.#seen.size >= REQUESTS_MAX && oldest !== undefined) this.#seen.delete(oldest);
     this.#seen.add(name);
     return true;
   }

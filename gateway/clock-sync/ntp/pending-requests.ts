@@ -1,5 +1,5 @@
 /** More than can be in flight, because late replies to recent requests are still valid, if imprecise, samples. */
-const QUESTIONS_MAX = 8;
+const REQUESTS_MAX = 8;
 
 interface Question {
   nonce: bigint;
@@ -16,7 +16,7 @@ export class PendingRequests {
   #asked: Question[] = [];
 
   add(nonce: bigint, sentMonotonicMs: number): void {
-    this.#asked = [...this.#asked, { nonce, sentMonotonicMs, isAnswered: false }].slice(-QUESTIONS_MAX);
+    this.#asked = [...this.#asked, { nonce, sentMonotonicMs, isAnswered: false }].slice(-REQUESTS_MAX);
   }
 
   /** Also true if nothing was sent yet. */

@@ -12,7 +12,7 @@ export const RATE_LIMITS: RateLimits = { burst: 16, intervalMs: 1_000, addresses
 interface Bucket {
   tokens: number;
   filledMs: number;
-  isTold: boolean;
+  isNotified: boolean;
 }
 
 /**
@@ -37,17 +37,17 @@ export class RateLimit {
     const bucket = this.#touch(address, nowMs);
     if (bucket.tokens >= 1) {
       bucket.tokens -= 1;
-      bucket.isTold = false;
+      bucket.isNotified = false;
       return 'allow';
     }
-    if (bucket.isTold) return 'drop';
-    bucket.isTold = true;
+    if (bucket.isNotified) return 'drop';
+    bucket.isNotified = true;
     return 'tell';
   }
 
   #touch(address: string, nowMs: number): Bucket {
     const { burst, intervalMs, addressesMax } = this.#limits;
-    const bucket = this.#buckets.get(address) ?? { tokens: burst, filledMs: nowMs, isTold: false };
+    const bucket = this.#buckets.get(address) ?? { tokens: burst, filledMs: nowMs, isNotified: false };
     bucket.tokens = Math.min(burst, bucket.tokens + (nowMs - bucket.filledMs) / intervalMs);
     bucket.filledMs = nowMs;
     this.#buckets.delete(address);

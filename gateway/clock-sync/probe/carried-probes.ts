@@ -37,8 +37,8 @@ export abstract class CarriedProbes implements ProbeSource {
       path: carrier.path,
       key: probeKey(options.siteKey),
       send: (peer, bytes) => carrier.send(peer, bytes),
-      onExchange: this.#listeners.tellExchange,
-      onUnanswered: this.#listeners.tellUnanswered,
+      onExchange: this.#listeners.notifyExchange,
+      onUnanswered: this.#listeners.notifyUnanswered,
     });
   }
 

@@ -84,11 +84,11 @@ export class ProbeDriver {
   setPeers(names: Iterable<string>): void {
     this.#peers = new Set(names);
     this.#responder.setPeers(this.#peers);
-    for (const peer of this.#bursts.keys()) if (!this.#peers.has(peer)) this.#giveUpBurst(peer);
+    for (const peer of this.#bursts.keys()) if (!this.#peers.has(peer)) this.#cancelBurst(peer);
   }
 
   probe(peer: string, count: number, spacingMs: number): void {
-    this.#giveUpBurst(peer);
+    this.#cancelBurst(peer);
     const probes = Math.min(count, this.#limits.burstProbesMax);
     this.#counters.notSent += count - probes;
     if (!this.#peers.has(peer)) {
@@ -200,7 +200,7 @@ export class ProbeDriver {
     onUnanswered({ peer, path, probes });
   }
 
-  #giveUpBurst(peer: string): void {
+  #cancelBurst(peer: string): void {
     const burst = this.#bursts.get(peer);
     if (burst === undefined) return;
     burst.timer?.cancel();

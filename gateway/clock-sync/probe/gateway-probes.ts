@@ -11,7 +11,7 @@ import { TransportProbes } from './transport-probes.ts';
 import type { ProbeCounters, ProbePeer, Refusal } from './types.ts';
 
 /** The paths available to probes. */
-export interface ProbeWays {
+export interface ProbeTransports {
   /** UDP address on which to answer peers' probes. */
   listen: { host: string; port: number };
   transport: Transport;
@@ -26,7 +26,10 @@ export class GatewayProbes {
   readonly #log: Logger;
   #isSocketDeferred = false;
 
-  constructor(end: CarriedProbesOptions & { random: Random; log: Logger }, { listen, transport, topics }: ProbeWays) {
+  constructor(
+    end: CarriedProbesOptions & { random: Random; log: Logger },
+    { listen, transport, topics }: ProbeTransports,
+  ) {
     this.#log = end.log;
     this.#socket = new ProbeSocket({ ...end, listen });
     const tcp = new TransportProbes({ ...end, transport });

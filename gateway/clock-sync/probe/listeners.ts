@@ -16,11 +16,11 @@ export class ProbeListeners implements Pick<ProbeSource, 'onExchange' | 'onUnans
     return () => this.#unanswered.delete(listener);
   }
 
-  readonly tellExchange: ExchangeListener = (exchange) => {
+  readonly notifyExchange: ExchangeListener = (exchange) => {
     for (const listener of this.#exchange) listener(exchange);
   };
 
-  readonly tellUnanswered: UnansweredListener = (unanswered) => {
+  readonly notifyUnanswered: UnansweredListener = (unanswered) => {
     for (const listener of this.#unanswered) listener(unanswered);
   };
 }

@@ -99,7 +99,7 @@ export class ProbePaths implements ProbeSource {
     } else if (choice !== undefined && at < choice.at) {
       this.#choices.set(exchange.peer, this.#choose(at, `${this.#nameOf(at)} recovered`));
     }
-    this.#listeners.tellExchange(exchange);
+    this.#listeners.notifyExchange(exchange);
   }
 
   /** Timeouts on a path that is not in use are ignored. */
@@ -113,7 +113,7 @@ export class ProbePaths implements ProbeSource {
       const why = `${choice.unanswered} probes over ${this.#nameOf(at)} timed out`;
       this.#choices.set(peer, this.#choose(next, why));
     }
-    this.#listeners.tellUnanswered(unanswered);
+    this.#listeners.notifyUnanswered(unanswered);
   }
 
   #choose(at: number, why: string): Choice {

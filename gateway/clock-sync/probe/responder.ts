@@ -33,7 +33,7 @@ export class Responder {
   refusalOf({ sender, boot, sequence }: Probe, nowMs: number): RefusalReason | undefined {
     if (!this.#peers.has(sender.name)) return 'unknownPeer';
     if (!this.#windowOf(`${sender.name} ${boot}`).take(sequence)) return 'replayed';
-    return this.#mayAsk(sender.name, nowMs) ? undefined : 'tooMany';
+    return this.#takeToken(sender.name, nowMs) ? undefined : 'tooMany';
   }
 
   #windowOf(key: string): ReplayWindow {
@@ -45,7 +45,7 @@ export class Responder {
     return window;
   }
 
-  #mayAsk(peer: string, nowMs: number): boolean {
+  #takeToken(peer: string, nowMs: number): boolean {
     const { probesPerSMax } = this.#limits;
     const known = this.#allowances.get(peer) ?? { tokens: probesPerSMax, atMs: nowMs };
     const refilled = known.tokens + (Math.max(0, nowMs - known.atMs) * probesPerSMax) / MS_PER_S;

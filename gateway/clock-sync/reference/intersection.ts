@@ -19,7 +19,7 @@ export interface Interval {
   uncertaintyMs: number;
 }
 
-export type Agreement =
+export type Intersection =
   | {
       kind: 'agreed';
       offsetMs: number;
@@ -33,7 +33,7 @@ export type Agreement =
   | { kind: 'nothing' };
 
 /** A single source is accepted as is; two sources must overlap. */
-export function agreementOf(intervals: readonly Interval[]): Agreement {
+export function intersectionOf(intervals: readonly Interval[]): Intersection {
   if (intervals.length === 0) return { kind: 'nothing' };
   const bound = boundOf(intervals);
   if (bound === undefined) return { kind: 'disagreement' };

@@ -34,8 +34,8 @@ export class SystemReference implements TimeReference {
     if (this.#state !== 'new') return;
     this.#state = 'started';
     const { clock, config } = this.#options;
-    this.#timer = repeat(clock, config.pollMs, () => this.#look());
-    void this.#look();
+    this.#timer = repeat(clock, config.pollMs, () => this.#poll());
+    void this.#poll();
   }
 
   async stop(): Promise<void> {
@@ -59,7 +59,7 @@ export class SystemReference implements TimeReference {
   }
 
   /** Never rejects. */
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const discipline = await this.#discipline();
     if (this.#state !== 'started') return;
     if ('refused' in discipline) {

@@ -1,5 +1,5 @@
 import type { Association, NtpEstimate } from '../ntp/index.ts';
-import { type Agreement, agreementOf } from './intersection.ts';
+import { type Intersection, intersectionOf } from './intersection.ts';
 import type { ReferenceFault, ServerState, ServerStatus } from './types.ts';
 
 /** The parts of an NTP server's state that source selection needs. */
@@ -14,7 +14,7 @@ export interface JudgedServer {
 /** The result of source selection at one moment. */
 export interface Verdict {
   estimates: Map<JudgedServer, NtpEstimate>;
-  agreement: Agreement;
+  agreement: Intersection;
   /** Whether the combined time is usable. */
   isFollowed: boolean;
   fault: ReferenceFault | undefined;
@@ -27,7 +27,7 @@ export function verdictOf(servers: readonly JudgedServer[], serversMin: number, 
     const estimate = server.association.estimate(nowMs);
     if (estimate !== undefined) estimates.set(server, estimate);
   }
-  const agreement = agreementOf([...estimates].map(([{ name }, estimate]) => ({ source: name, ...estimate })));
+  const agreement = intersectionOf([...estimates].map(([{ name }, estimate]) => ({ source: name, ...estimate })));
   if (servers.some(isStarting)) return { estimates, agreement, isFollowed: false, fault: undefined };
   const fault = tooFew(servers, estimates, serversMin) ?? disagreement(estimates, agreement);
   return { estimates, agreement, isFollowed: fault === undefined, fault };
@@ -85,7 +85,7 @@ function tooFew(
   return { code: 'TIME_REFERENCE_UNREACHABLE', detail: `${count}. ${reasons.join('; ')}.` };
 }
 
-function disagreement(estimates: Verdict['estimates'], agreement: Agreement): ReferenceFault | undefined {
+function disagreement(estimates: Verdict['estimates'], agreement: Intersection): ReferenceFault | undefined {
   if (agreement.kind !== 'disagreement') return undefined;
   const fromEarliest = [...estimates].sort(([, a], [, b]) => a.offsetMs - b.offsetMs);
   const earliestMs = fromEarliest[0]?.[1].offsetMs ?? 0;

@@ -6,8 +6,8 @@ import type { Coordinator } from '../coordination/index.ts';
 import { formatAddress, isAddress, parseAddress, type TcpTransport } from '../transport/index.ts';
 
 const PREFIX = 'lattice/gateways/';
-const LOOK_MS = 1_000;
-const LOOK_TIMEOUT_MS = 5_000;
+const POLL_INTERVAL_MS = 1_000;
+const POLL_TIMEOUT_MS = 5_000;
 const EVERY_INTERFACE: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
 export interface AdvertisedAddressesOptions {
@@ -27,8 +27,8 @@ export interface AdvertisedAddressesOptions {
 export class AdvertisedAddresses {
   readonly #options: AdvertisedAddressesOptions;
   #known: ReadonlyMap<string, string> = new Map();
-  #looking: Timer | undefined;
-  #isAway = false;
+  #pollTimer: Timer | undefined;
+  #isUnavailable = false;
 
   constructor(options: AdvertisedAddressesOptions) {
     this.#options = options;
@@ -40,24 +40,24 @@ export class AdvertisedAddresses {
   }
 
   start(): void {
-    void this.#look();
-    this.#looking = repeat(this.#options.clock, LOOK_MS, () => this.#look());
+    void this.#poll();
+    this.#pollTimer = repeat(this.#options.clock, POLL_INTERVAL_MS, () => this.#poll());
   }
 
   stop(): void {
-    this.#looking?.cancel();
-    this.#looking = undefined;
+    this.#pollTimer?.cancel();
+    this.#pollTimer = undefined;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { log } = this.#options;
     try {
       await this.#exchange();
-      this.#isAway = false;
+      this.#isUnavailable = false;
     } catch (error) {
       // Log once per outage, and not for a request that fails because of shutdown.
-      if (this.#isAway || this.#looking === undefined) return;
-      this.#isAway = true;
+      if (this.#isUnavailable || this.#pollTimer === undefined) return;
+      this.#isUnavailable = true;
       log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to look up peer gateway addresses');
     }
   }
@@ -66,7 +66,7 @@ export class AdvertisedAddresses {
     const { name: own, members, coordinator, transport, advertise } = this.#options;
     const { host, port } = transport.address;
     const address = formatAddress({ host: advertise ?? (EVERY_INTERFACE.has(host) ? hostname() : host), port });
-    const options = { timeoutMs: LOOK_TIMEOUT_MS };
+    const options = { timeoutMs: POLL_TIMEOUT_MS };
     const { keyValues } = await coordinator.range({ prefix: PREFIX }, options);
     this.#known = new Map(keyValues.map(({ key, value }) => [key.slice(PREFIX.length), value]));
     // The port may have changed since a restart.

@@ -106,7 +106,7 @@ const throughEtcdSchema = etcdDriverSchema.safeExtend({
   tls: raftDriverSchema.shape.tls,
 });
 
-export const agreementSchema = z.discriminatedUnion('driver', [raftDriverSchema, throughEtcdSchema]);
-export type AgreementConfig = z.output<typeof agreementSchema>;
-export type EtcdAgreementConfig = z.output<typeof throughEtcdSchema>;
+export const consensusSchema = z.discriminatedUnion('driver', [raftDriverSchema, throughEtcdSchema]);
+export type ConsensusConfig = z.output<typeof consensusSchema>;
+export type EtcdConsensusConfig = z.output<typeof throughEtcdSchema>;
 export type RaftDriverConfig = z.output<typeof raftDriverSchema>;

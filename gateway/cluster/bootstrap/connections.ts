@@ -3,12 +3,12 @@ import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import { HlcClock } from '../../../core/time/index.ts';
 import { TcpTransport, type Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
-import type { AgreementOptions } from './types.ts';
+import type { ConsensusOptions } from './types.ts';
 
 /** Creates the transport to the site's other gateways, not yet started. Throws LINK_CERTIFICATE. */
 export function connectionsOf(
   { listen, tls }: Pick<RaftDriverConfig, 'listen' | 'tls'>,
-  options: AgreementOptions,
+  options: ConsensusOptions,
 ): TcpTransport {
   const { site, name, siteKey, clock, stamps, random, log } = options;
   const hlc = new HlcClock(stamps);

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Coordinator } from '../coordination/index.ts';
 import { readSnapshot } from '../coordination/state/index.ts';
 import { readSeed, removeSeed } from './seed.ts';
-import type { AgreementOptions } from './types.ts';
+import type { ConsensusOptions } from './types.ts';
 
 /** Holds the seed's hash while it is being loaded, so that several gateways and a restart can share the work. */
 const LOADING_KEY = 'lattice/gateways-seed';
@@ -11,7 +11,7 @@ const KEYS_IN_FLIGHT = 64;
 /** Loads a restored backup's keys into etcd, unless the prefix is in use. Rejects as the coordinator does. */
 export async function seedEtcd(
   etcd: Coordinator,
-  { dataDir, log }: Pick<AgreementOptions, 'dataDir' | 'log'>,
+  { dataDir, log }: Pick<ConsensusOptions, 'dataDir' | 'log'>,
 ): Promise<void> {
   const seed = readSeed(dataDir);
   if (seed === undefined) return;

@@ -1,4 +1,4 @@
-export { type AgreementConfig, agreementSchema } from './config.ts';
+export { type ConsensusConfig, consensusSchema } from './config.ts';
 export { openAgreement } from './open.ts';
 export { salvageConsensus } from './salvage.ts';
 export { writeSeed } from './seed.ts';

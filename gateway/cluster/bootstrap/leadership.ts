@@ -14,11 +14,11 @@ export class Leadership {
   set(token: number | undefined): void {
     if (token === this.#token) return;
     // Report the end of the old term first, so that work started under it stops.
-    if (token !== undefined && this.#token !== undefined) this.#tell(undefined);
-    this.#tell(token);
+    if (token !== undefined && this.#token !== undefined) this.#notify(undefined);
+    this.#notify(token);
   }
 
-  #tell(token: number | undefined): void {
+  #notify(token: number | undefined): void {
     this.#token = token;
     for (const listener of this.#listeners) listener(token);
   }

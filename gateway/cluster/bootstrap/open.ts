@@ -1,14 +1,14 @@
 import { openEtcdCoordinator } from '../coordination/index.ts';
-import type { AgreementConfig } from './config.ts';
-import { EtcdAgreement } from './etcd-agreement.ts';
+import type { ConsensusConfig } from './config.ts';
+import { EtcdConsensus } from './etcd-consensus.ts';
 import { seedEtcd } from './etcd-seed.ts';
-import { RaftAgreement } from './raft-agreement.ts';
-import type { Agreement, AgreementOptions } from './types.ts';
+import { RaftConsensus } from './raft-consensus.ts';
+import type { Agreement, ConsensusOptions } from './types.ts';
 
 /** Starts consensus with the configured driver. */
-export async function openAgreement(config: AgreementConfig, options: AgreementOptions): Promise<Agreement> {
+export async function openAgreement(config: ConsensusConfig, options: ConsensusOptions): Promise<Agreement> {
   if (config.driver === 'raft') {
-    const agreement = new RaftAgreement(config, options);
+    const agreement = new RaftConsensus(config, options);
     await agreement.start();
     return agreement;
   }
@@ -18,7 +18,7 @@ export async function openAgreement(config: AgreementConfig, options: AgreementO
     await etcd.close();
     throw error;
   });
-  const agreement = new EtcdAgreement(etcd, config, options);
+  const agreement = new EtcdConsensus(etcd, config, options);
   await agreement.start();
   return agreement;
 }

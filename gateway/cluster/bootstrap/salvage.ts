@@ -4,12 +4,12 @@ import { recordDamage } from '../../../core/files/index.ts';
 import { salvageSoleMember } from '../consensus/index.ts';
 import { GroupMachine } from '../coordination/drivers/raft/index.ts';
 import { seedState } from './seed.ts';
-import type { AgreementOptions } from './types.ts';
+import type { ConsensusOptions } from './types.ts';
 
 /** Key prefix that maps member ids to disk ids. */
 export const DISKS_PREFIX = 'lattice/disks/';
 
-type Options = Pick<AgreementOptions, 'dataDir' | 'name' | 'clock' | 'log'> & {
+type Options = Pick<ConsensusOptions, 'dataDir' | 'name' | 'clock' | 'log'> & {
   address: string;
   gone: readonly string[];
 };

@@ -6,7 +6,7 @@ import type { MemberChange } from '../consensus/index.ts';
 import type { Coordinator } from '../coordination/index.ts';
 import type { Transport } from '../transport/index.ts';
 
-export interface AgreementOptions {
+export interface ConsensusOptions {
   site: string;
   /** Name of this gateway. */
   name: string;

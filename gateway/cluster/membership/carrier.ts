@@ -99,9 +99,9 @@ export class Carrier {
     this.#stops = [
       connections.onFrame(CHANNEL, (peer, bytes) => this.#onFrame(peer, bytes)),
       // A connection may carry frames in only one direction, so each side announces its port.
-      connections.onPeerUp((peer) => this.#tellPort(peer, true)),
+      connections.onPeerUp((peer) => this.#announcePort(peer, true)),
     ];
-    for (const name of this.#names) this.#tellPort(name, true);
+    for (const name of this.#names) this.#announcePort(name, true);
   }
 
   stop(): void {
@@ -119,7 +119,7 @@ export class Carrier {
     const added = [...names].filter((name) => !this.#names.has(name));
     this.#names = names;
     this.#readdress();
-    for (const name of added) this.#tellPort(name, true);
+    for (const name of added) this.#announcePort(name, true);
   }
 
   send(to: string, path: Path, message: SwimMessage): void {
@@ -197,7 +197,7 @@ export class Carrier {
       case 'port':
         this.#ports.set(peer, content.port);
         this.#readdress();
-        if (content.isAsking) this.#tellPort(peer, false);
+        if (content.isAsking) this.#announcePort(peer, false);
         break;
       case 'here':
         refuse('malformed', 'unexpected address message over TCP');
@@ -214,7 +214,7 @@ export class Carrier {
     }
   }
 
-  #tellPort(peer: string, isAsking: boolean): void {
+  #announcePort(peer: string, isAsking: boolean): void {
     const port = this.#socket?.port;
     if (port === undefined || !this.#names.has(peer)) return;
     this.#options.connections.send(peer, CHANNEL, encodeContent({ kind: 'port', port, isAsking }));

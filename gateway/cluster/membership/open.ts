@@ -25,7 +25,7 @@ export interface OpenMembershipOptions {
   log: Logger;
 }
 
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
 /** Starts failure detection for the cluster's members. `stop` notifies the peers. */
 export async function openMembership(options: OpenMembershipOptions): Promise<Membership> {
@@ -62,7 +62,7 @@ function follow(agreement: Agreed, clock: Clock, tell: Parameters<Follow>[0]): (
     tell(names.map((name) => ({ name, host: hosts.get(name) })));
     void look();
   });
-  const looking = repeat(clock, LOOK_EVERY_MS, look);
+  const looking = repeat(clock, POLL_INTERVAL_MS, look);
   return () => {
     isStopped = true;
     looking.cancel();

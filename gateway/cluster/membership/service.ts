@@ -8,7 +8,7 @@ import type { MembershipConfig } from './config.ts';
 import { type StateChange, SWIM_DEFAULTS, Swim, type SwimEffect, type SwimEvent, type SwimNote } from './core/index.ts';
 import { Discovery } from './discovery/index.ts';
 import { UdpSocket } from './socket/udp-socket.ts';
-import type { AgreedMember, Connections } from './types.ts';
+import type { ClusterMember, Connections } from './types.ts';
 import { membershipKey, type Refusal } from './wire/index.ts';
 
 export interface MembershipOptions {
@@ -21,7 +21,7 @@ export interface MembershipOptions {
   address?: string | undefined;
   connections: Connections;
   /** Subscribes to the member list at start and returns an unsubscribe function. The alternative is to call setMembers. */
-  follow?: (tell: (members: readonly AgreedMember[]) => void) => () => void;
+  follow?: (tell: (members: readonly ClusterMember[]) => void) => () => void;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -62,7 +62,7 @@ export class Membership {
       connections,
       onMessage: (from, path, message) => this.#do({ type: 'message', from, path, message }),
       onHere: (from, here, source) => this.#discovery.onHere(from, here, source),
-      onRefused: (refusal) => this.#tellRefused(refusal),
+      onRefused: (refusal) => this.#logRefused(refusal),
       onUnresolved: (peer, unresolved, reason) =>
         log.warn({ peer, host: unresolved, reason }, 'cannot resolve a gateway address; probing it over TCP'),
     });
@@ -110,7 +110,7 @@ export class Membership {
   }
 
   /** Sets the cluster members, including this gateway unless it was removed. */
-  setMembers(members: readonly AgreedMember[]): void {
+  setMembers(members: readonly ClusterMember[]): void {
     const { own, config } = this.#options;
     const others = members.filter(({ name }) => name !== own.name);
     this.#isAgreed = others.length < members.length;
@@ -201,11 +201,11 @@ export class Membership {
         this.#carrier.send(effect.to, effect.path, effect.message);
         break;
       case 'changed':
-        this.#tellChanged(effect.change);
+        this.#notifyChanged(effect.change);
         this.#noteDead();
         break;
       case 'note':
-        this.#tellNote(effect.note);
+        this.#logNote(effect.note);
         break;
     }
   }
@@ -218,7 +218,7 @@ export class Membership {
     for (const listener of this.#listeners) listener();
   }
 
-  #tellChanged(change: StateChange): void {
+  #notifyChanged(change: StateChange): void {
     const { log } = this.#options;
     const { name, from, to, by, incarnation } = change;
     const details = { member: name, from, to, by, incarnation };
@@ -228,7 +228,7 @@ export class Membership {
     else log.debug(details, to === 'suspect' ? 'gateway suspected' : 'gateway responding again');
   }
 
-  #tellNote(note: SwimNote): void {
+  #logNote(note: SwimNote): void {
     const { log } = this.#options;
     switch (note.kind) {
       case 'refuted':
@@ -242,7 +242,7 @@ export class Membership {
     }
   }
 
-  #tellRefused(refusal: Refusal): void {
+  #logRefused(refusal: Refusal): void {
     this.#options.log.warn(
       { code: 'MEMBERSHIP_PACKET_REFUSED' satisfies ErrorCode, ...refusal },
       'rejected a membership packet',

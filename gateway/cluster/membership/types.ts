@@ -4,7 +4,7 @@ import type { Transport } from '../transport/index.ts';
 export type Connections = Pick<Transport, 'send' | 'onFrame' | 'onPeerUp' | 'onPeerDown'>;
 
 /** A gateway in the cluster's member list. */
-export interface AgreedMember {
+export interface ClusterMember {
   name: string;
   /** Host name or IP address, if known. */
   host?: string | undefined;

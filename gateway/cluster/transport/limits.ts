@@ -4,7 +4,7 @@ export interface TransportLimits {
   /** Send queue limit per peer; a frame that does not fit is dropped and counted. */
   queueBytesMax: number;
   /** Maximum unauthenticated connections; a new one evicts an older one, which is counted. */
-  strangersMax: number;
+  unauthenticatedMax: number;
   /** From the first packet to the end of the handshake. */
   handshakeTimeoutMs: number;
   pingIntervalMs: number;
@@ -20,7 +20,7 @@ export interface TransportLimits {
 
 export const TRANSPORT_LIMITS: TransportLimits = {
   queueBytesMax: 8 * 1024 * 1024,
-  strangersMax: 64,
+  unauthenticatedMax: 64,
   handshakeTimeoutMs: 3_000,
   pingIntervalMs: 1_000,
   silenceTimeoutMs: 5_000,

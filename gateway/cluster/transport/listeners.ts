@@ -43,11 +43,11 @@ export class Listeners implements Pick<Transport, 'onFrame' | 'onStream' | 'onPe
     return mayUse(peer, channel) ? this.#streams.get(channel) : undefined;
   }
 
-  tellUp(peer: PeerId): void {
+  notifyUp(peer: PeerId): void {
     for (const listener of this.#ups) listener(peer);
   }
 
-  tellDown(peer: PeerId, down: PeerDown): void {
+  notifyDown(peer: PeerId, down: PeerDown): void {
     for (const listener of this.#downs) listener(peer, down);
   }
 }

@@ -109,7 +109,7 @@ export class QueryRollups {
       const startMs = clock.monotonicMs();
       try {
         const points = await this.#compute(level, metrics, piece);
-        await this.#strike(level, piece);
+        await this.#markDone(level, piece);
         stride.note({ points, durationMs: clock.monotonicMs() - startMs });
       } catch (error) {
         if (signal.aborted || codeOf(error) === 'FENCED' || !stride.shorten()) throw error;
@@ -169,7 +169,7 @@ export class QueryRollups {
   }
 
   /** Removes a finished span from the pending list, and marks it pending for the level computed from this one. */
-  async #strike({ name }: Level, piece: Span): Promise<void> {
+  async #markDone({ name }: Level, piece: Span): Promise<void> {
     const { coordinator } = this.#options;
     const { fence, signal } = this.#context;
     const next: Pending = { ...this.#pending, [name]: without(this.#pending[name], piece) };

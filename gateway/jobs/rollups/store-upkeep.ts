@@ -14,7 +14,7 @@ const EXPIRING_MS = 3 * 3_600_000;
 const MESH_TIME_WAIT_MS = 20_000;
 const MESH_TIME_POLL_MS = 200;
 
-export interface StoreUpkeepOptions extends QueryRollupsOptions {
+export interface StoreMaintenanceOptions extends QueryRollupsOptions {
   /** The TSDB, or each replica of a replicated one. */
   members: readonly RollupMember[];
   retention: RetentionConfig;
@@ -36,11 +36,11 @@ interface Visit {
  * up. For InfluxDB, and for embedded stores of version 0.2.0, the leader computes them with queries.
  */
 export class StoreUpkeep {
-  readonly #options: StoreUpkeepOptions;
+  readonly #options: StoreMaintenanceOptions;
   /** Both jobs change the same records, so they take turns. */
   #running: Promise<unknown> = Promise.resolve();
 
-  constructor(options: StoreUpkeepOptions) {
+  constructor(options: StoreMaintenanceOptions) {
     this.#options = options;
   }
 

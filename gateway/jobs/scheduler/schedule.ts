@@ -24,7 +24,7 @@ function alternativesOf(expression: string): string[] {
 
 const SILENT = { info() {}, warn() {}, error() {}, debug() {} };
 /** The longest timer, so that a clock step is noticed within this time. */
-const LOOK_MS_MAX = 30_000;
+const POLL_MS_MAX = 30_000;
 
 /**
  * A cron expression with five fields, or six with seconds first. It uses UTC, so that daylight saving time repeats no hour and
@@ -47,7 +47,7 @@ export function cronSchedule(expression: string): Schedule {
         // If the process was busy at the due time, run late rather than skip.
         const isDue = nowMs >= dueMs;
         dueMs = nextMs();
-        timer = systemClock.setTimer(Math.min(dueMs - nowMs, LOOK_MS_MAX), look);
+        timer = systemClock.setTimer(Math.min(dueMs - nowMs, POLL_MS_MAX), look);
         if (isDue) onDue();
       };
       look();

@@ -7,7 +7,7 @@ import { TcpTransport } from '../../../gateway/cluster/transport/index.ts';
 import { ShiftedClock } from '../../support/shifted-clock.ts';
 import { type FromMember, type MemberSpec, SITE, SITE_KEY, type ToMember } from './member-spec.ts';
 import { Sampler } from './sampler.ts';
-import { StaticAgreement } from './static-agreement.ts';
+import { StaticConsensus } from './static-consensus.ts';
 
 /*
  * The clock of one gateway, with nothing else in the process. Its argument is a MemberSpec as JSON; its parent tells it over IPC who
@@ -26,7 +26,7 @@ const log = pino({ level: process.env['LATTICE_BENCH_LOG'] ?? 'silent', base: { 
 const own = { site: SITE, name };
 
 const transport = await openTransport();
-const agreement = new StaticAgreement(name, members, transport);
+const agreement = new StaticConsensus(name, members, transport);
 const service = new ClockService({
   config: clockConfigSchema.parse({
     probe: { host: HOST, port: spec.probePort },

@@ -14,7 +14,7 @@ const SITE = 'home';
 const SITE_KEY = 'the key of a site, for tests';
 
 /** How the gateways agree, as the test says: who leads, by a word. */
-class SaidAgreement {
+class FakeConsensus {
   readonly driver = 'raft';
   readonly transport;
   readonly #isByMqtt: boolean;
@@ -65,7 +65,7 @@ class SaidAgreement {
 
 export interface SiteClock {
   service: ClockService;
-  agreement: SaidAgreement;
+  agreement: FakeConsensus;
 }
 
 interface AddOptions {
@@ -112,7 +112,7 @@ export class ClockSite {
     const others = isByMqtt ? [] : this.names.filter((peer) => peer !== name);
     for (const peer of others) transport.setPeer({ name: peer, host: '127.0.0.1', port: 1 });
     await transport.start();
-    const agreement = new SaidAgreement(this, name, transport, isByMqtt);
+    const agreement = new FakeConsensus(this, name, transport, isByMqtt);
     const service = new ClockService({
       config: clockConfigSchema.parse({ roundMs: 200, ...(isByMqtt ? { probe: { port: 0 } } : {}), ...time }),
       agreement: agreement as unknown as Agreement,

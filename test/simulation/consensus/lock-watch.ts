@@ -37,7 +37,7 @@ export class LockWatch {
     }
   }
 
-  /** The resource has let a deed happen. */
+  /** The resource has let an operation happen. */
   admits(token: number): void {
     this.admitted += 1;
     if (token < this.#highest) throw new Violation(`the resource admits token ${token} after token ${this.#highest}`);

@@ -59,7 +59,7 @@ export class MemberDisk {
   #writing: PersistBatch[] = [];
   #isWriting = false;
   /** See Replay. */
-  #owedReset: number | undefined;
+  #pendingReset: number | undefined;
 
   /** Throws RAFT_STORAGE_DAMAGED. */
   constructor(options: MemberDiskOptions) {
@@ -81,7 +81,7 @@ export class MemberDisk {
       this.#lastIndexes.push(record.entries.at(-1)?.index ?? 0);
     }
     this.recovered = replay.result();
-    this.#owedReset = replay.owedReset;
+    this.#pendingReset = replay.pendingReset;
     this.#hardState = this.recovered.hardState;
     const isBare = this.#lastIndexes.length === 0;
     if (this.#snapshot !== undefined && isBare) throw damaged('there is a snapshot, and no record beside it');
@@ -107,7 +107,7 @@ export class MemberDisk {
         this.#trim(index);
         this.#options.onCheckpointed(index);
       };
-      if (this.#owedReset === undefined) this.#trim(index);
+      if (this.#pendingReset === undefined) this.#trim(index);
       this.#append({ hardState, resetTo: undefined, entries: [] }, done, retry);
     };
     this.#save(snapshot, append, retry);
@@ -186,8 +186,8 @@ export class MemberDisk {
   }
 
   #append(record: LogRecord, done: () => void, failed?: Request['failed']): void {
-    const owed = this.#owedReset;
-    this.#owedReset = undefined;
+    const owed = this.#pendingReset;
+    this.#pendingReset = undefined;
     const bytes = encodeRecord({ ...record, resetTo: record.resetTo ?? owed });
     this.#request(
       this.#options.machine.append({ record: bytes }, bytes.length),
@@ -196,7 +196,7 @@ export class MemberDisk {
         done();
       },
       (code) => {
-        this.#owedReset ??= owed;
+        this.#pendingReset ??= owed;
         failed?.(code);
       },
     );

@@ -5,7 +5,7 @@ import type { Message, NodeId, Snapshot } from '../../../gateway/cluster/consens
 import {
   joinSnapshot,
   type Member,
-  MemberBook,
+  MemberRegistry,
   type Recovered,
   Replica,
   type ReplicaEffect,
@@ -390,5 +390,5 @@ function firstSnapshot(initial: readonly number[], state: Iterable<Uint8Array>):
     learnersNext: [],
     autoLeave: false,
   };
-  return { metadata: { confState, index: 1, term: 1 }, data: joinSnapshot(new MemberBook(members), state) };
+  return { metadata: { confState, index: 1, term: 1 }, data: joinSnapshot(new MemberRegistry(members), state) };
 }

@@ -15,8 +15,8 @@ export type Wire =
   | { kind: 'refused' }
   | { kind: 'ask'; call: number; ask: Ask }
   | { kind: 'answer'; call: number; outcome: Outcome }
-  /** A deed at the resource that the lock protects, and whether it was admitted. */
-  | { kind: 'deed'; call: number; token: number }
+  /** An operation at the resource that the lock protects, and whether it was admitted. */
+  | { kind: 'operation'; call: number; token: number }
   | { kind: 'deedDone'; call: number; isAdmitted: boolean };
 
 /** What a client asks a member for. */

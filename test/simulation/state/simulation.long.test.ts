@@ -71,7 +71,7 @@ const BUGS: { name: string; shows: RegExp; run?: Partial<StateRunOptions>; plant
     shows: /again, which was removed/,
     plant: () =>
       together(
-        plant(State.prototype, 'canTell', () => () => true),
+        plant(State.prototype, 'canSyncByDelta', () => () => true),
         plant(State.prototype, 'canJoin', (canJoin) => without({ floor: NO_FLOOR }, canJoin)),
       ),
   },

@@ -258,7 +258,7 @@ class SimulatedMesh {
     const known = state.counterOf(state.replica);
     // One who speaks for another site may know less than the others there.
     const hasRemembered = others.every(
-      (other) => other.state.canTell(state.vector()) && other.state.counterOf(state.replica) <= known,
+      (other) => other.state.canSyncByDelta(state.vector()) && other.state.counterOf(state.replica) <= known,
     );
     if (!node.hasHeardAll || !hasRemembered) return true;
     this.#oldDisk.delete(process);

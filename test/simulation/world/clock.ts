@@ -1,4 +1,4 @@
-import { Spells } from './spells.ts';
+import { ActiveFaults } from './active-faults.ts';
 
 /** 2025-01-01, the true time at which every world begins. */
 const WALL_START_MS = 1_735_689_600_000;
@@ -10,8 +10,8 @@ const WALL_START_MS = 1_735_689_600_000;
 export class SimClock {
   #driftPpm = 0;
   /** What comes on top for a while; of several that overlap the worst in each direction. */
-  readonly #fast = new Spells();
-  readonly #slow = new Spells();
+  readonly #fast = new ActiveFaults();
+  readonly #slow = new ActiveFaults();
   /** True time, and what the clocks said then. */
   #anchorMs = 0;
   #monotonicAtAnchorMs = 0;

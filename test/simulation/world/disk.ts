@@ -1,5 +1,5 @@
 import type { Random } from '../../../core/random/index.ts';
-import { Spells } from './spells.ts';
+import { ActiveFaults } from './active-faults.ts';
 import type { DiskContents, Kept } from './types.ts';
 
 /** How long an fsync takes: at least minMs, on average meanMs, and longer by the bytes. */
@@ -28,9 +28,9 @@ export type DiskOutcome = { upTo: number; failed?: 'ENOSPC' | 'EIO' };
  */
 export class SimDisk<Stored> {
   /** Factor on the time of an fsync; no space; errors of the device. */
-  readonly slowness = new Spells();
-  readonly fullness = new Spells();
-  readonly errors = new Spells();
+  readonly slowness = new ActiveFaults();
+  readonly fullness = new ActiveFaults();
+  readonly errors = new ActiveFaults();
   readonly #random: Random;
   readonly #speed: DiskSpeed;
   #checkpoint: Kept<Stored> | undefined;

@@ -1,5 +1,5 @@
 import type { Random } from '../../../core/random/index.ts';
-import { Spells } from './spells.ts';
+import { ActiveFaults } from './active-faults.ts';
 import type { ProcessId } from './types.ts';
 
 /** How long a message takes: at least minMs, on average meanMs, and now and then a tail on top. */
@@ -18,8 +18,8 @@ interface Link<Message> {
   from: ProcessId;
   to: ProcessId;
   delay: Delay;
-  cut: Spells;
-  clogged: Spells;
+  cut: ActiveFaults;
+  clogged: ActiveFaults;
   /** What waits while the link is clogged. */
   held: Message[];
   /** When the last message arrives that keeps its place. */
@@ -45,10 +45,10 @@ export interface Wires<Message> {
 export class Network<Message> {
   readonly counts: NetworkCounts = { sent: 0, dropped: 0, duplicated: 0, reordered: 0, held: 0 };
   /** Of all links: share of messages that are lost, that come twice, that overtake others; and ms on top of the delay, on average. */
-  readonly loss = new Spells();
-  readonly duplication = new Spells();
-  readonly reordering = new Spells();
-  readonly slowness = new Spells();
+  readonly loss = new ActiveFaults();
+  readonly duplication = new ActiveFaults();
+  readonly reordering = new ActiveFaults();
+  readonly slowness = new ActiveFaults();
   readonly #random: Random;
   readonly #delay: Delay;
   readonly #wires: Wires<Message>;
@@ -118,8 +118,8 @@ export class Network<Message> {
     this.#wires.arrive(atMs, link.from, link.to, message);
   }
 
-  #happens(spells: Spells): boolean {
-    return spells.current > 0 && this.#random.next() < spells.current;
+  #happens(faults: ActiveFaults): boolean {
+    return faults.current > 0 && this.#random.next() < faults.current;
   }
 
   #exponential(meanMs: number): number {
@@ -132,8 +132,8 @@ export class Network<Message> {
       from,
       to,
       delay: this.#delay,
-      cut: new Spells(),
-      clogged: new Spells(),
+      cut: new ActiveFaults(),
+      clogged: new ActiveFaults(),
       held: [],
       lastArrivalMs: 0,
     };

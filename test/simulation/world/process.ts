@@ -1,8 +1,8 @@
 import type { Random } from '../../../core/random/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
+import { ActiveFaults } from './active-faults.ts';
 import { SimClock } from './clock.ts';
 import type { SimDisk } from './disk.ts';
-import { Spells } from './spells.ts';
 import type { Boot, Machine, ProcessEvent, ProcessId, Program } from './types.ts';
 
 /** What a process needs of its world. */
@@ -28,7 +28,7 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
   readonly clock = new SimClock();
   readonly #boot: Boot<Message, Stored>;
   readonly #world: Surroundings<Message>;
-  #pauses = new Spells();
+  #pauses = new ActiveFaults();
   /** What came while it was paused. */
   #backlog: ProcessEvent<Message>[] = [];
   #program: Program<Message> | undefined;
@@ -74,7 +74,7 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
     else this.disk.cutPower();
     this.#program = undefined;
     this.#backlog = [];
-    this.#pauses = new Spells();
+    this.#pauses = new ActiveFaults();
   }
 
   /** Nothing reaches the program until the pause ends; then all of it at once. Its clocks go on. */

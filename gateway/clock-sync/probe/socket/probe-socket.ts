@@ -72,7 +72,7 @@ export class ProbeSocket implements ProbeSource {
   probe(peer: string, count: number, spacingMs: number): void {
     if (this.#post({ type: 'probe', peer, count, spacingMs })) return;
     this.#countedBefore.notSent += count;
-    this.#listeners.tellUnanswered({ peer, path: 'udp', probes: count });
+    this.#listeners.notifyUnanswered({ peer, path: 'udp', probes: count });
   }
 
   onExchange: ProbeSource['onExchange'] = (listener) => this.#listeners.onExchange(listener);
@@ -135,10 +135,10 @@ export class ProbeSocket implements ProbeSource {
   #on(message: FromWorker): void {
     switch (message.type) {
       case 'exchange':
-        this.#listeners.tellExchange(message.exchange);
+        this.#listeners.notifyExchange(message.exchange);
         break;
       case 'unanswered':
-        this.#listeners.tellUnanswered(message.unanswered);
+        this.#listeners.notifyUnanswered(message.unanswered);
         break;
       case 'unresolved':
         this.#options.log.warn(message, 'cannot resolve a gateway address; its clock cannot be probed over UDP');

@@ -5,7 +5,7 @@ import { z } from 'zod';
  * votes and acknowledged entries, so it must not rejoin under its old id. To detect this, each disk gets a random id on first
  * use, and the group replicates which member has which disk.
  */
-export const bootQuestionSchema = z.strictObject({ kind: z.literal('boot-question'), disk: z.string().min(1).max(64) });
+export const bootRequestSchema = z.strictObject({ kind: z.literal('boot-question'), disk: z.string().min(1).max(64) });
 
 const memberSchema = z.object({
   id: z.int().min(1),
@@ -14,7 +14,7 @@ const memberSchema = z.object({
   role: z.enum(['voter', 'learner']),
 });
 
-export const bootAnswerSchema = z.strictObject({
+export const bootResponseSchema = z.strictObject({
   kind: z.literal('boot-answer'),
   /** Whether the responder is already an active member. */
   hasBegun: z.boolean(),
@@ -29,8 +29,8 @@ export const bootAnswerSchema = z.strictObject({
 /** Notifies the receiver that its member id was removed from the group. Ids are never reused. */
 export const bootRemovedSchema = z.strictObject({ kind: z.literal('boot-removed'), memberId: z.int().min(1) });
 
-export const bootFrameSchema = z.discriminatedUnion('kind', [bootQuestionSchema, bootAnswerSchema, bootRemovedSchema]);
-export type BootAnswer = z.infer<typeof bootAnswerSchema>;
+export const bootFrameSchema = z.discriminatedUnion('kind', [bootRequestSchema, bootResponseSchema, bootRemovedSchema]);
+export type BootResponse = z.infer<typeof bootResponseSchema>;
 
 /** `wait`: wait for more responses or, if the group knows the requester under another id or not at all, to be added. */
 export type BootVerdict = 'wait' | 'begin' | { lostDisk: string };
@@ -42,7 +42,7 @@ export type BootVerdict = 'wait' | 'begin' | { lostDisk: string };
  * five needs four.
  */
 export function bootVerdict(
-  answers: readonly BootAnswer[],
+  answers: readonly BootResponse[],
   { disk, id, voters }: { disk: string; id: number | undefined; voters: number },
 ): BootVerdict {
   // A re-added member has a new id, so ignore records about its older ids.

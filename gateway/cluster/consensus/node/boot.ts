@@ -8,13 +8,13 @@ import type { Message, NodeId, Snapshot } from '../raft/index.ts';
 import {
   joinSnapshot,
   type Member,
-  MemberBook,
+  MemberRegistry,
   type Recovered,
   type ReplicaStatus,
   splitSnapshot,
 } from '../replica/index.ts';
 import type { RaftStorage } from '../storage/index.ts';
-import { type BootAnswer, bootFrameSchema, bootVerdict } from './boot-check.ts';
+import { type BootResponse, bootFrameSchema, bootVerdict } from './boot-check.ts';
 import type { GroupNodeOptions } from './types.ts';
 
 const CHANNEL = 'raft-boot';
@@ -36,7 +36,7 @@ export interface BootOptions {
   /** Peers to query instead of `initialMembers`: the rest of the group that this member was just removed from. */
   others?: readonly Member[] | undefined;
   /** The member was active before its disk came back empty, so it must not bootstrap the group again. */
-  hasTakenPart: boolean;
+  wasMember: boolean;
   clock: Clock;
   transport: Transport;
   storage: RaftStorage;
@@ -59,7 +59,7 @@ export interface BootOptions {
 }
 
 /** Message types that only a leader sends. */
-const OF_LEADER = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap']);
+const LEADER_MESSAGE_TYPES = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap']);
 
 /**
  * Determines this member's id: from its disk, from the configuration when bootstrapping a group, or from the leader's messages
@@ -70,11 +70,11 @@ export class Boot {
   readonly #options: BootOptions;
   readonly #initial: Member[];
   readonly #ownId: NodeId | undefined;
-  readonly #answers = new Map<string, BootAnswer>();
+  readonly #answers = new Map<string, BootResponse>();
   #recovered: Recovered;
   #isReady = false;
   #isStopped = false;
-  #hasToldOfLoss = false;
+  #hasReportedLoss = false;
   #asking: Timer | undefined;
   #stopListening: (() => void) | undefined;
 
@@ -108,7 +108,7 @@ export class Boot {
     this.#stopListening = transport.onFrame(CHANNEL, (peer, bytes) => this.#onFrame(peer, bytes));
     this.keepAsking();
     if (!storage.isNew) {
-      this.#takePart(this.#ownId ?? this.#own(this.members) ?? idWithout(this.members));
+      this.#activate(this.#ownId ?? this.#own(this.members) ?? idWithout(this.members));
       return;
     }
     this.#ask();
@@ -132,11 +132,11 @@ export class Boot {
     if (answer === undefined) this.#askOne(peer);
     const isKnown = answer?.memberId === to && (answer.knownDisk ?? this.disk) === this.disk;
     const isAnother = to !== this.#initialId && to > (this.#options.storage.formerId ?? 0);
-    if (isKnown && isAnother && OF_LEADER.has(type)) this.#ready(to);
+    if (isKnown && isAnother && LEADER_MESSAGE_TYPES.has(type)) this.#ready(to);
   }
 
   /** Notifies a removed member, which gets no more Raft messages from the leader. */
-  tellRemoved({ name, id }: Member): void {
+  notifyRemoved({ name, id }: Member): void {
     const told = Buffer.from(JSON.stringify({ kind: 'boot-removed', memberId: id }));
     this.#options.transport.send(name, CHANNEL, told);
   }
@@ -155,11 +155,11 @@ export class Boot {
     this.#isReady = true;
     before
       .then(() => writeMirrored(join(directory, ID_FILE), `${id}\n`, PLAIN))
-      .then(() => this.#takePart(id))
+      .then(() => this.#activate(id))
       .catch(onFailed);
   }
 
-  #takePart(id: NodeId): void {
+  #activate(id: NodeId): void {
     this.#isReady = true;
     if (!this.#isStopped) this.#options.onReady(id);
   }
@@ -203,17 +203,17 @@ export class Boot {
   }
 
   #judge(): void {
-    const { name, storage, emptyState, hasTakenPart, onLostDisk } = this.#options;
+    const { name, storage, emptyState, wasMember, onLostDisk } = this.#options;
     const id = this.#initialId;
     const voters = this.#initial.filter(({ role }) => role === 'voter').map((member) => member.name);
     const answers = [...this.#answers].flatMap(([peer, answer]) => (voters.includes(peer) ? [answer] : []));
     const verdict = bootVerdict(answers, { disk: this.disk, id, voters: voters.length });
-    if (typeof verdict === 'object' && !this.#hasToldOfLoss) {
-      this.#hasToldOfLoss = true;
+    if (typeof verdict === 'object' && !this.#hasReportedLoss) {
+      this.#hasReportedLoss = true;
       const detail = `The cluster knows ${name} by a different disk (${verdict.lostDisk}), and its data directory is empty.`;
       onLostDisk(new LatticeError('RAFT_STORAGE_DAMAGED', detail));
     }
-    if (verdict !== 'begin' || id === undefined || this.#isReady || hasTakenPart) return;
+    if (verdict !== 'begin' || id === undefined || this.#isReady || wasMember) return;
     const snapshot = this.#firstSnapshot(emptyState());
     const hardState = { term: FIRST.term, vote: 0, commit: FIRST.index };
     const persisted = storage.persist({ snapshot, hardState, entries: [] }).then(() => {
@@ -231,7 +231,7 @@ export class Boot {
       learnersNext: [],
       autoLeave: false,
     };
-    return { metadata: { confState, ...FIRST }, data: joinSnapshot(new MemberBook(this.#initial), state) };
+    return { metadata: { confState, ...FIRST }, data: joinSnapshot(new MemberRegistry(this.#initial), state) };
   }
 }
 

@@ -6,7 +6,7 @@ import type { RaftStorage } from '../storage/index.ts';
 /** Retry interval while the disk is full. */
 const RETRY_MS = 250;
 /** Report a full disk again after this many retries (a minute), since the last leadership transfer may have failed. */
-const TRIES_PER_WORD = 240;
+const RETRIES_PER_REPORT = 240;
 
 export interface DiskQueueOptions {
   clock: Clock;
@@ -68,7 +68,7 @@ export class DiskQueue {
           onFailed(error);
           return false;
         }
-        if (tries % TRIES_PER_WORD === 0) onFull(true, error);
+        if (tries % RETRIES_PER_REPORT === 0) onFull(true, error);
         await delay(clock, RETRY_MS);
       }
     }

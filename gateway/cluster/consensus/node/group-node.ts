@@ -5,9 +5,9 @@ import { nodeLogFs } from '../../../../core/wal/index.ts';
 import { MESSAGE_BYTES_MAX } from '../../transport/index.ts';
 import { NONE } from '../raft/index.ts';
 import type { Member, MemberChange, ProposedRequest, ReplicaEvent, ReplicaStatus } from '../replica/index.ts';
-import { forgetRaftStorage, readRemains } from '../storage/index.ts';
+import { forgetRaftStorage, readIntactParts } from '../storage/index.ts';
 import { Calls } from './calls.ts';
-import { MemberIncarnation, type MemberIncarnationOptions, type ToldEffect } from './member-incarnation.ts';
+import { type ForwardedEffect, MemberIncarnation, type MemberIncarnationOptions } from './member-incarnation.ts';
 import { RaftTransport } from './raft-transport.ts';
 import { Rejoin } from './rejoin.ts';
 import { membersOf } from './salvage.ts';
@@ -33,9 +33,9 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   readonly #rejoin: Rejoin;
   readonly #calls = new Calls();
   readonly #stopping = new AbortController();
-  #life: MemberIncarnation | undefined;
+  #incarnation: MemberIncarnation | undefined;
   /** Whether an earlier incarnation in this process was an active member. */
-  #hasTakenPart = false;
+  #wasMember = false;
   /** The transition to the next incarnation, if one is in progress. */
   #changing: Promise<void> = Promise.resolve();
   #proposed: ProposedRequest[] = [];
@@ -51,7 +51,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       addresses: options.addresses ?? new Map(),
       clock: deps.clock,
       transport: deps.transport,
-      onMessage: (message, peer) => this.#life?.onMessage(message, peer),
+      onMessage: (message, peer) => this.#incarnation?.onMessage(message, peer),
       onUnreachable: (peer) => this.#step({ type: 'unreachable', peer }),
       onDead: (peer) => this.#step({ type: 'dead', peer }),
       onSnapshotSent: (to, ok) => this.#step({ type: 'snapshotSent', to, ok }),
@@ -66,12 +66,12 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   }
 
   get status(): ReplicaStatus | undefined {
-    return this.#life?.status;
+    return this.#incarnation?.status;
   }
 
   /** The disk id, once storage is open. */
   get disk(): string | undefined {
-    return this.#life?.disk;
+    return this.#incarnation?.disk;
   }
 
   /** Opens storage. Rejects with RAFT_STORAGE_DAMAGED, DATA_LOCKED, DISK_FULL or DISK_FAILED, but keeps retrying in the background. */
@@ -92,12 +92,12 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     this.#rejoin.stop();
     this.#calls.refuseAll('COORDINATION_TIMEOUT', 'This gateway is stopping; the outcome is unknown.');
     await this.#changing;
-    await this.#life?.end();
+    await this.#incarnation?.end();
   }
 
   /** Proposals made in one event loop turn are persisted and replicated as one batch. */
   propose(id: string, command: Uint8Array, timeoutMs: number): Promise<unknown> {
-    if (this.#isAway) return this.#refuse();
+    if (this.#isUnavailable) return this.#refuse();
     if (command.length > COMMAND_BYTES_MAX) {
       const reason = `A change of ${command.length} bytes is too large; the limit is ${COMMAND_BYTES_MAX}.`;
       return Promise.reject(new LatticeError('COORDINATION_REJECTED', reason));
@@ -154,12 +154,12 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     return this.#stopping.signal.aborted;
   }
 
-  get #isAway(): boolean {
-    return this.#life?.takesPart !== true || this.#isStopped;
+  get #isUnavailable(): boolean {
+    return this.#incarnation?.takesPart !== true || this.#isStopped;
   }
 
   #step(event: ReplicaEvent): void {
-    this.#life?.step(event);
+    this.#incarnation?.step(event);
   }
 
   #deadline(timeoutMs: number): number {
@@ -179,7 +179,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   }
 
   #call(id: string, event: ReplicaEvent): Promise<unknown> {
-    if (this.#isAway) return this.#refuse();
+    if (this.#isUnavailable) return this.#refuse();
     const answer = this.#calls.wait(id);
     this.#step(event);
     return answer;
@@ -191,30 +191,30 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       deps: this.#deps,
       raftTransport: this.#raftTransport,
       others,
-      hasTakenPart: this.#hasTakenPart,
-      tell: (effect) => this.#onEffect(effect),
+      wasMember: this.#wasMember,
+      notify: (effect) => this.#onEffect(effect),
       onLostDisk: (error) => this.emit('outside', error),
       onRemoved: () => this.#onRemoved(),
       onDiskFailed: (error) => this.#onDiskFailed(error),
       onBroken: (error) => this.#fail(error),
     };
-    const life = await MemberIncarnation.open(given).catch(async (error: unknown) => {
+    const incarnation = await MemberIncarnation.open(given).catch(async (error: unknown) => {
       if (codeOf(error) !== 'RAFT_STORAGE_DAMAGED' || this.#deps.salvage === undefined) throw error;
       await this.#deps.salvage();
       return MemberIncarnation.open(given);
     });
-    if (this.#isStopped) return life.end();
-    this.#life = life;
+    if (this.#isStopped) return incarnation.end();
+    this.#incarnation = incarnation;
     try {
-      await life.start();
+      await incarnation.start();
     } catch (error) {
-      this.#life = undefined;
-      await life.end();
+      this.#incarnation = undefined;
+      await incarnation.end();
       throw error;
     }
   }
 
-  #onEffect(effect: ToldEffect): void {
+  #onEffect(effect: ForwardedEffect): void {
     switch (effect.type) {
       case 'answer':
         this.#calls.answer(effect.id, effect.answer);
@@ -244,7 +244,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     const others = status.members.filter(({ id }) => id !== status.id);
     this.#deps.log.warn('this gateway was removed from the cluster');
     let hasForgotten = false;
-    this.#changeLife('This gateway was removed from the cluster.', async () => {
+    this.#restart('This gateway was removed from the cluster.', async () => {
       if (!hasForgotten) await forgetRaftStorage(this.#options.directory, status.id, this.#deps.fs ?? nodeLogFs);
       hasForgotten = true;
       await this.#begin(others);
@@ -255,7 +255,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   /** The only other member has damaged storage, and the group cannot commit without it. */
   async #takeOver(peer: string): Promise<void> {
     const { directory, name } = this.#options;
-    this.#changeLife(`The storage of ${peer} is damaged.`, async () => {
+    this.#restart(`The storage of ${peer} is damaged.`, async () => {
       await forceSoleVoter({ directory, name, gone: 'all' }, this.#deps.clock);
       await this.#begin();
     });
@@ -269,7 +269,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   async #awaitReplacement(): Promise<() => Promise<void>> {
     const { directory, name, initialMembers } = this.#options;
     const { clock, fs = nodeLogFs } = this.#deps;
-    const known = membersOf(await readRemains(directory, { clock, fs }));
+    const known = membersOf(await readIntactParts(directory, { clock, fs }));
     const configured = initialMembers.map((member): Member => ({ role: 'voter', ...member, id: NONE }));
     const byName = new Map([...known, ...configured].map((member) => [member.name, member]));
     const others = [...byName.values()].filter((member) => member.name !== name);
@@ -291,22 +291,22 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
       'consensus is suspended on this gateway until its disk recovers',
     );
     this.emit('outside', error instanceof LatticeError ? error : new LatticeError('DISK_FAILED', reason));
-    this.#changeLife('The disk of this gateway has failed.', async () => {
+    this.#restart('The disk of this gateway has failed.', async () => {
       await delay(this.#deps.clock, RETRY_MS, this.#stopping.signal);
       await this.#begin();
     });
   }
 
-  #changeLife(why: string, next: () => Promise<void>): void {
+  #restart(why: string, next: () => Promise<void>): void {
     const { status } = this;
-    const life = this.#life;
-    if (this.#isStopped || life === undefined) return;
-    this.#life = undefined;
-    this.#hasTakenPart ||= status !== undefined;
+    const incarnation = this.#incarnation;
+    if (this.#isStopped || incarnation === undefined) return;
+    this.#incarnation = undefined;
+    this.#wasMember ||= status !== undefined;
     this.#calls.refuseAll('COORDINATION_TIMEOUT', `${why} The outcome is unknown.`);
     this.#deps.duties.end();
     if (status !== undefined) this.emit('role', { ...status, role: 'StateFollower', lead: NONE, leader: undefined });
-    this.#changing = life
+    this.#changing = incarnation
       .end()
       // Reopen the storage even if closing it failed.
       .catch((error: unknown) =>

@@ -18,7 +18,7 @@ const IDLE_TICK_MS = 5_000;
 const CHECKPOINT_AGAIN_MS = 2_000;
 
 /** Effects passed on to the GroupNode. The incarnation handles `persist`, `checkpoint` and `send` itself. */
-export type ToldEffect = Exclude<ReplicaEffect, { type: 'persist' | 'checkpoint' | 'send' }>;
+export type ForwardedEffect = Exclude<ReplicaEffect, { type: 'persist' | 'checkpoint' | 'send' }>;
 
 export interface MemberIncarnationOptions {
   options: GroupNodeOptions;
@@ -27,8 +27,8 @@ export interface MemberIncarnationOptions {
   /** The other members of this member's former group, to query instead of the configured ones. */
   others: readonly Member[] | undefined;
   /** This process was an active member before, so an empty disk means data loss. */
-  hasTakenPart: boolean;
-  tell: (effect: ToldEffect) => void;
+  wasMember: boolean;
+  notify: (effect: ForwardedEffect) => void;
   /** The disk was lost. The member waits until the group adds it under a new id. */
   onLostDisk: (error: LatticeError) => void;
   /** The group removed this member, so its stored state is obsolete. */
@@ -100,7 +100,7 @@ export class MemberIncarnation {
 
   /** Rejects with disk errors. */
   async start(): Promise<void> {
-    const { options, deps, others, hasTakenPart, raftTransport, onLostDisk, onRemoved, onDiskFailed } = this.#options;
+    const { options, deps, others, wasMember, raftTransport, onLostDisk, onRemoved, onDiskFailed } = this.#options;
     const { clock, transport, machine, diskOf } = deps;
     const { name, directory, initialMembers } = options;
     this.#boot = await Boot.open({
@@ -112,14 +112,14 @@ export class MemberIncarnation {
       directory,
       initialMembers,
       others,
-      hasTakenPart,
+      wasMember,
       onLostDisk,
       emptyState: () => machine.snapshot(),
       membersNow: () => this.#replica?.status.members,
       hasLeader: () => (this.#replica?.status.lead ?? 0) !== 0,
       onMembers: (members) => raftTransport.learn(members),
       hasRecovered: () => this.#replica?.hasRecovered ?? false,
-      onReady: (id) => this.#takePart(id),
+      onReady: (id) => this.#activate(id),
       onRemoved: (id) => {
         if (id === this.#replica?.id) onRemoved();
       },
@@ -179,13 +179,13 @@ export class MemberIncarnation {
     return this.#ending.signal.aborted;
   }
 
-  #unlessOver(tell: () => void): void {
-    if (!this.#isOver) tell();
+  #unlessOver(notify: () => void): void {
+    if (!this.#isOver) notify();
   }
 
   /** Starts the replica once the member's id and stored state are known. */
-  #takePart(id: NodeId): void {
-    const { options, deps, raftTransport, tell } = this.#options;
+  #activate(id: NodeId): void {
+    const { options, deps, raftTransport, notify } = this.#options;
     const { random, machine, duties, log } = deps;
     const { tickMs = TICK_MS, electionTicks = ELECTION_TICKS, heartbeatTicks = HEARTBEAT_TICKS } = options;
     const { leaseReads = false, checkpointEntries = 10_000 } = options;
@@ -203,14 +203,14 @@ export class MemberIncarnation {
     );
     // The snapshot may be ahead of the previous incarnation's state.
     const { snapshot } = boot.recovered;
-    if (snapshot !== undefined) tell({ type: 'restored', index: snapshot.metadata.index });
+    if (snapshot !== undefined) notify({ type: 'restored', index: snapshot.metadata.index });
     const { members } = this.#replica.status;
     this.#members = members;
     raftTransport.setMembers(members.length > 0 ? members : boot.members);
     // A single-member group need not wait for an election timeout.
     if (members.length === 1 && members[0]?.id === id) this.step({ type: 'stand' });
     this.#armTick();
-    tell({ type: 'members', members: [...members] });
+    notify({ type: 'members', members: [...members] });
   }
 
   #armTick(): void {
@@ -235,7 +235,7 @@ export class MemberIncarnation {
   }
 
   #carryOut(effect: ReplicaEffect): void {
-    const { raftTransport, tell } = this.#options;
+    const { raftTransport, notify } = this.#options;
     switch (effect.type) {
       case 'send':
         raftTransport.send(effect.message);
@@ -247,16 +247,16 @@ export class MemberIncarnation {
         this.#checkpointing = this.#checkpoint(effect);
         return;
       case 'members':
-        this.#tellRemoved(effect.members);
+        this.#notifyRemoved(effect.members);
         raftTransport.setMembers(effect.members);
         break;
     }
-    tell(effect);
+    notify(effect);
   }
 
-  #tellRemoved(members: readonly Member[]): void {
+  #notifyRemoved(members: readonly Member[]): void {
     for (const old of this.#members) {
-      if (old.id !== this.#replica?.id && !members.some(({ id }) => id === old.id)) this.#boot?.tellRemoved(old);
+      if (old.id !== this.#replica?.id && !members.some(({ id }) => id === old.id)) this.#boot?.notifyRemoved(old);
     }
     this.#members = members;
   }

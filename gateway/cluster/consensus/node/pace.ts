@@ -6,7 +6,7 @@ const STRETCH_MAX = 20;
 /** Half-life of a measured gap. */
 const HALF_LIFE_MS = 5_000;
 /** Messages that count as heartbeats between a leader and its followers. */
-const SIGNS_OF_LIFE = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'MsgHeartbeatResp', 'MsgAppResp']);
+const HEARTBEAT_TYPES = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'MsgHeartbeatResp', 'MsgAppResp']);
 
 /** A gateway's tick while a leader is known. The 2 s election timeout outlasts a full garbage collection on a saturated machine. */
 export const STEADY_TICK_MS = 200;
@@ -55,7 +55,7 @@ export class Pace {
 
   /** Records a received message. Messages from an older term are ignored: their sender is a stale leader or follower. */
   heard({ type, term, from }: Pick<Message, 'type' | 'term' | 'from'>, ownTerm: number, nowMs: number): void {
-    if (!SIGNS_OF_LIFE.has(type) || term < ownTerm) return;
+    if (!HEARTBEAT_TYPES.has(type) || term < ownTerm) return;
     if (term !== this.#term) {
       this.#term = term;
       this.#heardAtMs.clear();

@@ -10,7 +10,7 @@ const CHUNK_BYTES = 256 * 1024;
 const SENT_DIRECTLY = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap', 'MsgVote', 'MsgPreVote']);
 const SNAPSHOT_BYTES_MAX = 1024 ** 3;
 /** How long the connection to a removed member stays open, so that it can be notified. */
-const FAREWELL_MS = 5_000;
+const DISCONNECT_DELAY_MS = 5_000;
 
 export interface RaftTransportOptions {
   name: string;
@@ -29,7 +29,7 @@ export class RaftTransport {
   readonly #options: RaftTransportOptions;
   readonly #stops: (() => void)[] = [];
   /** Timers that disconnect removed members, by name. */
-  readonly #farewells = new Map<string, Timer>();
+  readonly #disconnectTimers = new Map<string, Timer>();
   #isStopped = false;
   #members: Member[] = [];
   /** Peer names by the id they sent from. A joining member must respond and vote before it has the member list. */
@@ -54,19 +54,19 @@ export class RaftTransport {
   stop(): void {
     this.#isStopped = true;
     for (const stop of this.#stops.splice(0)) stop();
-    for (const farewell of this.#farewells.values()) farewell.cancel();
+    for (const farewell of this.#disconnectTimers.values()) farewell.cancel();
   }
 
   setMembers(members: readonly Member[]): void {
     const { transport, name, addresses } = this.#options;
     for (const old of this.#members) {
-      if (old.name !== name && !members.some((member) => member.name === old.name)) this.#partFrom(old.name);
+      if (old.name !== name && !members.some((member) => member.name === old.name)) this.#disconnectLater(old.name);
     }
     this.#members = [...members];
     for (const member of members) {
       if (member.name === name) continue;
-      this.#farewells.get(member.name)?.cancel();
-      this.#farewells.delete(member.name);
+      this.#disconnectTimers.get(member.name)?.cancel();
+      this.#disconnectTimers.delete(member.name);
       const address = addresses.get(member.name) ?? member.address;
       // A malformed address may have been committed. Skip it, so that the other members stay reachable.
       if (isAddress(address)) transport.setPeer({ name: member.name, ...parseAddress(address) });
@@ -79,14 +79,14 @@ export class RaftTransport {
     if (unknown.length > 0) this.setMembers([...this.#members, ...unknown]);
   }
 
-  #partFrom(name: string): void {
+  #disconnectLater(name: string): void {
     const { clock, transport } = this.#options;
     if (this.#isStopped) return;
     const part = (): void => {
-      this.#farewells.delete(name);
+      this.#disconnectTimers.delete(name);
       transport.removePeer(name);
     };
-    this.#farewells.set(name, clock.setTimer(FAREWELL_MS, part));
+    this.#disconnectTimers.set(name, clock.setTimer(DISCONNECT_DELAY_MS, part));
   }
 
   send(message: Message): void {

@@ -5,11 +5,11 @@ import {
   decodeContext,
   joinSnapshot,
   type Member,
-  MemberBook,
+  MemberRegistry,
   type StateMachine,
   splitSnapshot,
 } from '../replica/index.ts';
-import { openRaftStorage, type Remains, readRemains, replaceRaftStorage } from '../storage/index.ts';
+import { type IntactParts, openRaftStorage, readIntactParts, replaceRaftStorage } from '../storage/index.ts';
 import { readOwnId } from './boot.ts';
 
 /** Terms are fencing tokens, so they skip those that the lost records may have had. */
@@ -38,7 +38,7 @@ export async function salvageSoleMember(options: SalvageOptions): Promise<void> 
   const { directory, name, address, gone, clock, machine } = options;
   const opened = await openRaftStorage(directory, { clock }).then((storage) => storage.close(), codeOf);
   if (opened !== 'RAFT_STORAGE_DAMAGED') return;
-  const remains = await readRemains(directory, { clock });
+  const remains = await readIntactParts(directory, { clock });
   const { snapshot, entries, mayLackTail } = remains;
   const members = membersOf(remains);
   if (members.some((member) => member.name !== name && !gone.includes(member.name))) return;
@@ -58,14 +58,14 @@ export async function salvageSoleMember(options: SalvageOptions): Promise<void> 
 
   const id = (await readOwnId(directory)) ?? members.find((member) => member.name === name)?.id ?? 1;
   const confState = { voters: [id], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const book = saved?.book ?? new MemberBook([]);
+  const book = saved?.book ?? new MemberRegistry([]);
   book.apply({ requestId: '', added: [...members, { id, name, address }] }, confState);
   const metadata = { confState, index: lastIndex + 1, term: remains.term + TERM_BUMP };
   await replaceRaftStorage(directory, { metadata, data: joinSnapshot(book, [options.state()]) }, { clock });
 }
 
 /** The members as of the last intact entry. Their roles are not tracked. */
-export function membersOf({ snapshot, entries }: Remains): Member[] {
+export function membersOf({ snapshot, entries }: IntactParts): Member[] {
   const listed = snapshot === undefined ? [] : splitSnapshot(snapshot.data).book.list;
   const members = new Map(listed.map((member) => [member.id, member]));
   for (const entry of entries) {

@@ -19,7 +19,7 @@ const AWAITED_BYTES_MAX = 4 * TRAILING_BYTES_MAX;
 /** A member that is catching up holds back compaction by at most this many checkpoint intervals. */
 const AWAITED_CHECKPOINTS_MAX = 20;
 /** Maximum factor by which a large state lengthens the checkpoint interval, so that the log does not grow too long. */
-const RARER_MAX = 8;
+const INTERVAL_FACTOR_MAX = 8;
 
 /**
  * Schedules snapshots of the whole state, which allow log compaction. One is due after a number of entries or bytes, scaled up
@@ -59,14 +59,14 @@ export class Checkpoints {
     if (this.#taking !== undefined || this.#writing !== undefined) return false;
     if (this.#isDemanded) return true;
     const { checkpointEntries, checkpointBytes } = this.#policy;
-    const rarer = Math.min(RARER_MAX, Math.max(1, this.#stateBytes / checkpointBytes));
+    const rarer = Math.min(INTERVAL_FACTOR_MAX, Math.max(1, this.#stateBytes / checkpointBytes));
     return this.#entries >= rarer * checkpointEntries || this.#bytes >= rarer * checkpointBytes;
   }
 
   /** `pieces` must reflect the current state, however late they are read. */
   begin(metadata: Snapshot['metadata'], pieces: Iterable<Uint8Array>): void {
     this.#taking = { metadata, pieces: pieces[Symbol.iterator](), taken: [] };
-    this.#countAnew();
+    this.#resetCounts();
   }
 
   /** Serialises some chunks, and returns the snapshot to write once it is complete. */
@@ -91,7 +91,7 @@ export class Checkpoints {
   replaced(stateBytes: number): void {
     this.#taking = undefined;
     this.#stateBytes = stateBytes;
-    this.#countAnew();
+    this.#resetCounts();
   }
 
   /** Compacts the log once the checkpoint is durable. Members that are catching up need the entries from `awaited` on. */
@@ -109,7 +109,7 @@ export class Checkpoints {
     if (upTo >= this.#storage.firstIndex()) this.#storage.compact(upTo);
   }
 
-  #countAnew(): void {
+  #resetCounts(): void {
     this.#entries = 0;
     this.#bytes = 0;
     this.#isDemanded = false;

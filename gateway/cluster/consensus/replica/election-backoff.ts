@@ -11,11 +11,11 @@ const DOUBLINGS_MAX = 4;
 export class ElectionBackoff {
   #ticks = 0;
 
-  /** `vainElections` is the number of this candidate's previous failed elections. */
-  countOf(electionTicks: number, isWritingVote: boolean, vainElections = 0): number {
+  /** `failedElections` is the number of this candidate's previous failed elections. */
+  countOf(electionTicks: number, isWritingVote: boolean, failedElections = 0): number {
     if (!isWritingVote) {
       this.#ticks = 0;
-      return electionTicks / 2 ** Math.min(vainElections, DOUBLINGS_MAX);
+      return electionTicks / 2 ** Math.min(failedElections, DOUBLINGS_MAX);
     }
     this.#ticks += 1;
     return this.#ticks <= TICKS_MAX ? -electionTicks : 0;

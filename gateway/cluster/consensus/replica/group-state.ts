@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { type ConfState, decodeConfChange, type Entry, type RawNode, type Snapshot } from '../raft/index.ts';
 import { type CheckpointPolicy, Checkpoints } from './checkpoints.ts';
-import { decodeContext, MemberBook } from './member-book.ts';
+import { decodeContext, MemberRegistry } from './member-registry.ts';
 import type { ReplicaStorage } from './replica-storage.ts';
 import type { Requests } from './requests.ts';
 import { snapshotPieces, splitSnapshot } from './snapshot-data.ts';
@@ -11,7 +11,7 @@ export interface GroupStateOptions {
   machine: StateMachine;
   storage: ReplicaStorage;
   policy: CheckpointPolicy;
-  tell: (effect: ReplicaEffect) => void;
+  notify: (effect: ReplicaEffect) => void;
 }
 
 /** A member's applied state: the state machine, the member list and checkpoints of both. */
@@ -19,25 +19,25 @@ export class GroupState {
   readonly #machine: StateMachine;
   readonly #storage: ReplicaStorage;
   readonly #checkpoints: Checkpoints;
-  readonly #tell: (effect: ReplicaEffect) => void;
-  #book = new MemberBook([]);
+  readonly #notify: (effect: ReplicaEffect) => void;
+  #book = new MemberRegistry([]);
   #confState: ConfState;
   /** The last applied entry. */
   #applied = { index: 0, term: 0 };
 
-  constructor({ machine, storage, policy, tell }: GroupStateOptions) {
+  constructor({ machine, storage, policy, notify }: GroupStateOptions) {
     this.#machine = machine;
     this.#storage = storage;
     this.#checkpoints = new Checkpoints(policy, storage);
     this.#confState = storage.initialState().confState;
-    this.#tell = tell;
+    this.#notify = notify;
   }
 
   get applied(): { index: number; term: number } {
     return this.#applied;
   }
 
-  get book(): MemberBook {
+  get book(): MemberRegistry {
     return this.#book;
   }
 
@@ -68,7 +68,7 @@ export class GroupState {
   #applyCommand({ data, index }: Entry, requests: Requests): void {
     const { id, answer, change } = this.#machine.apply(data, index);
     requests.answer(id, answer);
-    if (change !== undefined) this.#tell({ type: 'changed', index, change });
+    if (change !== undefined) this.#notify({ type: 'changed', index, change });
   }
 
   #applyMembers(entry: Entry, raft: RawNode, requests: Requests): void {
@@ -93,7 +93,7 @@ export class GroupState {
       this.#storage.sentFromIndex = entry.index;
       this.#checkpoints.demand();
     }
-    this.#tell(this.membersEffect());
+    this.#notify(this.membersEffect());
     requests.answer(context?.requestId, this.#book.list);
   }
 
@@ -115,7 +115,7 @@ export class GroupState {
   /** Continues the checkpoint in progress, if any. */
   takeCheckpoint(): void {
     const snapshot = this.#checkpoints.take();
-    if (snapshot !== undefined) this.#tell({ type: 'checkpoint', snapshot });
+    if (snapshot !== undefined) this.#notify({ type: 'checkpoint', snapshot });
   }
 
   /** Call when the checkpoint at `index` is durable. Members that are catching up need the entries from `awaited` on. */

@@ -1,5 +1,5 @@
 import { decodeConfChange, encodeConfChange, type Message, NONE, type RawNode } from '../raft/index.ts';
-import { decodeContext, encodeContext, voidContext } from './member-book.ts';
+import { decodeContext, encodeContext, voidContext } from './member-registry.ts';
 
 /** Further changes are dropped. */
 const HELD_MAX = 16;

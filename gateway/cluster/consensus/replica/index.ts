@@ -1,4 +1,4 @@
-export { decodeContext, MemberBook } from './member-book.ts';
+export { decodeContext, MemberRegistry } from './member-registry.ts';
 export { Replica } from './replica.ts';
 export { joinSnapshot, splitSnapshot } from './snapshot-data.ts';
 export type {

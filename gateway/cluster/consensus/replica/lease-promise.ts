@@ -1,7 +1,7 @@
 import { isTransferVote, type Message } from '../raft/index.ts';
 
 /** Leader messages whose responses extend the leader's lease. */
-const OF_LEADER = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap']);
+const LEADER_MESSAGE_TYPES = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap']);
 
 /**
  * Lease reads require every member that has heard the leader to vote for no other for a while, even if it has since seen a higher
@@ -19,7 +19,7 @@ export class LeasePromise {
   /** Whether a message must be ignored. Call it for every incoming message, with the member's own `term` and `tick`. */
   forbids(message: Message, term: number, tick: number): boolean {
     const { type } = message;
-    if (OF_LEADER.has(type) && message.term >= term) this.#untilTick = tick + this.#electionTicks;
+    if (LEADER_MESSAGE_TYPES.has(type) && message.term >= term) this.#untilTick = tick + this.#electionTicks;
     const isVote = type === 'MsgPreVote' || type === 'MsgVote';
     return isVote && tick < this.#untilTick && !isTransferVote(message);
   }

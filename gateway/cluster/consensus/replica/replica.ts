@@ -10,12 +10,12 @@ import {
   type Ready,
   type Role,
 } from '../raft/index.ts';
-import { Attendance } from './attendance.ts';
 import { ElectionBackoff } from './election-backoff.ts';
 import { GroupState } from './group-state.ts';
 import { HeldChanges } from './held-changes.ts';
 import { LeasePromise } from './lease-promise.ts';
-import { encodeContext } from './member-book.ts';
+import { MemberLiveness } from './member-liveness.ts';
+import { encodeContext } from './member-registry.ts';
 import { Persistence } from './persistence.ts';
 import { ReplicaStorage } from './replica-storage.ts';
 import { Requests } from './requests.ts';
@@ -76,7 +76,7 @@ export class Replica {
   readonly #requests: Requests;
   readonly #succession: Succession;
   readonly #electionBackoff = new ElectionBackoff();
-  readonly #attendance = new Attendance();
+  readonly #attendance = new MemberLiveness();
   readonly #held = new HeldChanges();
   /** Undefined unless lease reads are enabled. */
   readonly #promise: LeasePromise | undefined;
@@ -87,7 +87,7 @@ export class Replica {
   #lead: NodeId = NONE;
   #term: number;
   /** Whether this member leads and has applied all commits of earlier terms. */
-  #isOnDuty = false;
+  #isActiveLeader = false;
   /** A transfer was requested in this term. The request may arrive arbitrarily late, and its votes override the lease. */
   #mayBeSucceeded = false;
   /** Term of the last known leader. Elections since then have failed. */
@@ -108,9 +108,9 @@ export class Replica {
     this.#storage.append(entries);
     this.#storage.setHardState(hardState);
     this.#recoveredIndex = this.#storage.lastIndex();
-    const tell = (effect: ReplicaEffect): number => this.#effects.push(effect);
+    const notify = (effect: ReplicaEffect): number => this.#effects.push(effect);
     const policy = { checkpointEntries, checkpointBytes, trailingEntries };
-    this.#group = new GroupState({ machine: deps.machine, storage: this.#storage, policy, tell });
+    this.#group = new GroupState({ machine: deps.machine, storage: this.#storage, policy, notify });
     if (snapshot !== undefined) this.#group.restore(snapshot);
     this.#term = hardState.term;
     this.#settledTerm = hardState.term;
@@ -136,7 +136,7 @@ export class Replica {
     });
     const retryTicks = RETRY_ELECTIONS * electionTicks;
     const owner = deps.random.next();
-    this.#requests = new Requests({ raft: this.#raft, machine: deps.machine, owner, retryTicks, requestsMax, tell });
+    this.#requests = new Requests({ raft: this.#raft, machine: deps.machine, owner, retryTicks, requestsMax, notify });
     this.#succession = new Succession(id);
   }
 
@@ -156,7 +156,7 @@ export class Replica {
     const { applied, book, isTakingCheckpoint } = this.#group;
     const isApplied = applied.index === this.#storage.lastIndex() && !isTakingCheckpoint;
     const hasWork = this.#requests.size > 0 || this.#duties.isIdle !== true;
-    return this.#isOnDuty && book.list.length === 1 && isApplied && !hasWork;
+    return this.#isActiveLeader && book.list.length === 1 && isApplied && !hasWork;
   }
 
   get term(): number {
@@ -255,14 +255,14 @@ export class Replica {
   #onTick(electionTicks: number | undefined, nowMs: number): void {
     this.#tick += 1;
     const isWritingVote = this.#role !== 'StateLeader' && this.#persistence.isWritingVote;
-    const vainElections = this.#role === 'StateCandidate' ? this.#term - this.#settledTerm - 1 : 0;
-    const ticks = this.#electionBackoff.countOf(electionTicks ?? 1, isWritingVote, vainElections);
-    this.#raft.tick(this.#isPatient ? ticks / LEADER_TIMEOUT_FACTOR : ticks);
+    const failedElections = this.#role === 'StateCandidate' ? this.#term - this.#settledTerm - 1 : 0;
+    const ticks = this.#electionBackoff.countOf(electionTicks ?? 1, isWritingVote, failedElections);
+    this.#raft.tick(this.#hasLongTimeout ? ticks / LEADER_TIMEOUT_FACTOR : ticks);
     this.#group.takeCheckpoint();
     const mayStand = this.#lead === NONE && this.#role === 'StateFollower';
     if (this.#succession.isDue(this.#tick) && mayStand) this.#raft.campaign();
     this.#requests.onTick(this.#tick, nowMs);
-    if (!this.#isOnDuty) return;
+    if (!this.#isActiveLeader) return;
     for (const command of this.#duties.due(nowMs)) this.#requests.offer([command]);
     if (this.#leaseReads && this.#tick % this.#heartbeatTicks === 0) this.#requests.probe(this.#tick, nowMs);
   }
@@ -271,9 +271,9 @@ export class Replica {
    * Whether the leader uses the longer timeout: before it is established, or while a transfer target is reachable. An unreachable
    * target must time out quickly, since proposals are blocked until then.
    */
-  get #isPatient(): boolean {
+  get #hasLongTimeout(): boolean {
     if (this.#role !== 'StateLeader') return false;
-    let isPatient = !this.#isOnDuty;
+    let isPatient = !this.#isActiveLeader;
     if (!this.#raft.isHandingOver) return isPatient;
     const { leadTransferee } = this.#raft.basicStatus();
     this.#raft.withProgress((id, { state }) => {
@@ -307,7 +307,7 @@ export class Replica {
   }
 
   #hasLease(nowMs: number): boolean {
-    if (!this.#leaseReads || !this.#isOnDuty || this.#mayBeSucceeded) return false;
+    if (!this.#leaseReads || !this.#isActiveLeader || this.#mayBeSucceeded) return false;
     return nowMs - this.#requests.confirmedSinceMs < this.#leaseMs;
   }
 
@@ -320,7 +320,7 @@ export class Replica {
   #changeMembers({ id, changes, deadlineMs }: ChangeMembers): void {
     const planned = this.#group.book.plan(changes);
     const isJoint = this.#group.confState.votersOutgoing.length > 0;
-    if (typeof planned === 'string' || isJoint || (this.#isOnDuty && this.#raft.isChangingMembers)) {
+    if (typeof planned === 'string' || isJoint || (this.#isActiveLeader && this.#raft.isChangingMembers)) {
       const reason = typeof planned === 'string' ? planned : 'Another membership change is in progress.';
       this.#requests.refuse(id, 'MEMBER_CHANGE_REFUSED', reason);
       return;
@@ -362,8 +362,8 @@ export class Replica {
     this.#role = role;
     this.#lead = lead;
     if (lead !== NONE) this.#settledTerm = term;
-    if (this.#isOnDuty && (role !== 'StateLeader' || isOtherLead)) {
-      this.#isOnDuty = false;
+    if (this.#isActiveLeader && (role !== 'StateLeader' || isOtherLead)) {
+      this.#isActiveLeader = false;
       this.#duties.end();
     }
     this.#effects.push({ type: 'role', role, term, lead });
@@ -395,8 +395,8 @@ export class Replica {
     // Treat a removed leader as dead, so that an election starts without waiting for the timeout.
     const isLeadGone = wasMember && this.#group.book.nameOf(this.#lead) === undefined;
     if (isLeadGone && this.#lead !== this.id) this.#onDead(this.#lead);
-    if (this.#role === 'StateLeader' && !this.#isOnDuty && this.#group.applied.term === this.#term) {
-      this.#isOnDuty = true;
+    if (this.#role === 'StateLeader' && !this.#isActiveLeader && this.#group.applied.term === this.#term) {
+      this.#isActiveLeader = true;
       this.#duties.begin(nowMs);
     }
     this.#group.checkpointIfDue();

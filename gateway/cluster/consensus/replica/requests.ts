@@ -12,7 +12,7 @@ export interface RequestsOptions {
   /** An unanswered proposal or read is retried after this many ticks. */
   retryTicks: number;
   requestsMax: number;
-  tell: (effect: ReplicaEffect) => void;
+  notify: (effect: ReplicaEffect) => void;
 }
 
 /** The pending client requests of this member. */
@@ -76,7 +76,7 @@ export class Requests {
   /** Serves the read from the current local state. */
   readNow(id: string, query: unknown): void {
     try {
-      this.#options.tell({ type: 'answer', id, answer: this.#options.machine.query(query) });
+      this.#options.notify({ type: 'answer', id, answer: this.#options.machine.query(query) });
     } catch (error) {
       if (!(error instanceof LatticeError)) throw error;
       this.refuse(id, error.code, error.message);
@@ -97,7 +97,7 @@ export class Requests {
   }
 
   answer(id: string | undefined, answer: unknown): void {
-    if (id !== undefined && this.#proposals.settle(id)) this.#options.tell({ type: 'answer', id, answer });
+    if (id !== undefined && this.#proposals.settle(id)) this.#options.notify({ type: 'answer', id, answer });
   }
 
   refuseProposal(id: string | undefined, code: ErrorCode, reason: string): void {
@@ -123,7 +123,7 @@ export class Requests {
   }
 
   readonly refuse = (id: string, code: ErrorCode, reason: string): void => {
-    this.#options.tell({ type: 'refuse', id, code, reason });
+    this.#options.notify({ type: 'refuse', id, code, reason });
   };
 
   /** Proposes all commands or none, and returns whether Raft accepted them. */

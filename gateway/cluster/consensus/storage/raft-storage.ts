@@ -86,7 +86,7 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
     if (snapshot !== undefined && ends.length === 0) throw damaged('a snapshot exists without log records');
     const isNew = snapshot === undefined && recovered.hardState.term === 0 && recovered.entries.length === 0;
     const found = { recovered, isNew, formerId: await readFormerId(directory, fs) };
-    return new DiskStorage({ fs, directory, log, ends, owedReset: replay.owedReset }, found);
+    return new DiskStorage({ fs, directory, log, ends, pendingReset: replay.pendingReset }, found);
   } catch (error) {
     await log.close();
     throw fs.failure === undefined ? error : unreadable(fs.failure);
@@ -121,21 +121,21 @@ class DiskStorage implements RaftStorage {
   #commit: number;
   #snapshotIndex: number;
   /** See Replay. */
-  #owedReset: number | undefined;
+  #pendingReset: number | undefined;
   /** How many records of the latest batch are already written. A retry skips them, since rewriting them would truncate later entries. */
   #begun: { batch: PersistBatch | undefined; records: number } = { batch: undefined, records: 0 };
   #snapshotWritten: Promise<void> = Promise.resolve();
   #appended: Promise<void> = Promise.resolve();
 
   constructor(
-    disk: { fs: LogFs; directory: string; log: SegmentedLog; ends: RecordEnd[]; owedReset: number | undefined },
+    disk: { fs: LogFs; directory: string; log: SegmentedLog; ends: RecordEnd[]; pendingReset: number | undefined },
     found: Pick<RaftStorage, 'recovered' | 'isNew' | 'formerId'>,
   ) {
     this.#fs = disk.fs;
     this.#directory = disk.directory;
     this.#log = disk.log;
     this.#ends = disk.ends;
-    this.#owedReset = disk.owedReset;
+    this.#pendingReset = disk.pendingReset;
     this.recovered = found.recovered;
     this.isNew = found.isNew;
     this.formerId = found.formerId;
@@ -171,7 +171,7 @@ class DiskStorage implements RaftStorage {
     await this.#writeSnapshot(snapshot);
     // Trim first, or a full log would never have room for the record. Not while a reset is pending, since the old records show
     // which entries are obsolete.
-    if (this.#owedReset === undefined) await this.#trim(snapshot.metadata.index);
+    if (this.#pendingReset === undefined) await this.#trim(snapshot.metadata.index);
     // Rewrite the vote, so that it survives the trim.
     const hardState = { ...this.#hardState, commit: snapshot.metadata.index };
     await this.#append({ hardState, resetTo: undefined, entries: [] });
@@ -197,9 +197,9 @@ class DiskStorage implements RaftStorage {
   /** Appends one record at a time. Of two records in one write, a power cut may keep only the second, which looks like damage. */
   #append(record: LogRecord): Promise<void> {
     const appended = this.#appended.then(async () => {
-      const resetTo = record.resetTo ?? this.#owedReset;
+      const resetTo = record.resetTo ?? this.#pendingReset;
       const position = await this.#log.append(encodeRecord({ ...record, resetTo }));
-      this.#owedReset = undefined;
+      this.#pendingReset = undefined;
       this.#ends.push({ position, lastIndex: record.entries.at(-1)?.index ?? 0 });
     });
     this.#appended = appended.catch(() => {});

@@ -14,7 +14,7 @@ export class Replay {
    * Set if a crash came between writing a leader's snapshot and its reset record. The next record must carry the reset, or
    * entries appended after the snapshot could not be distinguished from obsolete ones.
    */
-  owedReset: number | undefined;
+  pendingReset: number | undefined;
 
   constructor(snapshot: Snapshot | undefined) {
     this.#snapshot = snapshot;
@@ -40,7 +40,7 @@ export class Replay {
     // Discard a log that conflicts with the snapshot.
     if (known !== undefined && known.term !== snapshotTerm) {
       this.#entries = [];
-      this.owedReset = index;
+      this.pendingReset = index;
     }
     this.#entries = this.#entries.filter((entry) => entry.index > index);
     const hardState =

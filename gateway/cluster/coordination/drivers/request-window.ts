@@ -15,7 +15,7 @@ export class RequestWindow {
   readonly #sizeMax: number;
   readonly #clock: Clock;
   /** Oldest first. */
-  readonly #underWay = new Set<number>();
+  readonly #inFlight = new Set<number>();
   /** Waiters in arrival order; each is called with its sequence number. */
   readonly #waiting = new Set<(sequence: number) => void>();
   #last = 0;
@@ -35,7 +35,7 @@ export class RequestWindow {
     try {
       return await ask(sequence, timeoutMs - (this.#clock.monotonicMs() - startMs));
     } finally {
-      this.#underWay.delete(sequence);
+      this.#inFlight.delete(sequence);
       for (const enter of this.#waiting) {
         if (!this.#hasRoom) break;
         this.#waiting.delete(enter);
@@ -45,13 +45,13 @@ export class RequestWindow {
   }
 
   get #hasRoom(): boolean {
-    const [oldest = this.#last + 1] = this.#underWay;
+    const [oldest = this.#last + 1] = this.#inFlight;
     return this.#last + 1 - oldest < this.#sizeMax;
   }
 
   #take(): number {
     this.#last += 1;
-    this.#underWay.add(this.#last);
+    this.#inFlight.add(this.#last);
     return this.#last;
   }
 
@@ -60,7 +60,7 @@ export class RequestWindow {
     const giveUp = (): void => {
       // Dequeue now, or it could be given a sequence number that is never released.
       this.#waiting.delete(resolve);
-      const reason = `The request was aborted before it was sent, while queued behind ${this.#underWay.size} others from the same client.`;
+      const reason = `The request was aborted before it was sent, while queued behind ${this.#inFlight.size} others from the same client.`;
       reject(new LatticeError('COORDINATION_UNAVAILABLE', reason));
     };
     const timer = this.#clock.setTimer(timeoutMs, giveUp);

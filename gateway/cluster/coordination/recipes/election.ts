@@ -1,6 +1,6 @@
 import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
 import type { CallOptions, Coordinator, KeyValue, WatchEvent } from '../types.ts';
-import { isPassing, type RecipeDeps, retrying } from './retry.ts';
+import { isTransient, type RecipeDeps, retrying } from './retry.ts';
 import type { Session } from './session.ts';
 import { type Turn, type TurnOptions, takeTurn } from './turn.ts';
 
@@ -66,7 +66,7 @@ export class Election {
       } catch (error) {
         if (signal.aborted) return;
         // After a compaction or a transient error, loop and reread the leader.
-        if (codeOf(error) !== 'REVISION_COMPACTED' && !isPassing(error)) throw error;
+        if (codeOf(error) !== 'REVISION_COMPACTED' && !isTransient(error)) throw error;
       }
     }
   }

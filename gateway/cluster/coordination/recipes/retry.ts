@@ -11,7 +11,7 @@ export interface RecipeDeps {
 }
 
 /** Whether the error is transient. */
-export function isPassing(error: unknown): boolean {
+export function isTransient(error: unknown): boolean {
   const code = codeOf(error);
   return code === 'COORDINATION_UNAVAILABLE' || code === 'COORDINATION_TIMEOUT';
 }
@@ -25,7 +25,7 @@ export async function retrying<T>(deps: RecipeDeps, signal: AbortSignal, call: (
     try {
       return await call();
     } catch (error) {
-      if (!isPassing(error) || signal.aborted) throw error;
+      if (!isTransient(error) || signal.aborted) throw error;
       await delay(deps.clock, backoffMs(attempt, deps.random, RETRY_BACKOFF), signal);
       if (signal.aborted) throw error;
     }

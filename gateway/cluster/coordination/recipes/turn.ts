@@ -1,6 +1,6 @@
 import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
 import type { Coordinator, KeyValue } from '../types.ts';
-import { isPassing, retrying } from './retry.ts';
+import { isTransient, retrying } from './retry.ts';
 import type { Session } from './session.ts';
 
 /*
@@ -38,9 +38,9 @@ export async function takeTurn(
   { timeoutMs, signal }: TurnOptions = {},
 ): Promise<Turn> {
   const { clock } = session.deps;
-  const givenUp = new AbortController();
-  const timer = timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, () => givenUp.abort());
-  const ended = AbortSignal.any([givenUp.signal, session.lost, ...(signal === undefined ? [] : [signal])]);
+  const abandoned = new AbortController();
+  const timer = timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, () => abandoned.abort());
+  const ended = AbortSignal.any([abandoned.signal, session.lost, ...(signal === undefined ? [] : [signal])]);
   const key = prefix + session.nextPlace();
   let isInDoubt = true;
   try {
@@ -110,14 +110,14 @@ async function waitForTurn(session: Session, prefix: string, place: Place, signa
     const { keyValues } = await retrying(session.deps, signal, () => session.coordinator.range({ prefix }, { signal }));
     const predecessor = predecessorOf(place, keyValues);
     if (predecessor === undefined) return;
-    await whenGone(session, predecessor, signal);
+    await whenDeleted(session, predecessor, signal);
     signal.throwIfAborted();
   }
 }
 
 /** Throws LEASE_NOT_FOUND if our own queue entry is gone. */
 function predecessorOf(place: Place, keyValues: readonly KeyValue[]): KeyValue | undefined {
-  if (!keyValues.some((one) => isSameLife(one, place))) throw placeGone(place.key);
+  if (!keyValues.some((one) => isSameCreation(one, place))) throw placeGone(place.key);
   let predecessor: KeyValue | undefined;
   for (const one of keyValues) {
     if (one.createRevision >= place.createRevision) continue;
@@ -133,7 +133,7 @@ function holdTurn(session: Session, place: Place): Turn {
   const loseSession = (): void => lose('was lost when its session ended', session.lost.reason);
   session.lost.addEventListener('abort', loseSession, { once: true, signal: ended.signal });
   // An operator may delete the key to evict a hung holder.
-  whenGone(session, place, ended.signal).then(
+  whenDeleted(session, place, ended.signal).then(
     () => lose('was lost: its key was deleted'),
     (error) => lose('cannot be watched', error),
   );
@@ -150,19 +150,19 @@ function holdTurn(session: Session, place: Place): Turn {
 }
 
 /** Resolves when the key is deleted or recreated, or the signal aborts. */
-async function whenGone(session: Session, place: Place, signal: AbortSignal): Promise<void> {
+async function whenDeleted(session: Session, place: Place, signal: AbortSignal): Promise<void> {
   const range = { key: place.key };
   while (!signal.aborted) {
     try {
       const { keyValues, revision } = await retrying(session.deps, signal, () =>
         session.coordinator.range(range, { signal }),
       );
-      if (!keyValues.some((one) => isSameLife(one, place))) return;
+      if (!keyValues.some((one) => isSameCreation(one, place))) return;
       if (await sawDelete(session.coordinator, range, revision + 1, signal)) return;
     } catch (error) {
       if (signal.aborted) return;
       // After a compaction or a transient error, loop and reread the key.
-      if (codeOf(error) !== 'REVISION_COMPACTED' && !isPassing(error)) throw error;
+      if (codeOf(error) !== 'REVISION_COMPACTED' && !isTransient(error)) throw error;
     }
   }
 }
@@ -179,7 +179,7 @@ async function sawDelete(
   return false;
 }
 
-function isSameLife(one: Place, other: Place): boolean {
+function isSameCreation(one: Place, other: Place): boolean {
   return one.key === other.key && one.createRevision === other.createRevision;
 }
 

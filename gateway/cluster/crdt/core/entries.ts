@@ -64,7 +64,7 @@ export class Entries {
     entry.sibling = beside;
     doc.setLeaf(leaf, entry);
     this.#note(entry);
-    this.#tell(incoming);
+    this.#notify(incoming);
   }
 
   /** Replaces all entries at the entry's leaf. */
@@ -73,7 +73,7 @@ export class Entries {
     for (let at = doc.leaf(leaf); at !== undefined; at = at.sibling) this.#forget(at);
     doc.setLeaf(leaf, entry);
     this.#note(entry);
-    this.#tell({ collection: doc.collection, key: doc.key, leaf });
+    this.#notify({ collection: doc.collection, key: doc.key, leaf });
   }
 
   /** Drops matching entries from a leaf, and then the leaf and the document if they are empty. */
@@ -120,7 +120,7 @@ export class Entries {
     if (entry.value === undefined) this.removals.delete(entry);
   }
 
-  #tell(place: Place): void {
+  #notify(place: Place): void {
     for (const listener of this.listeners) listener(place);
   }
 }

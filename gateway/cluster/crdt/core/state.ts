@@ -87,7 +87,7 @@ export class State {
   rename(replica: ReplicaId, counter: number): void {
     const forgetful = this.#own;
     this.#own = this.#entries.history(replica);
-    for (const entry of forgetful.since(counter)) this.#writeAnew(entry);
+    for (const entry of forgetful.since(counter)) this.#reissue(entry);
     forgetful.counter = Math.min(forgetful.counter, counter);
     this.#floor = { ...this.#floor, vector: meetVectors([this.#floor.vector, this.vector()]) };
   }
@@ -149,7 +149,7 @@ export class State {
   }
 
   /** Whether deltas suffice for a peer at this version: it has seen every tombstone pruned here, or has nothing that they removed. */
-  canTell(vector: VersionVector): boolean {
+  canSyncByDelta(vector: VersionVector): boolean {
     return dominates(vector, this.#floor.vector) || areDisjoint(vector, this.#floor.vector);
   }
 
@@ -273,7 +273,7 @@ export class State {
   }
 
   /** Reissues just this entry, keeping its concurrent siblings. */
-  #writeAnew(entry: Entry): void {
+  #reissue(entry: Entry): void {
     const { doc, leaf, value } = entry;
     if (!keepsSiblings(leaf)) {
       this.#overwrite(doc, leaf, value);
@@ -300,9 +300,9 @@ export class State {
     let stampMs = this.#stampMs();
     let epoch = 0;
     const riseAbove = (rank: Rank): void => {
-      const isBelieved = rank.stampMs < stampMs || rank.stampMs < this.#believedMsMax();
-      epoch = Math.max(epoch, isBelieved ? rank.epoch : rank.epoch + 1);
-      if (isBelieved && rank.stampMs >= stampMs) stampMs = rank.stampMs + STAMP_TICK_MS;
+      const isAccepted = rank.stampMs < stampMs || rank.stampMs < this.#believedMsMax();
+      epoch = Math.max(epoch, isAccepted ? rank.epoch : rank.epoch + 1);
+      if (isAccepted && rank.stampMs >= stampMs) stampMs = rank.stampMs + STAMP_TICK_MS;
     };
     if (!keepsSiblings(leaf)) riseAbove(least);
     for (let at = doc.leaf(leaf); at !== undefined; at = at.sibling) riseAbove(at);

@@ -43,7 +43,7 @@ export class Outgoing {
     const pushes: Sending[] = [];
     const own = new Set([state.replica, ...this.#relayed(to)]);
     for (const [name, peer] of peers) {
-      if (!peer.hasSpoken || peer.isOwed || !state.canTell(peer.told)) continue;
+      if (!peer.hasSpoken || peer.isOwed || !state.canSyncByDelta(peer.told)) continue;
       const isNew = [...own].some((replica) => (to.get(replica) ?? 0) > (peer.told.get(replica) ?? 0));
       if (!isNew) continue;
       const delta = state.since(peer.told, isSite(name) ? undefined : own);
@@ -64,7 +64,7 @@ export class Outgoing {
     for (const [name, peer] of peers) {
       if (!peer.isOwed) continue;
       peer.isOwed = false;
-      if (state.canTell(peer.told)) {
+      if (state.canSyncByDelta(peer.told)) {
         const delta = state.since(peer.told);
         peer.told = joinVectors(peer.told, to);
         replies.push({ type: 'send', to: name, message: { type: 'delta', delta } });

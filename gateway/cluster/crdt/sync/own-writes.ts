@@ -20,13 +20,13 @@ export class OwnWrites {
   /** Our write counter at startup. */
   #bootCounter: number;
   /** The highest counter ever sent to peers. A peer that knows a higher one proves that writes were lost. */
-  #toldCounter: number;
+  #sentCounter: number;
 
   constructor(options: OwnWritesOptions) {
     this.#options = options;
     const { state } = options;
     this.#bootCounter = state.counterOf(state.replica);
-    this.#toldCounter = this.#bootCounter;
+    this.#sentCounter = this.#bootCounter;
   }
 
   listen(nowMs: number, hasHeardAll: boolean): void {
@@ -36,30 +36,30 @@ export class OwnWrites {
 
   get mayBeTold(): boolean {
     const { state } = this.#options;
-    return !this.#isListening || state.counterOf(state.replica) <= this.#toldCounter;
+    return !this.#isListening || state.counterOf(state.replica) <= this.#sentCounter;
   }
 
   noteTold(): void {
     const { state } = this.#options;
-    this.#toldCounter = state.counterOf(state.replica);
+    this.#sentCounter = state.counterOf(state.replica);
   }
 
   /** The vector without our writes that must still be withheld. */
   tellable(vector: VersionVector): VersionVector {
     const { replica } = this.#options.state;
-    if (!this.#isListening || (vector.get(replica) ?? 0) <= this.#toldCounter) return vector;
-    return new Map(vector).set(replica, this.#toldCounter);
+    if (!this.#isListening || (vector.get(replica) ?? 0) <= this.#sentCounter) return vector;
+    return new Map(vector).set(replica, this.#sentCounter);
   }
 
   /** Switches to a new replica id if a peer knows more of our writes than we have sent. Returns both ids, or undefined. */
   renameIfForgetful(known: VersionVector): { from: ReplicaId; to: ReplicaId } | undefined {
     const { state, newReplica } = this.#options;
     const from = state.replica;
-    if ((known.get(from) ?? 0) <= this.#toldCounter) return undefined;
+    if ((known.get(from) ?? 0) <= this.#sentCounter) return undefined;
     const to = newReplica();
     state.rename(to, this.#bootCounter);
     this.#bootCounter = 0;
-    this.#toldCounter = 0;
+    this.#sentCounter = 0;
     return { from, to };
   }
 }

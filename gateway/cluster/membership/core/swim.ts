@@ -24,7 +24,7 @@ import { isLive, MemberTable, type MemberView } from './table.ts';
 /** Dead members still receive gossip for this long, since they may only be partitioned. */
 const GOSSIP_TO_THE_DEAD_MS = 10_000;
 /** A leaving member notifies at most this many peers. */
-const FAREWELLS_MAX = 16;
+const LEAVE_NOTICES_MAX = 16;
 
 export interface SwimMemberStatus extends Claim {
   sinceMs: number;
@@ -85,7 +85,7 @@ export class Swim {
   step(event: SwimEvent, nowMs: number): SwimEffect[] {
     if (this.#hasLeft) return [];
     const lateMs = nowMs - this.#dueMs;
-    if (lateMs > this.#options.lateMsMax) this.#onStoodStill(lateMs, nowMs);
+    if (lateMs > this.#options.lateMsMax) this.#onStalled(lateMs, nowMs);
     switch (event.type) {
       case 'members':
         this.#onMembers(event.names, nowMs);
@@ -133,13 +133,13 @@ export class Swim {
     this.#table.forget(nowMs);
     this.#prober.tick(nowMs);
     this.#expireSuspicions(nowMs);
-    if (nowMs >= this.#syncDueMs) this.#askForAll(nowMs);
-    if (nowMs >= this.#deadPingDueMs) this.#pingOneOfTheDead(nowMs);
+    if (nowMs >= this.#syncDueMs) this.#requestSync(nowMs);
+    if (nowMs >= this.#deadPingDueMs) this.#pingDeadMember(nowMs);
     if (this.#outbox.queue.size > 0 && nowMs >= this.#gossipDueMs) this.#gossip(nowMs);
   }
 
   /** Peers' silence during our own stall means nothing, so extend all suspicions by the stall plus one probe period. */
-  #onStoodStill(forMs: number, nowMs: number): void {
+  #onStalled(forMs: number, nowMs: number): void {
     this.#counters.stoodStill += 1;
     this.#outbox.note({ kind: 'stoodStill', forMs });
     this.#health.note(1);
@@ -168,7 +168,7 @@ export class Swim {
   }
 
   /** Exchanges the full member table with one peer (memberlist's "push-pull"), to recover missed gossip. */
-  #askForAll(nowMs: number): void {
+  #requestSync(nowMs: number): void {
     const { syncPeriodMs, syncRetryMs, random } = this.#options;
     const everyMs = this.#isSynced ? syncPeriodMs : syncRetryMs;
     this.#syncDueMs = nowMs + everyMs * (0.75 + random.next() / 2);
@@ -176,7 +176,7 @@ export class Swim {
     if (to !== undefined) this.#outbox.sendAll(to, 'tcp', true);
   }
 
-  #pingOneOfTheDead(nowMs: number): void {
+  #pingDeadMember(nowMs: number): void {
     const { random, deadPingPeriodMs } = this.#options;
     const [dead] = sample(this.#table.names, 1, random, (name) => !isLive(this.#table.get(name)));
     const isAny = [...this.#table.all()].some((view) => !isLive(view));
@@ -225,7 +225,7 @@ export class Swim {
   /** Handles an update received from `from` that originated at `update.by`. */
   #hear(update: Update, from: string, nowMs: number): void {
     if (update.name === this.#options.name) {
-      this.#hearOfOneself(update, from, nowMs);
+      this.#onClaimAboutSelf(update, from, nowMs);
       return;
     }
     const view = this.#table.get(update.name);
@@ -240,7 +240,7 @@ export class Swim {
   }
 
   /** Refutes a claim that this member is not alive by raising its incarnation. This also overrides claims from its previous run. */
-  #hearOfOneself({ state, incarnation, by }: Update, from: string, nowMs: number): void {
+  #onClaimAboutSelf({ state, incarnation, by }: Update, from: string, nowMs: number): void {
     if (incarnation < this.#outbox.incarnation || (state === 'alive' && incarnation === this.#outbox.incarnation))
       return;
     if (state === 'alive') {
@@ -327,7 +327,7 @@ export class Swim {
     const { name, random } = this.#options;
     const farewell: Update = { name, incarnation: this.#outbox.incarnation, state: 'left', by: name };
     const hears = (other: string): boolean => isLive(this.#table.get(other));
-    for (const to of sample(this.#table.names, FAREWELLS_MAX, random, hears)) {
+    for (const to of sample(this.#table.names, LEAVE_NOTICES_MAX, random, hears)) {
       this.#outbox.send(to, 'udp', { type: 'gossip' }, [farewell]);
     }
     this.#hasLeft = true;

@@ -37,7 +37,7 @@ export class Discovery {
           onFound: (seen, source) => this.#found.note({ ...seen, by: 'mdns' }, source, clock.monotonicMs()),
         })
       : undefined;
-    this.#seeds = new Seeds({ seeds: config.seeds, clock, resolve, tell: (to) => this.#tell(to, true) });
+    this.#seeds = new Seeds({ seeds: config.seeds, clock, resolve, tell: (to) => this.#notify(to, true) });
   }
 
   start(): void {
@@ -60,14 +60,14 @@ export class Discovery {
     const { own, clock } = this.#options;
     if (name === own.name) return;
     this.#found.note({ name, address, by: 'seed' }, source.address, clock.monotonicMs());
-    if (isAsking) this.#tell(source, false);
+    if (isAsking) this.#notify(source, false);
   }
 
   list(agreed: ReadonlySet<string>): FoundGateway[] {
     return this.#found.list(agreed, this.#options.clock.monotonicMs());
   }
 
-  #tell(to: SocketAddress, isAsking: boolean): void {
+  #notify(to: SocketAddress, isAsking: boolean): void {
     const { address, sendHere } = this.#options;
     if (address !== undefined) sendHere(to, { address, isAsking });
   }

@@ -6,7 +6,7 @@ import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
 /** `_lattice-gw._tcp` (RFC 6763, section 4). */
 const TYPE = 'lattice-gw';
 /** Restart browsing at this interval and discard its cache, so that a flood cannot exhaust memory. */
-const LOOK_EVERY_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 const LABEL_CHARS_MAX = 40;
 const PORT_MAX = 65_535;
 
@@ -29,9 +29,9 @@ export class MdnsDiscovery {
   readonly #options: MdnsOptions;
   #bonjour: Bonjour | undefined;
   #browser: Browser | undefined;
-  #looking: Timer | undefined;
+  #pollTimer: Timer | undefined;
   /** When an error was last reported. */
-  #toldMs = Number.NEGATIVE_INFINITY;
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MdnsOptions) {
     this.#options = options;
@@ -42,8 +42,8 @@ export class MdnsDiscovery {
     const { own, address, clock, onError, interface: networkInterface } = this.#options;
     const tell = (error: unknown): void => {
       const nowMs = clock.monotonicMs();
-      if (nowMs - this.#toldMs < LOOK_EVERY_MS) return;
-      this.#toldMs = nowMs;
+      if (nowMs - this.#reportedAtMs < POLL_INTERVAL_MS) return;
+      this.#reportedAtMs = nowMs;
       onError(messageOf(error));
     };
     // On Linux, a socket that is bound to the interface's address receives no multicast.
@@ -56,22 +56,22 @@ export class MdnsDiscovery {
       // Skip name probing: the TXT record identifies the gateway even if names collide.
       bonjour.publish({ name: labelOf(own), type: TYPE, port, txt: { ...own, address }, probe: false });
     }
-    this.#look();
-    this.#looking = repeat(clock, LOOK_EVERY_MS, () => this.#look());
+    this.#poll();
+    this.#pollTimer = repeat(clock, POLL_INTERVAL_MS, () => this.#poll());
   }
 
   /** Withdraws the announcement. Idempotent. */
   async stop(): Promise<void> {
     const bonjour = this.#bonjour;
     this.#bonjour = undefined;
-    this.#looking?.cancel();
+    this.#pollTimer?.cancel();
     this.#browser?.stop();
     if (bonjour === undefined) return;
     await new Promise<void>((resolve) => bonjour.unpublishAll(() => resolve()));
     await new Promise<void>((resolve) => bonjour.destroy(() => resolve()));
   }
 
-  #look(): void {
+  #poll(): void {
     this.#browser?.stop();
     this.#browser = this.#bonjour?.find({ type: TYPE }, (service) => this.#onUp(service));
   }

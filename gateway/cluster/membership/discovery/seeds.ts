@@ -1,7 +1,7 @@
 import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
 import type { SocketAddress } from '../socket/udp-socket.ts';
 
-const TELL_EVERY_MS = 30_000;
+const NOTIFY_INTERVAL_MS = 30_000;
 
 export interface SeedsOptions {
   seeds: readonly { host: string; port: number }[];
@@ -14,7 +14,7 @@ export interface SeedsOptions {
 /** Periodically announces this gateway to the configured seed addresses, for networks without multicast. */
 export class Seeds {
   readonly #options: SeedsOptions;
-  #telling: Timer | undefined;
+  #announceTimer: Timer | undefined;
 
   constructor(options: SeedsOptions) {
     this.#options = options;
@@ -22,16 +22,16 @@ export class Seeds {
 
   start(): void {
     const { seeds, clock } = this.#options;
-    if (seeds.length === 0 || this.#telling !== undefined) return;
-    this.#telling = repeat(clock, TELL_EVERY_MS, () => this.#tellAll());
-    void this.#tellAll();
+    if (seeds.length === 0 || this.#announceTimer !== undefined) return;
+    this.#announceTimer = repeat(clock, NOTIFY_INTERVAL_MS, () => this.#announceToAll());
+    void this.#announceToAll();
   }
 
   stop(): void {
-    this.#telling?.cancel();
+    this.#announceTimer?.cancel();
   }
 
-  async #tellAll(): Promise<void> {
+  async #announceToAll(): Promise<void> {
     const { seeds, resolve, tell } = this.#options;
     const addresses = await Promise.allSettled(seeds.map(({ host }) => resolve(host)));
     for (const [nth, address] of addresses.entries()) {

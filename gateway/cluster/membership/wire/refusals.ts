@@ -24,20 +24,20 @@ export interface Refusal {
 }
 
 /** Minimum interval between reports for one address; counters cover the rest. */
-const TELL_EVERY_MS = 60_000;
+const NOTIFY_INTERVAL_MS = 60_000;
 const ADDRESSES_MAX = 256;
 
 /** Counts rejected packets, and reports each address and reason at most once a minute. */
 export class Refusals {
   readonly counts = Object.fromEntries(REFUSAL_REASONS.map((reason) => [reason, 0])) as Record<RefusalReason, number>;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #tell: (refusal: Refusal) => void;
+  readonly #notify: (refusal: Refusal) => void;
   /** Time of the last report per key, oldest first. */
-  readonly #told = new Map<string, number>();
+  readonly #reportedAtMs = new Map<string, number>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, tell: (refusal: Refusal) => void) {
     this.#clock = clock;
-    this.#tell = tell;
+    this.#notify = tell;
   }
 
   add(refusal: Refusal): void {
@@ -45,16 +45,16 @@ export class Refusals {
     const nowMs = this.#clock.monotonicMs();
     // Ignore the port, which a spoofing sender varies.
     const key = `${refusal.reason} ${refusal.address.replace(/:\d+$/, '')}`;
-    const toldMs = this.#told.get(key);
-    if (toldMs !== undefined && nowMs - toldMs < TELL_EVERY_MS) return;
-    const [oldest] = this.#told.entries();
-    if (toldMs === undefined && oldest !== undefined && this.#told.size >= ADDRESSES_MAX) {
+    const toldMs = this.#reportedAtMs.get(key);
+    if (toldMs !== undefined && nowMs - toldMs < NOTIFY_INTERVAL_MS) return;
+    const [oldest] = this.#reportedAtMs.entries();
+    if (toldMs === undefined && oldest !== undefined && this.#reportedAtMs.size >= ADDRESSES_MAX) {
       // A flood from many addresses logs at most ADDRESSES_MAX lines a minute.
-      if (nowMs - oldest[1] < TELL_EVERY_MS) return;
-      this.#told.delete(oldest[0]);
+      if (nowMs - oldest[1] < NOTIFY_INTERVAL_MS) return;
+      this.#reportedAtMs.delete(oldest[0]);
     }
-    this.#told.delete(key);
-    this.#told.set(key, nowMs);
-    this.#tell(refusal);
+    this.#reportedAtMs.delete(key);
+    this.#reportedAtMs.set(key, nowMs);
+    this.#notify(refusal);
   }
 }

@@ -7,7 +7,7 @@ import type { RpcCounters } from './counters.ts';
 import type { RpcLimits } from './limits.ts';
 import type { Method } from './method.ts';
 import { misfit } from './server.ts';
-import { type AnswerFrame, encodeRpc, FINISHED_MAX, type RpcFrame } from './wire.ts';
+import { encodeRpc, FINISHED_MAX, type ResponseFrame, type RpcFrame } from './wire.ts';
 
 export interface CallOptions {
   /** Relative to now; at most RpcLimits.answerAgeMsMax. */
@@ -55,13 +55,13 @@ export class RpcClient {
   readonly #options: RpcClientOptions;
   readonly #callees = new Map<PeerId, Callee>();
   /** Random id prefix, so that request ids never collide with those of an earlier process. */
-  readonly #life: string;
+  readonly #idPrefix: string;
   #lastId = 0;
 
   constructor(options: RpcClientOptions) {
     this.#options = options;
     const part = (): string => options.random.below(2 ** 32).toString(36);
-    this.#life = `${part()}${part()}`;
+    this.#idPrefix = `${part()}${part()}`;
   }
 
   async call<Request extends z.ZodType, Reply extends z.ZodType>(
@@ -74,7 +74,7 @@ export class RpcClient {
     counters.calls += 1;
     signal?.throwIfAborted();
     const callee = this.#calleeOf(peer);
-    const id = requestId ?? `${this.#life}-${++this.#lastId}`;
+    const id = requestId ?? `${this.#idPrefix}-${++this.#lastId}`;
     try {
       const checked = method.request.safeParse(request);
       if (!checked.success) throw misfit(`The request to ${method.name}`, checked.error);
@@ -122,7 +122,7 @@ export class RpcClient {
     }
   }
 
-  onAnswer(peer: PeerId, frame: AnswerFrame): void {
+  onAnswer(peer: PeerId, frame: ResponseFrame): void {
     const callee = this.#callees.get(peer);
     const call = callee?.calls.get(frame.id);
     if (callee === undefined || call === undefined) {

@@ -7,7 +7,7 @@ import type { RpcCounters } from './counters.ts';
 import type { RpcLimits } from './limits.ts';
 import type { Method } from './method.ts';
 import { ResponseCache } from './response-cache.ts';
-import { type AnswerFrame, encodeRpc, errorFrame, type RequestFrame, type RpcFrame } from './wire.ts';
+import { encodeRpc, errorFrame, type RequestFrame, type ResponseFrame, type RpcFrame } from './wire.ts';
 
 export interface CallContext {
   /** The caller, authenticated by the transport. */
@@ -121,7 +121,7 @@ export class RpcServer {
     this.#options.send(peer, bytes);
   }
 
-  async #answer(frame: RequestFrame, context: CallContext): Promise<AnswerFrame> {
+  async #answer(frame: RequestFrame, context: CallContext): Promise<ResponseFrame> {
     const { id } = frame;
     try {
       const known = this.#methods.get(frame.method);
@@ -153,7 +153,7 @@ export class RpcServer {
   }
 }
 
-function encoded(answer: AnswerFrame): Buffer {
+function encoded(answer: ResponseFrame): Buffer {
   try {
     return encodeRpc(answer);
   } catch (error) {

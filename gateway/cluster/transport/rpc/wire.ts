@@ -30,7 +30,7 @@ const rpcFrameSchema = z.discriminatedUnion('type', [
 export type RpcFrame = z.infer<typeof rpcFrameSchema>;
 export type RequestFrame = Extract<RpcFrame, { type: 'request' }>;
 /** The final response to a call. */
-export type AnswerFrame = Extract<RpcFrame, { type: 'reply' | 'error' }>;
+export type ResponseFrame = Extract<RpcFrame, { type: 'reply' | 'error' }>;
 
 /** Throws RPC_FAILED if the frame exceeds the transport's limit. */
 export function encodeRpc(frame: RpcFrame): Buffer {
@@ -55,7 +55,7 @@ export function decodeRpc(bytes: Buffer): RpcFrame {
 }
 
 /** Encodes an error for the caller: a LatticeError with its code, any other without its details. */
-export function errorFrame(id: string, error: unknown): AnswerFrame {
+export function errorFrame(id: string, error: unknown): ResponseFrame {
   const { code, message } =
     error instanceof LatticeError
       ? error

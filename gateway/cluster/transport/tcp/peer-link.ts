@@ -9,7 +9,7 @@ import { Connection, type Ending } from './connection.ts';
 import type { Credential, GatewayTls } from './gateway-tls.ts';
 import { OutgoingStreams } from './outgoing-streams.ts';
 import { RoundTrip } from './round-trip.ts';
-import { shakeHands } from './shake-hands.ts';
+import { runHandshake } from './run-handshake.ts';
 import { SilenceWatch } from './silence-watch.ts';
 
 export interface KnownPeer {
@@ -76,18 +76,18 @@ export class PeerLink {
     this.#retry?.cancel();
     this.#verdict?.timer.cancel();
     this.#verdict = undefined;
-    const letGo = new LatticeError('RPC_UNREACHABLE', 'The peer was removed from the transport.');
-    this.#dialling?.abandon(letGo);
+    const removal = new LatticeError('RPC_UNREACHABLE', 'The peer was removed from the transport.');
+    this.#dialling?.abandon(removal);
     const session = this.#session;
     this.#session = undefined;
     session?.watch.stop();
     session?.connection.close();
-    session?.streams.failAll(letGo);
+    session?.streams.failAll(removal);
     return wasUp;
   }
 
   /** The peer has just dialled us, so skip the backoff and dial now. */
-  peerIsThere(): void {
+  redialNow(): void {
     if (this.#session !== undefined || this.#dialling !== undefined || this.#isStopped) return;
     this.#retry?.cancel();
     this.#dial();
@@ -146,7 +146,7 @@ export class PeerLink {
     const connection = new Connection(socket, clock, counters, `${peer.host}:${peer.port}`);
     this.#dialling = connection;
     socket.once('secureConnect', () => connection.sendHandshake(hello(own, peer.identity)));
-    shakeHands({
+    runHandshake({
       connection,
       onFrame: (frame) => onHelloReply(frame, peer.identity),
       clock,
@@ -159,7 +159,7 @@ export class PeerLink {
   #onEstablished(connection: Connection): void {
     const { peer, clock, hlc, limits, counters, log, onUp } = this.#options;
     this.#dialling = undefined;
-    this.#tellDown(false);
+    this.#notifyDown(false);
     if (this.#isStopped) return;
     const roundTrip = new RoundTrip();
     const streams = new OutgoingStreams(connection, hlc);
@@ -208,7 +208,7 @@ export class PeerLink {
     counters.connectionsLost += 1;
     if (error.code !== 'RPC_UNREACHABLE') counters.framesInvalid += 1;
     log.warn({ peer: peer.id, code: error.code }, `gateway connection lost: ${error.message}`);
-    this.#verdict = { byRemote, timer: clock.setTimer(limits.verdictTimeoutMs, () => this.#tellDown(false)) };
+    this.#verdict = { byRemote, timer: clock.setTimer(limits.verdictTimeoutMs, () => this.#notifyDown(false)) };
     streams.failAll(error);
     if (!this.#isStopped) this.#dial();
   }
@@ -224,13 +224,13 @@ export class PeerLink {
       log.warn({ peer: peer.id, code: error.code }, `no connection to the gateway: ${error.message}`);
     }
     this.#lastError = error;
-    if (isRefused) this.#tellDown(this.#verdict?.byRemote === true);
+    if (isRefused) this.#notifyDown(this.#verdict?.byRemote === true);
     // Redial quickly: a dying process may accept and reset one connection, but will refuse the next.
     const waitMs = this.#verdict === undefined ? backoffMs(this.#failures++, random, limits.backoff) : REDIAL_MS;
     if (!this.#isStopped) this.#retry = clock.setTimer(waitMs, () => this.#dial());
   }
 
-  #tellDown(refused: boolean): void {
+  #notifyDown(refused: boolean): void {
     const verdict = this.#verdict;
     if (verdict === undefined) return;
     verdict.timer.cancel();

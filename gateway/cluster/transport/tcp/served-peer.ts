@@ -27,7 +27,7 @@ export class ServedPeer {
   readonly #streams: IncomingStreams;
   readonly #watch: SilenceWatch;
   /** Whether data has arrived since our last keepalive. */
-  #owesSign = false;
+  #isKeepaliveDue = false;
 
   constructor(options: ServedPeerOptions) {
     const { peer, connection, clock, limits, counters, listeners } = options;
@@ -42,14 +42,14 @@ export class ServedPeer {
     this.#watch = new SilenceWatch(clock, limits, {
       // On a slow link, pings queue behind data, so send a keepalive to show that data is arriving. Stream id 0 is never used.
       onTick: () => {
-        if (this.#owesSign) connection.send({ kind: 'streamTaken', stream: 0, bytes: 0 });
-        this.#owesSign = false;
+        if (this.#isKeepaliveDue) connection.send({ kind: 'streamTaken', stream: 0, bytes: 0 });
+        this.#isKeepaliveDue = false;
       },
       onSilence: () => connection.abandon(new LatticeError('RPC_UNREACHABLE', `Heartbeat from ${peer} timed out.`)),
     });
     connection.onBytes = () => {
       this.#watch.heard();
-      this.#owesSign = true;
+      this.#isKeepaliveDue = true;
     };
     connection.onFrame = (frame) => this.#onFrame(frame);
     connection.onClose = ({ error }) => {
@@ -80,10 +80,10 @@ export class ServedPeer {
         return;
       case 'ping':
         this.#options.connection.send({ kind: 'pong', id: frame.id });
-        this.#owesSign = false;
+        this.#isKeepaliveDue = false;
         return;
       case 'streamBegin':
-        this.#streams.begin(frame, this.#believed(frame.stampMs));
+        this.#streams.begin(frame, this.#accepted(frame.stampMs));
         return;
       case 'streamChunk':
         this.#streams.chunk(frame);
@@ -100,7 +100,7 @@ export class ServedPeer {
   }
 
   /** Returns the timestamp, or undefined if it is too far in the future. */
-  #believed(stampMs: number): number | undefined {
+  #accepted(stampMs: number): number | undefined {
     const { hlc, peer, counters } = this.#options;
     if (hlc.receive(stampMs, peer)) return stampMs;
     counters.stampsRefused += 1;
@@ -109,13 +109,13 @@ export class ServedPeer {
 
   #onMessage({ channel, body, stampMs }: Extract<Frame, { kind: 'message' }>): void {
     const { counters, listeners, peer } = this.#options;
-    const believedMs = this.#believed(stampMs);
+    const acceptedMs = this.#accepted(stampMs);
     const listener = listeners.frameListener(channel, peer);
     if (listener === undefined) {
       counters.droppedNoListener += 1;
       return;
     }
     counters.framesReceived += 1;
-    listener(peer, body, believedMs);
+    listener(peer, body, acceptedMs);
   }
 }

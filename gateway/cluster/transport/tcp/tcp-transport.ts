@@ -28,8 +28,8 @@ import { onHello } from '../wire/index.ts';
 import { Connection, socketError } from './connection.ts';
 import { type Credential, type GatewayCertificates, GatewayTls, isSameCredential } from './gateway-tls.ts';
 import { type KnownPeer, PeerLink } from './peer-link.ts';
+import { runHandshake } from './run-handshake.ts';
 import { ServedPeer } from './served-peer.ts';
-import { shakeHands } from './shake-hands.ts';
 
 export interface TcpTransportOptions {
   own: GatewayIdentity;
@@ -94,7 +94,7 @@ export class TcpTransport implements Transport {
       // Node leaves the socket open after a handshake timeout.
       socket.destroy();
     });
-    this.#pending = new PendingSockets(server, this.#limits.strangersMax, () => {
+    this.#pending = new PendingSockets(server, this.#limits.unauthenticatedMax, () => {
       this.#counters.strangersTurnedAway += 1;
     });
     this.#server = server;
@@ -131,7 +131,7 @@ export class TcpTransport implements Transport {
     if (known?.host === host && known.port === port && isSameCredential(known.credential, peer.credential)) return id;
     const wasUp = this.#forget(id);
     this.#peers.set(id, peer);
-    if (wasUp) this.#listeners.tellDown(id, { refused: false });
+    if (wasUp) this.#listeners.notifyDown(id, { refused: false });
     if (this.#state === 'started' && this.#address !== undefined) this.#connect(peer);
     return id;
   }
@@ -199,8 +199,8 @@ export class TcpTransport implements Transport {
       log,
       limits: this.#limits,
       counters: this.#counters,
-      onUp: () => this.#listeners.tellUp(peer.id),
-      onDown: (down) => this.#listeners.tellDown(peer.id, down),
+      onUp: () => this.#listeners.notifyUp(peer.id),
+      onDown: (down) => this.#listeners.notifyDown(peer.id, down),
     });
     this.#links.set(peer.id, link);
     link.start();
@@ -219,7 +219,7 @@ export class TcpTransport implements Transport {
   #accept(socket: Socket, proven: Credential | undefined): void {
     const { own, clock } = this.#options;
     const connection = new Connection(socket, clock, this.#counters, socket.remoteAddress ?? '');
-    shakeHands({
+    runHandshake({
       connection,
       onFrame: (frame) => onHello(frame, own, (dialer) => this.#objectionTo(dialer, proven)),
       clock,
@@ -266,7 +266,7 @@ export class TcpTransport implements Transport {
       },
     });
     this.#served.set(peer, served);
-    this.#links.get(peer)?.peerIsThere();
+    this.#links.get(peer)?.redialNow();
   }
 }
 

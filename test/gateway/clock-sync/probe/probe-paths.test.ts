@@ -26,8 +26,8 @@ class Source implements ProbeSource {
   probe(peer: string, count: number): void {
     this.asked.push([peer, count]);
     const { path } = this;
-    if (!this.answers) this.listeners.tellUnanswered({ peer, path, probes: count });
-    else this.listeners.tellExchange({ peer, boot: 'life', path, t1Ms: 0, t2Ms: 0, t3Ms: 0, t4Ms: 1 });
+    if (!this.answers) this.listeners.notifyUnanswered({ peer, path, probes: count });
+    else this.listeners.notifyExchange({ peer, boot: 'life', path, t1Ms: 0, t2Ms: 0, t3Ms: 0, t4Ms: 1 });
   }
 
   onExchange: ProbeSource['onExchange'] = (listener) => this.listeners.onExchange(listener);
@@ -129,7 +129,7 @@ describe('the choice of a path', () => {
     paths.probe('b', 10, 1);
     paths.setPeers([{ name: 'c', host: 'c', port: 1 }]);
     expect(paths.states().map(({ peer }) => peer)).toEqual(['c']);
-    udp.listeners.tellUnanswered({ peer: 'b', path: 'udp', probes: 100 });
+    udp.listeners.notifyUnanswered({ peer: 'b', path: 'udp', probes: 100 });
     expect(paths.states().map(({ peer }) => peer)).toEqual(['c']);
   });
 });

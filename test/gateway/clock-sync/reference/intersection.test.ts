@@ -1,6 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Agreement, agreementOf, type Interval } from '../../../../gateway/clock-sync/reference/intersection.ts';
+import {
+  type Intersection,
+  type Interval,
+  intersectionOf,
+} from '../../../../gateway/clock-sync/reference/intersection.ts';
 
 const UTC_MINUS_MONOTONIC_MS = 1_790_000_000_000;
 
@@ -8,14 +12,14 @@ function interval(source: string, offsetMs: number, uncertaintyMs: number): Inte
   return { source, offsetMs: UTC_MINUS_MONOTONIC_MS + offsetMs, uncertaintyMs };
 }
 
-function agreed(intervals: Interval[]): Extract<Agreement, { kind: 'agreed' }> {
-  const agreement = agreementOf(intervals);
+function agreed(intervals: Interval[]): Extract<Intersection, { kind: 'agreed' }> {
+  const agreement = intersectionOf(intervals);
   if (agreement.kind !== 'agreed') throw new Error(`It is ${agreement.kind}.`);
   return agreement;
 }
 
 describe('the intersection', () => {
-  it('of nothing is nothing', () => expect(agreementOf([])).toEqual({ kind: 'nothing' }));
+  it('of nothing is nothing', () => expect(intersectionOf([])).toEqual({ kind: 'nothing' }));
 
   it('of one is that one', () => {
     expect(agreed([interval('a', 3, 2)])).toEqual({
@@ -36,7 +40,7 @@ describe('the intersection', () => {
   });
 
   it('of two that do not meet is a disagreement', () => {
-    expect(agreementOf([interval('a', 0, 2), interval('b', 5, 2)])).toEqual({ kind: 'disagreement' });
+    expect(intersectionOf([interval('a', 0, 2), interval('b', 5, 2)])).toEqual({ kind: 'disagreement' });
   });
 
   it('of two that touch is where they touch', () => {
@@ -45,7 +49,7 @@ describe('the intersection', () => {
   });
 
   it('of three that all differ is a disagreement', () => {
-    expect(agreementOf([interval('a', 0, 2), interval('b', 5, 2), interval('c', 10, 2)])).toEqual({
+    expect(intersectionOf([interval('a', 0, 2), interval('b', 5, 2), interval('c', 10, 2)])).toEqual({
       kind: 'disagreement',
     });
   });

@@ -4,7 +4,7 @@ import { type Span, systemClock, VirtualClock } from '../../../../core/time/inde
 import { claimFence } from '../../../../gateway/cluster/coordination/index.ts';
 import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
 import { retentionConfigSchema, StoreUpkeep } from '../../../../gateway/jobs/rollups/index.ts';
-import type { StoreUpkeepOptions } from '../../../../gateway/jobs/rollups/store-upkeep.ts';
+import type { StoreMaintenanceOptions } from '../../../../gateway/jobs/rollups/store-upkeep.ts';
 import type { Job } from '../../../../gateway/jobs/scheduler/index.ts';
 import {
   asFencedStore,
@@ -74,7 +74,7 @@ export class RollupBench {
   }
 
   /** Unless `members` are given, for a store that does not compute rollups itself. */
-  upkeep(options: Partial<StoreUpkeepOptions> & { readingsDays?: number } = {}): StoreUpkeep {
+  upkeep(options: Partial<StoreMaintenanceOptions> & { readingsDays?: number } = {}): StoreUpkeep {
     const { coordinator, clock, store } = this;
     return new StoreUpkeep({
       store,

@@ -9,8 +9,8 @@ import { type ClientSurroundings, pickMember } from './surroundings.ts';
 const BEGIN_TIMER = 0;
 const RENEW_TIMER = 1;
 const TRY_TIMER = 2;
-const DEED_TIMER = 3;
-/** A deed that was begun while the lock was held, and is done whatever has happened since. */
+const OPERATION_TIMER = 3;
+/** An operation that was begun while the lock was held, and is done whatever has happened since. */
 const STALLED_TIMER = 4;
 const LOCK = 'lock';
 const ATTEMPT_MS = 200;
@@ -28,7 +28,7 @@ interface Session {
 }
 
 /**
- * Takes a lock with a lease, does deeds at the resource with its fencing token, and gives the lock back, or forgets to. It
+ * Takes a lock with a lease, does operations at the resource with its fencing token, and gives the lock back, or forgets to. It
  * reckons with its lease as recipes/session.ts does: from the moment at which the last good renewal was sent.
  */
 export function lockClient(surroundings: ClientSurroundings): Boot<Wire, Stored> {
@@ -45,7 +45,7 @@ class LockClient implements Program<Wire>, Holder {
   #session: Session | undefined;
   #sessions = 0;
   #sequence = 0;
-  #deeds = 0;
+  #operations = 0;
 
   constructor(surroundings: ClientSurroundings, machine: Machine<Wire, Stored>) {
     this.id = machine.id;
@@ -72,8 +72,8 @@ class LockClient implements Program<Wire>, Holder {
       case TRY_TIMER:
         this.#try();
         break;
-      case DEED_TIMER:
-        this.#deed();
+      case OPERATION_TIMER:
+        this.#operation();
         break;
       case STALLED_TIMER:
         this.#send(this.#stalled.shift() as number);
@@ -145,29 +145,29 @@ class LockClient implements Program<Wire>, Holder {
       if (!this.believesToHold()) return;
       this.#machine.trace(() => `holds the lock by token ${token}`);
       this.#surroundings.locks.believes(this, token);
-      this.#deeds = 1 + this.#machine.random.below(30);
-      this.#deed();
+      this.#operations = 1 + this.#machine.random.below(30);
+      this.#operation();
     });
   }
 
-  #deed(): void {
+  #operation(): void {
     const session = this.#session;
     if (session?.token === undefined || !this.believesToHold()) return;
     const { random } = this.#machine;
-    // Between the look at the clock and the deed a process may stand still.
+    // Between the look at the clock and the operation a process may stand still.
     if (random.next() < STALL_RATE) {
       this.#stalled.push(session.token);
       this.#after(STALL_MS_MAX, STALLED_TIMER);
     } else {
       this.#send(session.token);
     }
-    this.#deeds -= 1;
-    if (this.#deeds > 0) this.#after(20 + random.below(80), DEED_TIMER);
+    this.#operations -= 1;
+    if (this.#operations > 0) this.#after(20 + random.below(80), OPERATION_TIMER);
     else this.#release(session);
   }
 
   #send(token: number): void {
-    this.#machine.send(this.#surroundings.resource, { kind: 'deed', call: 0, token });
+    this.#machine.send(this.#surroundings.resource, { kind: 'operation', call: 0, token });
   }
 
   #release({ leaseId, ttlMs }: Session): void {

@@ -1,7 +1,7 @@
 import { Changer } from '../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import { MajorityConfig } from '../../../../gateway/cluster/consensus/raft/quorum/index.ts';
 import { ProgressTracker } from '../../../../gateway/cluster/consensus/raft/tracker/index.ts';
-import { MemberBook, type MemberChange } from '../../../../gateway/cluster/consensus/replica/index.ts';
+import { type MemberChange, MemberRegistry } from '../../../../gateway/cluster/consensus/replica/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { addressOf, nameOf } from '../types.ts';
 import { clientsFrom, cutOffAgain, PLAIN, someOf } from './aim.ts';
@@ -21,16 +21,16 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
   {
     name: 'a snapshot leaves out who the members are',
     scenario: { checkpointEntries: 5, trailingEntries: 0 },
-    plant: () => replace(MemberBook.prototype, 'toJson', () => () => JSON.stringify({ members: [], nextId: 1 })),
+    plant: () => replace(MemberRegistry.prototype, 'toJson', () => () => JSON.stringify({ members: [], nextId: 1 })),
   },
   {
     name: 'whoever begins from a snapshot takes learners for voters',
     scenario: { ...CHANGES, checkpointEntries: 5, trailingEntries: 0 },
     plant: () =>
       replace(
-        MemberBook,
+        MemberRegistry,
         'fromJson',
-        (right) => (text) => right.call(MemberBook, text.replaceAll('"role":"learner"', '"role":"voter"')),
+        (right) => (text) => right.call(MemberRegistry, text.replaceAll('"role":"learner"', '"role":"voter"')),
       ),
   },
   {
@@ -50,7 +50,7 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
     name: 'two changes give one id to two members',
     firstSeed: 30,
     scenario: CHANGES,
-    plant: () => replace(MemberBook.prototype, 'conflict', () => () => undefined),
+    plant: () => replace(MemberRegistry.prototype, 'conflict', () => () => undefined),
   },
   {
     name: 'the members change without a joint configuration',

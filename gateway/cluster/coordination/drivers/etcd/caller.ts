@@ -51,14 +51,14 @@ export class Caller {
     const { clock } = this.#deps;
     const ended = new AbortController();
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    let isUnderWay = false;
+    let isInFlight = false;
     const attempts = async (): Promise<T> => {
       for (let attempt = 0; ; attempt++) {
         try {
-          isUnderWay = true;
+          isInFlight = true;
           return await call(clock.wallMs() + Math.max(1, deadlineMs - clock.monotonicMs()));
         } catch (cause) {
-          isUnderWay = false;
+          isInFlight = false;
           const { error, isRetrySafe } = faultOf(cause, what, isWrite);
           const waitMs = backoffMs(attempt, this.#deps.random, RETRY_BACKOFF);
           if (!isRetrySafe || clock.monotonicMs() + waitMs >= deadlineMs) throw error;
@@ -67,10 +67,10 @@ export class Caller {
         }
       }
     };
-    const givenUp = Promise.withResolvers<never>();
+    const abandoned = Promise.withResolvers<never>();
     const giveUp = (why: string): void =>
-      givenUp.reject(
-        new LatticeError(isUnderWay ? 'COORDINATION_TIMEOUT' : 'COORDINATION_UNAVAILABLE', `${what}: ${why}`),
+      abandoned.reject(
+        new LatticeError(isInFlight ? 'COORDINATION_TIMEOUT' : 'COORDINATION_UNAVAILABLE', `${what}: ${why}`),
       );
     const onAbort = (): void => giveUp('the call was cancelled.');
     const onClosed = (): void => giveUp('the client was closed.');
@@ -80,7 +80,7 @@ export class Caller {
     if (signal?.aborted) onAbort();
     try {
       // etcd3 cannot cancel a call, so an abandoned one runs to its deadline; race() handles its rejection.
-      return await Promise.race(signal?.aborted ? [givenUp.promise] : [givenUp.promise, attempts()]);
+      return await Promise.race(signal?.aborted ? [abandoned.promise] : [abandoned.promise, attempts()]);
     } finally {
       timer.cancel();
       ended.abort();

@@ -6,7 +6,7 @@ import type { EtcdDriverConfig } from './config.ts';
 import { EtcdCoordinator } from './coordinator.ts';
 import { credentialsOf, renewOutdatedTokens } from './credentials.ts';
 import { KeySpace } from './key-space.ts';
-import { RestingMembers } from './resting-members.ts';
+import { MemberBackoff } from './member-backoff.ts';
 
 /** An unresponsive member is detected after the interval plus the timeout. etcd allows a ping every 5 s. */
 const PING_INTERVAL_MS = 5_000;
@@ -20,7 +20,7 @@ export async function openEtcdCoordinator(config: EtcdDriverConfig, deps: Caller
 }
 
 async function clientOptions(config: EtcdDriverConfig, clock: Clock): Promise<IOptions> {
-  const resting = new RestingMembers(clock);
+  const resting = new MemberBackoff(clock);
   return {
     // etcd3 would treat a trailing slash as part of the address.
     hosts: config.endpoints.map((endpoint) => new URL(endpoint).origin),

@@ -119,7 +119,7 @@ export class GatewaysCaller {
     const { clock, random } = this.deps;
     const what = `${request.method} ${request.path}`;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const givenUp = AbortSignal.any([this.closed, ...(signal === undefined ? [] : [signal])]);
+    const abandoned = AbortSignal.any([this.closed, ...(signal === undefined ? [] : [signal])]);
     let mayBeDone = false;
     for (let attempt = 0; ; attempt++) {
       const base = this.#base();
@@ -140,7 +140,7 @@ export class GatewaysCaller {
             [TIMEOUT_HEADER]: String(Math.ceil(leftMs)),
             ...(mayBeDone ? { [REPEATED_HEADER]: 'true' } : {}),
           },
-          AbortSignal.any([late.signal, givenUp]),
+          AbortSignal.any([late.signal, abandoned]),
         );
         const text = await response.text();
         if (!response.ok) throw answerFault(response.status, text, base);
@@ -153,7 +153,7 @@ export class GatewaysCaller {
         timer.cancel();
       }
       mayBeDone ||= fault.outcome === 'unknown' && request.kind !== 'read';
-      if (givenUp.aborted) throw new LatticeError('COORDINATION_TIMEOUT', `${what} was aborted in flight.`);
+      if (abandoned.aborted) throw new LatticeError('COORDINATION_TIMEOUT', `${what} was aborted in flight.`);
       if (fault.outcome === 'refused') throw fault.error;
       if (fault.outcome === 'unknown' && request.kind === 'once') throw unknownError(what, fault);
       this.#leave(base);
@@ -162,7 +162,7 @@ export class GatewaysCaller {
       if (clock.monotonicMs() + waitMs >= deadlineMs) {
         throw mayBeDone || fault.outcome === 'unknown' ? unknownError(what, fault) : fault.error;
       }
-      if (waitMs > 0) await delay(clock, waitMs, givenUp);
+      if (waitMs > 0) await delay(clock, waitMs, abandoned);
     }
   }
 

@@ -49,7 +49,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
   readonly #watches: Watches;
   readonly #client: string;
   /** In-flight changes with a caller-supplied request id, by that id. Bounded by the group's request limit. */
-  readonly #underWay = new Map<string, Promise<unknown>>();
+  readonly #inFlight = new Map<string, Promise<unknown>>();
   readonly #closed = new AbortController();
   #seenRevision: number;
 
@@ -169,14 +169,14 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
   /** A duplicate of an in-flight change shares its result. */
   async #proposeFor(id: RequestId, command: Command, timeoutMs: number): Promise<unknown> {
     const key = requestKey(id);
-    const underWay = this.#underWay.get(key);
-    if (underWay !== undefined) return underWay;
+    const inFlight = this.#inFlight.get(key);
+    if (inFlight !== undefined) return inFlight;
     const answer = this.#group.propose(key, encodeRequest({ id, command }), timeoutMs);
-    this.#underWay.set(key, answer);
+    this.#inFlight.set(key, answer);
     try {
       return await answer;
     } finally {
-      this.#underWay.delete(key);
+      this.#inFlight.delete(key);
     }
   }
 

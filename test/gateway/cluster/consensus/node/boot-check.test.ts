@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { type BootAnswer, bootVerdict } from '../../../../../gateway/cluster/consensus/node/boot-check.ts';
+import { type BootResponse, bootVerdict } from '../../../../../gateway/cluster/consensus/node/boot-check.ts';
 
 const ASKER = { disk: 'new', id: 1 };
-const UNKNOWN: BootAnswer = { kind: 'boot-answer', hasBegun: false, memberId: 1 };
+const UNKNOWN: BootResponse = { kind: 'boot-answer', hasBegun: false, memberId: 1 };
 
 describe('a member with an empty disk', () => {
   test.each([1, 2, 3, 4, 5, 6, 7])('of a group of %i begins once no majority can have counted on it', (members) => {
@@ -16,9 +16,9 @@ describe('a member with an empty disk', () => {
   });
 
   test('has lost its disk when one of the others knows it by another, and waits when it was removed', () => {
-    const knowing: BootAnswer = { ...UNKNOWN, hasBegun: true, knownDisk: 'old' };
+    const knowing: BootResponse = { ...UNKNOWN, hasBegun: true, knownDisk: 'old' };
     expect(bootVerdict([UNKNOWN, knowing], { ...ASKER, voters: 3 })).toEqual({ lostDisk: 'old' });
-    const without: BootAnswer = { kind: 'boot-answer', hasBegun: true };
+    const without: BootResponse = { kind: 'boot-answer', hasBegun: true };
     expect(bootVerdict([without, UNKNOWN], { ...ASKER, voters: 3 })).toBe('wait');
   });
 });

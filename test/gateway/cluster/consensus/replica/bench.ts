@@ -4,7 +4,7 @@ import {
   type Applied,
   joinSnapshot,
   type Member,
-  MemberBook,
+  MemberRegistry,
   type PersistBatch,
   type Recovered,
   Replica,
@@ -53,7 +53,7 @@ export class TextMachine implements StateMachine {
 export function beginning(ids: readonly NodeId[]): Recovered {
   const members = ids.map((id): Member => ({ id, name: `g${id}`, address: `host-${id}:1`, role: 'voter' }));
   const confState = { voters: [...ids], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const data = joinSnapshot(new MemberBook(members), new TextMachine().snapshot());
+  const data = joinSnapshot(new MemberRegistry(members), new TextMachine().snapshot());
   return {
     snapshot: { metadata: { confState, index: 1, term: 1 }, data },
     hardState: { term: 1, vote: 0, commit: 1 },

@@ -83,7 +83,7 @@ describe('fence', () => {
     expect(await next).toBe('next');
   });
 
-  test('turns deeds away when too many wait', async () => {
+  test('turns operations away when too many wait', async () => {
     const disk = new Disk();
     const fence = await Fence.open(disk, { waitingMax: 2 });
     const slow = Promise.withResolvers<void>();

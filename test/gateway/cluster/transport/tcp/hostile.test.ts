@@ -86,7 +86,7 @@ describe('a transport among strangers', () => {
   });
 
   it('keeps a bounded number of them waiting', async () => {
-    const b = await gateways.open(B, { limits: { strangersMax: 3 } });
+    const b = await gateways.open(B, { limits: { unauthenticatedMax: 3 } });
     const oldest = await dial(b);
     const others = [await dial(b), await dial(b), await dial(b)];
     await textUntilClosed(oldest);
@@ -99,7 +99,7 @@ describe('a transport among strangers', () => {
 
   it('lets a gateway in though others hold all places for strangers', async () => {
     const a = await gateways.open(A);
-    const b = await gateways.open(B, { limits: { strangersMax: 3, handshakeTimeoutMs: 60_000 } });
+    const b = await gateways.open(B, { limits: { unauthenticatedMax: 3, handshakeTimeoutMs: 60_000 } });
     for (let count = 0; count < 3; count++) await dial(b);
     a.setPeer({ ...B, ...b.address });
     b.setPeer({ ...A, ...a.address });

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../../../core/time/index.ts';
-import { RestingMembers } from '../../../../../gateway/cluster/coordination/drivers/etcd/resting-members.ts';
+import { MemberBackoff } from '../../../../../gateway/cluster/coordination/drivers/etcd/member-backoff.ts';
 
 test('a member of etcd that has failed is left alone while there are others, and asked again when all have', async () => {
   const clock = new VirtualClock();
-  const resting = new RestingMembers(clock);
+  const resting = new MemberBackoff(clock);
   const [a, b] = [resting.policyOf('a'), resting.policyOf('b')];
   const ask = (policy: typeof a, fault?: string) =>
     policy

@@ -8,13 +8,13 @@ type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 const REST_MS = { first: 1_000, last: 30_000 } as const;
 
 /** gRPC's DEADLINE_EXCEEDED and UNAVAILABLE: the member is down, partitioned or hung. */
-const IS_AWAY = /^(4|14) [A-Z_]+: /;
+const UNAVAILABLE_STATUS = /^(4|14) [A-Z_]+: /;
 
 /**
  * Skips recently failed etcd members. etcd3 picks a random member for each call and would keep calling those that are down. If
  * all have failed, none is skipped, so calls succeed as soon as etcd is back.
  */
-export class RestingMembers {
+export class MemberBackoff {
   readonly #clock: Clock;
   readonly #members = new Map<string, { restMs: number; untilMs: number }>();
 
@@ -37,7 +37,7 @@ export class RestingMembers {
       this.#members.set(host, { restMs: 0, untilMs: 0 });
       return answer;
     } catch (error) {
-      if (IS_AWAY.test(messageOf(error))) this.#rest(host);
+      if (UNAVAILABLE_STATUS.test(messageOf(error))) this.#rest(host);
       throw error;
     }
   }

@@ -11,7 +11,7 @@ export interface MemberContext {
  * Maps Raft ids to member names and addresses. Ids are never reused: a removed member that returns gets a new one, since it may
  * have lost its earlier votes (Ongaro 2014, section 4.4).
  */
-export class MemberBook {
+export class MemberRegistry {
   #members: Member[];
   #nextId: NodeId;
 
@@ -20,9 +20,9 @@ export class MemberBook {
     this.#nextId = members.reduce((most, { id }) => Math.max(most, id), 0) + 1;
   }
 
-  static fromJson(text: string): MemberBook {
+  static fromJson(text: string): MemberRegistry {
     const { members, nextId } = JSON.parse(text);
-    const book = new MemberBook(members);
+    const book = new MemberRegistry(members);
     book.#nextId = nextId;
     return book;
   }

@@ -4,7 +4,7 @@ import type { GatewayIdentity } from '../types.ts';
 import type { HandshakeFrame, HandshakeResult } from '../wire/index.ts';
 import type { Connection } from './connection.ts';
 
-export interface ShakeHandsOptions {
+export interface HandshakeOptions {
   connection: Connection;
   /** Validates the other end's first frame. */
   onFrame: (frame: HandshakeFrame) => HandshakeResult;
@@ -17,7 +17,7 @@ export interface ShakeHandsOptions {
 }
 
 /** Runs the handshake on a new connection, with a timeout. Calls either onEstablished or onFailed, once. */
-export function shakeHands(options: ShakeHandsOptions): void {
+export function runHandshake(options: HandshakeOptions): void {
   const { connection, onFrame, clock, timeoutMs, onEstablished, onFailed } = options;
   const fail = (error: LatticeError, lastFrame?: HandshakeFrame): void => {
     timer.cancel();

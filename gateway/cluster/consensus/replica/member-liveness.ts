@@ -4,7 +4,7 @@ import type { NodeId, RawNode } from '../raft/index.ts';
 const AWAITED_TICKS = 200;
 
 /** Tracks which members are alive, even if lagging. Raft's own record is reset at every quorum check. */
-export class Attendance {
+export class MemberLiveness {
   readonly #heardAtTick = new Map<NodeId, number>();
 
   heard(id: NodeId, tick: number): void {

@@ -4,30 +4,30 @@ import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
 import { AdvertisedAddresses } from './advertised-addresses.ts';
-import type { EtcdAgreementConfig } from './config.ts';
+import type { EtcdConsensusConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
-import type { Agreement, AgreementOptions } from './types.ts';
+import type { Agreement, ConsensusOptions } from './types.ts';
 
 const ELECTION = 'site-leader';
 const RETRY_MS = 1_000;
 const STATUS_TIMEOUT_MS = 1_000;
 
 /** Consensus through an etcd cluster, which the site's gateways use for leader election and discovery. */
-export class EtcdAgreement implements Agreement {
+export class EtcdConsensus implements Agreement {
   readonly driver = 'etcd';
   readonly coordinator: Coordinator;
   readonly transport: TcpTransport;
   readonly #addresses: AdvertisedAddresses;
-  readonly #options: AgreementOptions;
+  readonly #options: ConsensusOptions;
   readonly #leadership = new Leadership();
   readonly #stopped = new AbortController();
   #campaigning: Promise<void> = Promise.resolve();
 
   constructor(
     coordinator: Coordinator,
-    config: Pick<EtcdAgreementConfig, 'listen' | 'tls' | 'advertise'>,
-    options: AgreementOptions,
+    config: Pick<EtcdConsensusConfig, 'listen' | 'tls' | 'advertise'>,
+    options: ConsensusOptions,
   ) {
     this.coordinator = coordinator;
     this.transport = connectionsOf(config, options);

@@ -11,7 +11,7 @@ import { loadSnapshot, SNAPSHOT_FILES, writeSnapshotFiles } from './snapshot-fil
 const READ_BYTES = 4 * 1024 * 1024;
 
 /** The intact parts of a damaged storage. A member must not vote or acknowledge based on them. */
-export interface Remains {
+export interface IntactParts {
   snapshot: Snapshot | undefined;
   /** The entries after the snapshot, in order, with gaps where records are lost. */
   entries: Entry[];
@@ -22,7 +22,10 @@ export interface Remains {
 }
 
 /** Rejects with the disk's errors. */
-export async function readRemains(directory: string, { clock, fs = nodeLogFs }: RaftStorageDeps): Promise<Remains> {
+export async function readIntactParts(
+  directory: string,
+  { clock, fs = nodeLogFs }: RaftStorageDeps,
+): Promise<IntactParts> {
   const failStop = new FailStopFs(fs);
   const log = await openRaftLog(directory, { clock, fs: failStop });
   try {

@@ -12,15 +12,15 @@ import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
 import { DISKS_PREFIX, salvageConsensus } from './salvage.ts';
 import { readSeed, removeSeed } from './seed.ts';
-import type { Agreement, AgreementOptions } from './types.ts';
+import type { Agreement, ConsensusOptions } from './types.ts';
 
 const RETRY_MS = 1_000;
 
 /** Consensus through a Raft group among the site's gateways, over a dedicated transport. */
-export class RaftAgreement implements Agreement {
+export class RaftConsensus implements Agreement {
   readonly driver = 'raft';
   readonly coordinator: RaftCoordinator;
-  readonly #options: AgreementOptions;
+  readonly #options: ConsensusOptions;
   readonly #transport: TcpTransport;
   readonly #machine: GroupMachine;
   readonly #group: GroupNode;
@@ -32,7 +32,7 @@ export class RaftAgreement implements Agreement {
   /** The member id under which this gateway last took part. */
   #memberId: number | undefined;
 
-  constructor(config: RaftDriverConfig, options: AgreementOptions) {
+  constructor(config: RaftDriverConfig, options: ConsensusOptions) {
     const { name, dataDir, clock, random, log } = options;
     this.#options = options;
     const configured = config.addresses === 'configured' ? config.members : [];

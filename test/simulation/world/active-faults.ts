@@ -1,5 +1,5 @@
 /** Troubles of one kind that come and go, and may overlap: the worst of those that are present counts. */
-export class Spells {
+export class ActiveFaults {
   readonly #active: number[] = [];
   #current = 0;
 

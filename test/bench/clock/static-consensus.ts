@@ -7,7 +7,7 @@ import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 type LeadershipListener = (fencingToken: number | undefined) => void;
 
 /** Members that agree on what they are told from outside: who they are never changes, and who leads is set. */
-export class StaticAgreement implements Agreement {
+export class StaticConsensus implements Agreement {
   readonly driver = 'raft';
   readonly transport: Transport;
   /** Not asked for: it is said where probes are answered. */
