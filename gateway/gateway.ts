@@ -31,8 +31,8 @@ import { adminRoutes, createApi, decodeRoutes, deviceRoutes, storeRoutes } from 
 import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
+import { SharedStore } from './devices/live-state/index.ts';
 import { gatewayHealth } from './health.ts';
-import { sharedStore } from './inputs/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from './outputs/index.ts';
 import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
 import { type Recovered, recover } from './pipeline/checkpoint/index.ts';
@@ -98,6 +98,7 @@ class Gateway {
   readonly #copies: readonly TimeSeriesStore[];
   readonly #site: SiteParts;
   readonly #fleet: FleetParts;
+  readonly #declarations: SharedStore;
   readonly #readings: Readings;
   readonly #client: MeshClient;
   readonly #feedClient: FeedClient;
@@ -158,6 +159,7 @@ class Gateway {
       (payload) => this.#client.publish(FEED_REQUEST_TOPIC, payload, { qos: 0, retain: false }),
       () => this.#client.localFeed,
     );
+    this.#declarations = new SharedStore(this.#site.meshClock);
     this.#readings = new Readings({
       config,
       deps,
@@ -178,10 +180,8 @@ class Gateway {
         return localFeed === undefined || localFeed.hasSubscribers(topic) || localFeed.hasRetained(topic);
       },
       devices: this.#fleet,
-      inputs: createInputs(
-        config.inputs,
-        sharedStore(() => this.#fleet.shared),
-      ),
+      inputs: createInputs(config.inputs, this.#declarations),
+      declarations: this.#declarations,
       feedClient: this.#feedClient,
       owns: (shard) => this.#owns(shard),
       beforeCommit: () => this.#shards?.watermarks.publish(),
@@ -213,6 +213,7 @@ class Gateway {
     const missed = (): number => replicator.status().reduce((sum, store) => sum + store.missed, 0);
     await this.#site.open(this.#store, this.#topics, { touched: recovered.touched, missed });
     await this.#fleet.open();
+    if (this.#fleet.shared !== undefined) this.#declarations.open(this.#fleet.shared);
     this.#fleet.followClockSteps(this.#readings.registry);
     await this.#openShards();
     this.#site.duties?.start();

@@ -1,39 +1,187 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Basis } from '../protocol/index.ts';
+
 /** What earlier messages declared and later ones rely on, such as units and Sparkplug aliases. Values are JSON. */
 export interface DeclarationStore {
+  /** Changes whenever a value does. */
+  readonly revision: number;
   get(scope: string, name: string): unknown;
   /** Undefined deletes. Throws a LatticeError at a limit. */
   set(scope: string, name: string, value: unknown): void;
+  /** Whether the device (`site/device`) has stored this field before. */
+  hasField?(device: string, name: string): boolean;
+  /** The present, on the clock of the receive times. */
+  nowMs?(): number;
 }
 
-/** The declarations of one account, convention and shard key. */
-export class Declarations {
+/** Followed by `site/device`, the scope of what is deleted with that device. */
+export const DEVICE_SCOPE = 'device/';
+/** Followed by a declaration's name, the entry that holds its History. The value has its own entry, which 0.2.0 reads too. */
+export const HISTORY_PREFIX = '\0';
+
+type Version = [sinceMs: number, value?: unknown];
+type History = [currentSinceMs: number, ...earlier: Version[]];
+
+const EARLIER_VERSIONS_MAX = 3;
+/** A version that starts further ahead was timestamped by a wrong clock, or this clock is behind. */
+const CLOCK_SKEW_MS_MAX = 5_000;
+const VOLATILE_ENTRIES_MAX = 10_000;
+
+/** One message's access to the store. It records what a cached result would depend on. */
+export class Access implements Basis {
+  readonly receivedMs: number;
+  readonly isTrial: boolean;
+  values: unknown[] = [];
+  isReusable = true;
+  /** Scope, name and value of each read. Plans keep this, and `push` would reserve 16 more elements. */
+  #reads: unknown[] = [];
+  #revision = -1;
   readonly #store: DeclarationStore;
+  readonly #isRecorded: boolean;
+
+  constructor(store: DeclarationStore, message: { receivedMs: number; isTrial?: boolean }, isRecorded: boolean) {
+    this.#store = store;
+    this.receivedMs = message.receivedMs;
+    this.isTrial = message.isTrial === true;
+    this.#isRecorded = isRecorded;
+  }
+
+  get store(): DeclarationStore {
+    return this.#store;
+  }
+
+  /** Undefined if the result depends on the message alone. */
+  get basis(): Basis | undefined {
+    return this.#isRecorded && (this.#reads.length > 0 || !this.isReusable) ? this : undefined;
+  }
+
+  read(scope: string, name: string): unknown {
+    const value = this.store.get(scope, name);
+    if (this.#isRecorded) this.#reads = this.#reads.concat([scope, name, value]);
+    return value;
+  }
+
+  write(scope: string, name: string, value: unknown): void {
+    if (!this.isTrial) this.store.set(scope, name, value);
+  }
+
+  noteUsed<T>(value: T): T {
+    if (this.#isRecorded) this.values = this.values.concat([value]);
+    return value;
+  }
+
+  isCurrent(): boolean {
+    const { store } = this;
+    if (this.#revision === store.revision) return true;
+    const reads = this.#reads;
+    for (let at = 0; at < reads.length; at += 3) {
+      if (store.get(reads[at] as string, reads[at + 1] as string) !== reads[at + 2]) return false;
+    }
+    this.#revision = store.revision;
+    return true;
+  }
+}
+
+/**
+ * The declarations of one account, convention and shard key, as of a message's receive time. A message that is read again
+ * after a crash or failover therefore gives the same points, and cannot undo a later declaration.
+ */
+export class Declarations {
+  readonly #access: Access;
   readonly #scope: string;
 
-  constructor(store: DeclarationStore, scope: string) {
-    this.#store = store;
+  constructor(access: Access, scope: string) {
+    this.#access = access;
     this.#scope = scope;
   }
 
+  /** The declarations of one device behind a hub. */
+  of(device: string): Declarations {
+    return new Declarations(this.#access, `${this.#scope}\0${device}`);
+  }
+
   get<T>(name: string): T | undefined {
-    return this.#store.get(this.#scope, name) as T | undefined;
+    const access = this.#access;
+    const versions = this.#versions(name);
+    const version = versions.findLast(([sinceMs]) => sinceMs <= access.receivedMs);
+    if (version !== versions.at(-1)) access.isReusable = false;
+    return access.noteUsed(version?.[1] as T | undefined);
+  }
+
+  /** The newest value, even if it was declared after this message. */
+  latest<T>(name: string): T | undefined {
+    return this.#access.noteUsed(this.#access.read(this.#scope, name) as T | undefined);
   }
 
   set(name: string, value: unknown): void {
-    this.#store.set(this.#scope, name, value);
+    if (isDeepStrictEqual(this.get(name), value)) return;
+    const { receivedMs } = this.#access;
+    const versions = this.#versions(name);
+    const later = versions.filter(([sinceMs]) => sinceMs > receivedMs);
+    if (later[0] !== undefined && isDeepStrictEqual(later[0][1], value)) later.shift();
+    this.#save(name, [...versions.filter(([sinceMs]) => sinceMs < receivedMs), [receivedMs, value], ...later]);
+  }
+
+  /** The oldest first. A value without a history has always been in force. */
+  #versions(name: string): Version[] {
+    const access = this.#access;
+    const value = access.read(this.#scope, name);
+    const history = access.read(this.#scope, HISTORY_PREFIX + name);
+    const [sinceMs, ...earlier] = (Array.isArray(history) ? history : [0]) as History;
+    if (sinceMs <= access.receivedMs || sinceMs <= (access.store.nowMs?.() ?? sinceMs) + CLOCK_SKEW_MS_MAX) {
+      return [...earlier, [sinceMs, value]];
+    }
+    access.write(this.#scope, HISTORY_PREFIX + name, [0]);
+    return [[0, value]];
+  }
+
+  #save(name: string, versions: Version[]): void {
+    const access = this.#access;
+    const [sinceMs, value] = versions.pop() as Version;
+    access.isReusable = false;
+    access.write(this.#scope, name, value);
+    const known = versions.filter(([, each], at) => at > 0 || each !== undefined);
+    // Large values leave room for fewer versions. The oldest that is kept then stands in for those before it.
+    for (let from = Math.max(0, known.length - EARLIER_VERSIONS_MAX); from <= known.length; from++) {
+      const earlier = known.slice(from).map(([ms, each], at): Version => {
+        const startMs = at === 0 && from > 0 ? 0 : ms;
+        return each === undefined ? [startMs] : [startMs, each];
+      });
+      try {
+        access.write(this.#scope, HISTORY_PREFIX + name, [sinceMs, ...earlier]);
+        return;
+      } catch {
+        // The value itself is saved.
+      }
+    }
   }
 }
 
-const VOLATILE_ENTRIES_MAX = 10_000;
+/** Facts that are local to this process, and have no versions. */
+export function recentOf(access: Access, store: DeclarationStore, scope: string): Pick<Declarations, 'get' | 'set'> {
+  return {
+    get<T>(name: string): T | undefined {
+      access.isReusable = false;
+      return store.get(scope, name) as T | undefined;
+    },
+    set(name, value) {
+      access.isReusable = false;
+      if (!access.isTrial) store.set(scope, name, value);
+    },
+  };
+}
 
 /** Evicts the oldest entry at its limit. */
 export function volatileStore(): DeclarationStore {
   const entries = new Map<string, unknown>();
-  return {
-    get: (scope, name) => entries.get(`${scope}\0${name}`),
-    set(scope, name, value) {
+  const store = {
+    revision: 0,
+    get: (scope: string, name: string) => entries.get(`${scope}\0${name}`),
+    set(scope: string, name: string, value: unknown): void {
+      store.revision++;
       entries.set(`${scope}\0${name}`, value);
       if (entries.size > VOLATILE_ENTRIES_MAX) entries.delete(entries.keys().next().value as string);
     },
   };
+  return store;
 }

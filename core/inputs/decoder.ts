@@ -1,10 +1,12 @@
 import { LatticeError } from '../errors/index.ts';
 import { isObject, type Observation, parsePayload } from '../protocol/index.ts';
 import type { Declarations } from './declarations.ts';
+import type { Field } from './fields.ts';
 
 export type Captures = Readonly<Record<string, string | undefined>>;
 
 export interface RoutedMessage {
+  topic: string;
   /** The groups of the topic's pattern; see descriptor.ts. */
   key: string;
   path: string;
@@ -14,10 +16,13 @@ export interface RoutedMessage {
   /** Replicated between gateways: for facts that rarely change. */
   declared: Declarations;
   /** Local to this process, and may be forgotten at any time. */
-  recent: Declarations;
+  recent: Pick<Declarations, 'get' | 'set'>;
 }
 
-export type Report = Omit<Observation, 'input'>;
+export interface Report extends Omit<Observation, 'input'> {
+  /** Become `values` once they have their stored names. */
+  fields?: readonly Field[] | undefined;
+}
 
 /** Returns nothing for a message that is not about readings. Throws a LatticeError to reject one that is. */
 export type Decoder = (message: RoutedMessage) => Report[];

@@ -34,7 +34,7 @@ export const isAvailability = ({ input, captures }: InputRoute): boolean =>
 export type Discovery = (
   message: InputMessage,
   route: InputRoute | undefined,
-  scopeOf: (message: InputMessage, input: string, key: string) => Pick<RoutedMessage, 'declared' | 'recent'>,
+  scopeOf: (input: string, key: string) => Pick<RoutedMessage, 'declared' | 'recent'>,
 ) => Report[] | undefined;
 
 export function createDiscovery(config: InputsConfig): Discovery | undefined {
@@ -49,22 +49,20 @@ export function createDiscovery(config: InputsConfig): Discovery | undefined {
     if (route === undefined && ignored.some((pattern) => pattern.test(topic))) return [];
     const path = isConfig ? (route.captures['path'] as string) : topic;
     const message = {
+      topic,
       key: account,
       path,
       captures: {},
       payload,
       receivedMs,
-      ...scopeOf(received, 'homeassistant', account),
+      ...scopeOf('homeassistant', account),
     };
     if (!isConfig) return decodeAnnounced(message);
     declareEntities(message, (stateTopic, { steps, unit }, deviceClass) => {
       const owner = ownerOf(stateTopic);
       if (owner === undefined || isAvailability(owner)) return UNANNOUNCED.test(stateTopic);
       if (owner.input !== 'esphome') return true;
-      scopeOf(received, 'esphome', owner.key).declared.set(
-        owner.captures['path'] as string,
-        unit && [unit, deviceClass],
-      );
+      scopeOf('esphome', owner.key).declared.set(owner.captures['path'] as string, unit && [unit, deviceClass]);
       // ESPHome has no templates.
       return steps?.length === 1 && steps[0]?.[0] === 'value';
     });

@@ -5,8 +5,20 @@ import type { Report } from './decoder.ts';
 export interface Field {
   /** As the device names it; nested names are joined with dots. */
   source: string;
-  /** The stored name, unless another field of the message wants it too. Default: `source`. */
+  /** The stored name, unless another field wants or has it. Default: `source`. */
   name?: string | undefined;
+  /**
+   * Set if several sensors of a device may want the name. It identifies the sensor and quantity for life, usually equals `source`,
+   * and is the stored name of last resort. The device then remembers which name the field got.
+   */
+  id?: string | undefined;
+  /**
+   * Set if each message lists all of the device's sensors. Whether this one takes the place of the missing one with that id: it
+   * then continues that one's field, unless there are several.
+   */
+  replaces?: ((id: string) => boolean) | undefined;
+  /** The device's own name for it, shown beside the stored name. */
+  label?: string | undefined;
   value: unknown;
   unit?: string | undefined;
   /** Default: guessed from the stored name. */
@@ -43,22 +55,22 @@ export function mapFields(fields: readonly Field[], table: Quantities): Field[] 
   });
 }
 
-/** One report, or none without fields or issues. Fields that compete for a name keep their source names. */
+/** One report, or none without fields or issues. The fields get their stored names afterwards; see names.ts. */
 export function reportOf(report: Report, fields: readonly Field[]): Report[] {
-  if (fields.length === 0 && !report.issues?.length) return [];
-  const claims = new Map<string, number>();
-  for (const { source, name = source } of fields) claims.set(name, (claims.get(name) ?? 0) + 1);
-  const values: Record<string, unknown> = Object.create(null);
-  const units: Record<string, string> = Object.create(null);
-  const marks: Pick<Report, 'roles' | 'textNames'> = {};
-  let copies = 1;
-  for (const { source, name = source, value, unit, role, isText } of fields) {
-    let stored = claims.get(name) === 1 ? name : source;
-    while (stored in values) stored = `${source}~${++copies}`;
-    values[stored] = value;
-    if (unit !== undefined) units[stored] = unit;
-    if (role !== undefined) marks.roles = { ...marks.roles, [stored]: role };
-    if (isText) marks.textNames = [...(marks.textNames ?? []), stored];
+  return fields.length === 0 && !report.issues?.length ? [] : [{ ...report, fields }];
+}
+
+/** Sets the report's values and their descriptions from its fields, each under its stored name. */
+export function storeFields(report: Report, fields: readonly Field[], names: readonly string[]): void {
+  report.values = Object.create(null) as Record<string, unknown>;
+  report.units = Object.create(null) as Record<string, string>;
+  for (const [at, { value, unit, role, isText, label }] of fields.entries()) {
+    const name = names[at] as string;
+    report.values[name] = value;
+    if (unit !== undefined) report.units[name] = unit;
+    if (role !== undefined) report.roles = { ...report.roles, [name]: role };
+    if (isText) report.textNames = [...(report.textNames ?? []), name];
+    if (label !== undefined && label !== name)
+      report.labels = { ...report.labels, [fieldName(name)]: fieldName(label) };
   }
-  return [{ ...report, ...marks, values, units }];
 }

@@ -1,5 +1,5 @@
 export { type InputRule, type InputsConfig, inputsSchema } from './config.ts';
-export type { DeclarationStore } from './declarations.ts';
+export { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from './declarations.ts';
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
 export type { Login } from './descriptor.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';

@@ -1,9 +1,17 @@
-import type { InputDecoder, InputMessage, Observation, PayloadRules } from '../protocol/index.ts';
+import {
+  deviceKey,
+  type InputDecoder,
+  type InputMessage,
+  type Observation,
+  type PayloadRules,
+} from '../protocol/index.ts';
 import type { InputsConfig } from './config.ts';
-import { type DeclarationStore, Declarations, volatileStore } from './declarations.ts';
-import type { RoutedMessage } from './decoder.ts';
+import { Access, type DeclarationStore, Declarations, recentOf, volatileStore } from './declarations.ts';
+import type { Report, RoutedMessage } from './decoder.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
 import { createDiscovery, isAvailability } from './discovery.ts';
+import { storeFields } from './fields.ts';
+import { assignNames } from './names.ts';
 import { createInputRouter, type InputRoute } from './router.ts';
 import { decodeByRule } from './rule.ts';
 
@@ -22,32 +30,41 @@ export function createInputs(
   const discover = createDiscovery(config);
   const recentStore = volatileStore();
 
-  function scopeOf({ account }: InputMessage, input: string, key: string): Pick<RoutedMessage, 'declared' | 'recent'> {
-    // With the account in the scope, nobody can declare units or aliases for another's device.
-    const scope = `${input}/${account}/${key}`;
-    return { declared: new Declarations(store, scope), recent: new Declarations(recentStore, scope) };
-  }
+  return (message, storedAs = (name) => name) => {
+    const { topic, payload, receivedMs, account } = message;
+    const route = routeOf(topic);
+    const access = new Access(store, message, PAYLOAD_RULES.get(route?.input) !== undefined);
+    const scopeOf = (input: string, key: string): Pick<RoutedMessage, 'declared' | 'recent'> => {
+      // With the account in the scope, nobody can declare units or aliases for another's device.
+      const scope = `${input}/${account}/${key}`;
+      return { declared: new Declarations(access, scope), recent: recentOf(access, recentStore, scope) };
+    };
+    const observe = ({ fields, ...report }: Report, input: string): Observation => {
+      if (fields !== undefined) {
+        const deviceOf = (): string => {
+          const { site = '', device } = storedAs(report);
+          return deviceKey(site, device);
+        };
+        report.issues = [...(report.issues ?? [])];
+        storeFields(report, fields, assignNames(fields, deviceOf, access, report.issues));
+      }
+      return Object.assign(report, { input, basis: access.basis });
+    };
+    const decode = (found: InputRoute): Observation[] => {
+      const { input, key, captures } = found;
+      const path = captures['path'] ?? '';
+      // An empty payload only clears a retained message.
+      if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
+      const routed: RoutedMessage = { topic, key, path, captures, payload, receivedMs, ...scopeOf(input, key) };
+      const reports = input === 'rule' ? decodeByRule(found.rule, routed) : descriptorOf(input).decode(routed);
+      return reports.map((report) => observe(report, input));
+    };
 
-  function decode(received: InputMessage, route: InputRoute): Observation[] {
-    const { payload, receivedMs } = received;
-    const { input, key, captures } = route;
-    const path = captures['path'] ?? '';
-    // An empty payload only clears a retained message.
-    if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
-    const { declared, recent } = scopeOf(received, input, key);
-    const message: RoutedMessage = { key, path, captures, payload, receivedMs, declared, recent };
-    const reports = input === 'rule' ? decodeByRule(route.rule, message) : descriptorOf(input).decode(message);
-    return reports.map((report) => Object.assign(report, { input }));
-  }
-
-  return (message) => {
-    const route = routeOf(message.topic);
-    const announced = discover?.(message, route, scopeOf)?.map((report) => ({ ...report, input: 'homeassistant' }));
-    if (announced !== undefined)
-      return route && isAvailability(route) ? [...decode(message, route), ...announced] : announced;
-    if (route !== undefined) return decode(message, route);
-    if (discover === undefined || message.account === '') return undefined;
-    onUnread?.(message);
+    const announced = discover?.(message, route, scopeOf)?.map((report) => observe(report, 'homeassistant'));
+    if (announced !== undefined) return route && isAvailability(route) ? [...decode(route), ...announced] : announced;
+    if (route !== undefined) return decode(route);
+    if (discover === undefined || account === '') return undefined;
+    if (!message.isTrial) onUnread?.(message);
     return [];
   };
 }

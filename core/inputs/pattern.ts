@@ -33,3 +33,9 @@ export function compilePattern(pattern: string): RegExp {
     .replace(/(\/?)#$/, '(?:$1.*)?');
   return new RegExp(`^${fillTemplate(source, (name) => `(?<${name}>[^/]+)`)}$`);
 }
+
+/** The non-empty levels of a matching topic that the pattern's `+` and `#` stand for. */
+export function wildcardLevels(pattern: string, topic: string): string[] {
+  const filters = pattern.split('/');
+  return topic.split('/').filter((level, at) => level !== '' && /^[+#]$/.test(filters[at] ?? '#'));
+}

@@ -18,7 +18,7 @@ import {
 import type { InputRule } from './config.ts';
 import { asText, type Report, type RoutedMessage } from './decoder.ts';
 import { type Field, leavesOf, reportOf } from './fields.ts';
-import { fillTemplate, placeholdersOf } from './pattern.ts';
+import { fillTemplate, placeholdersOf, wildcardLevels } from './pattern.ts';
 
 /** The fields of one instant, before the rule's options apply. A bare value has an empty source. */
 interface Row {
@@ -100,7 +100,7 @@ function lineRows(payload: Uint8Array): Row[] {
   return rows;
 }
 
-function applyRule(rule: InputRule, row: Row, { captures }: RoutedMessage): Report[] {
+function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage): Report[] {
   const { time, isTimeRelative, fields, tags = [], issues } = row;
   const labels = [...Object.entries(captures), ...tags];
   const consumed = new Set<Field | undefined>();
@@ -119,7 +119,22 @@ function applyRule(rule: InputRule, row: Row, { captures }: RoutedMessage): Repo
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
-  return reportOf({ device, time, isTimeRelative, issues }, stored);
+  // A line names its own series, and `metric` is the user's word that the other levels do not matter.
+  const hasLevels = rule.metric === undefined && rule.format !== 'line-protocol' && /[+#]/.test(rule.topic);
+  const levels = hasLevels ? wildcardLevels(rule.topic, topic).filter((level) => level !== device) : undefined;
+  const identified = stored.map((field) => identify(rule, field, levels?.join('.')));
+  return reportOf({ device, time, isTimeRelative, issues }, identified);
+}
+
+/** Keeps apart the fields that want one name: those of different topics, or that are renamed alike. */
+function identify({ rename }: InputRule, field: Field, levels: string | undefined): Field {
+  const { source, name = source } = field;
+  if (name !== source && Object.values(rename).filter((each) => each === name).length > 1)
+    return { ...field, id: levels ? `${levels}.${source}` : source };
+  if (levels === undefined) return field;
+  // `value` says nothing, so only a series that is already stored keeps that name.
+  if (levels === '' || name === 'value') return { ...field, name: levels || name, id: levels || name };
+  return { ...field, source: `${levels}.${name}`, id: `${levels}.${name}` };
 }
 
 function prefixed(prefix: string, source: string): string {

@@ -151,6 +151,7 @@ export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';
 export { isTimeZone, parseTimestamp, timeKeysOf, timeOf, zonedToUtcMs } from './payload/timestamps.ts';
 export {
+  type Basis,
   type DeviceUpdate,
   type FieldIssue,
   type FieldRole,

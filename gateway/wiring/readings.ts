@@ -17,6 +17,7 @@ import type { DurableLog } from '../../core/wal/index.ts';
 import type { AlertService } from '../alerts/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import type { SharedStore } from '../devices/live-state/index.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery, type DiscoveryOptions } from '../devices/registry/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { settleReading, wholeAccount } from '../pipeline/accounting/index.ts';
@@ -88,6 +89,8 @@ export interface ReadingsOptions {
   devices: DeviceNotes;
   /** Decodes topics outside `mesh/v1`. */
   inputs?: InputDecoder;
+  /** The store behind `inputs`. */
+  declarations?: SharedStore;
   feedClient: FeedClient;
   owns: (shard: number) => boolean;
   /** See FeedConsumerOptions. */
@@ -204,6 +207,7 @@ export class Readings {
           devices,
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
+        declarations: options.declarations,
         assertRoom: () => this.#care.bounds.assertRoom(),
         // In an outage the broker may reach its limit first, and a buffer near its own may refuse a later write.
         mustSync: () => !this.replicator.isStoreUp || buffer.log.bytes > config.buffer.bytesMax / 2,
@@ -307,6 +311,7 @@ export class Readings {
           this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
           buffer.log.durablePosition,
           this.retimer.syncedPosition,
+          options.declarations?.replicatedPosition ?? Number.POSITIVE_INFINITY,
         ),
       save: () => this.#progress.save(),
     });

@@ -4,7 +4,7 @@ import { deviceId } from './names.ts';
 import { normaliseSample, statePayload } from './normalise.ts';
 import { decodeBackfill, decodeMetric, decodeState } from './own-topics.ts';
 import { payloadText } from './parse.ts';
-import type { DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
+import type { DeviceName, DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
 
 export interface DecodeOptions {
   /** The site of devices whose topics name none. */
@@ -28,7 +28,7 @@ export function decodeMessage(message: InputMessage, options: DecodeOptions): De
     if (own?.kind === 'state') return decodeState(own, payload, context);
     if (own !== undefined) return own.kind === 'backfill' ? decodeBackfill(own, payload, context) : [];
     if (topic.startsWith(`${MESH_ROOT}/`)) return decodeFreeTopic(message, context);
-    const observations = options.inputs?.(message);
+    const observations = options.inputs?.(message, (named) => sourceOf(named, message.account, options));
     if (observations === undefined) throw new LatticeError('TOPIC_INVALID', `No input decodes the topic ${topic}.`);
     return observations.map((observation) => updateOf(observation, message.account, options, context));
   } catch (cause) {
@@ -56,18 +56,21 @@ function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext)
 }
 
 /** An untrusted account writes only as itself or as `account.name`. */
+function sourceOf(named: DeviceName, account: string, options: DecodeOptions): { site: string; device: string } {
+  const isTrusted = account === '' || (options.trustedAccounts?.includes(account) ?? true);
+  const site = deviceId(named.site ?? options.site);
+  const isOwn = isTrusted || (named.device === account && site === options.site);
+  return { site, device: deviceId(isOwn ? named.device : `${account.replace(/^\$/, '_')}.${named.device}`) };
+}
+
 function updateOf(
   observation: Observation,
   account: string,
   options: DecodeOptions,
   context: TimeContext,
 ): DeviceUpdate {
-  const { device: name, input, availability } = observation;
-  const isTrusted = account === '' || (options.trustedAccounts?.includes(account) ?? true);
-  const site = deviceId(observation.site ?? options.site);
-  const device = deviceId(
-    isTrusted || (name === account && site === options.site) ? name : `${account.replace(/^\$/, '_')}.${name}`,
-  );
+  const { device: name, input, availability, basis } = observation;
+  const { site, device } = sourceOf(observation, account, options);
   const label = device === name ? undefined : labelOf(name);
   const meta = observation.meta && metaOf(observation.meta);
   const toPayload = (): string => statePayload({ time: observation.time, ...observation.values }, observation.units);
@@ -80,6 +83,7 @@ function updateOf(
       availability,
       meta,
       toPayload,
+      basis,
       reading: normaliseSample(observation, context),
     };
   } catch (error) {

@@ -43,6 +43,18 @@ export interface Sample {
   issues?: FieldIssue[] | undefined;
 }
 
+/** The declarations that a decoder's result depends on, for a gateway that caches it. */
+export interface Basis {
+  /** False if the message changed them, or saw an outdated one. */
+  readonly isReusable: boolean;
+  /** What the decoder read. */
+  readonly values: readonly unknown[];
+  /** Whether they are unchanged. */
+  isCurrent(): boolean;
+}
+
+export type DeviceName = Pick<Observation, 'site' | 'device'>;
+
 /** An input decoder's result for one device. */
 export interface Observation extends Sample {
   /** As the user or vendor spells it. */
@@ -50,6 +62,7 @@ export interface Observation extends Sample {
   site?: string | undefined;
   /** The decoder's name. */
   input: string;
+  basis?: Basis | undefined;
   availability?: 'online' | 'offline' | undefined;
   meta?: { [Key in 'name' | 'manufacturer' | 'model' | 'software']?: string | undefined } | undefined;
 }
@@ -60,13 +73,18 @@ export interface InputMessage {
   receivedMs: number;
   /** The publishing account; empty for the broker itself. */
   account: string;
+  /** Decoders read what earlier messages declared, and remember nothing of this one. */
+  isTrial?: boolean;
 }
 
 /** Returns [] to ignore a message and undefined for an unknown topic. Throws a LatticeError to reject it. */
-export type InputDecoder = (message: InputMessage) => Observation[] | undefined;
+export type InputDecoder = (
+  message: InputMessage,
+  storedAs?: (name: DeviceName) => DeviceName,
+) => Observation[] | undefined;
 
 /**
- * Lets gateways cache how an input decoder reads a JSON payload. Only for a decoder that keeps no declarations, and in which a
+ * Lets gateways cache how an input decoder reads a JSON payload. Only for a decoder in which a
  * number or boolean affects nothing but its own field, except under these keys.
  */
 export interface PayloadRules {
@@ -74,6 +92,8 @@ export interface PayloadRules {
   constant: RegExp;
   /** Keys whose strings are not used, and may differ between devices or messages. */
   ignored: RegExp;
+  /** Keys whose strings identify a sensor. They decide only which stored name its fields get. */
+  bound?: RegExp;
   /** Keys that give the sample's `time`. The first is a top-level string, which `resolve` turns into it. */
   time?: { keys: readonly string[]; resolve: (text: string, receivedMs: number) => unknown };
 }
@@ -104,6 +124,7 @@ export interface DeviceUpdate {
   device: string;
   /** The decoder's name; undefined on Lattice's own topics. */
   input?: string | undefined;
+  basis?: Basis | undefined;
   /** The device's original name, if its id differs. */
   label?: string | undefined;
   reading?: NormalReading | undefined;

@@ -36,6 +36,8 @@ const DURABLE_POLL_MS = 20;
 /** How long a disk may take for what was written last, when the gateway stops, and when a checkpoint waits for it. */
 const STOP_TIMEOUT_MS = 1_000;
 const CHECKPOINT_TIMEOUT_MS = 60_000;
+/** After a peer has connected, readers wait at most this long for its writes. */
+const CATCH_UP_MS_MAX = 10_000;
 
 /**
  * The state that the gateways share, at one of them: read and written here at any time, written to the disk in groups, and brought to the
@@ -55,7 +57,8 @@ export class SharedState {
   readonly #checkpointer: Checkpointer;
   /** Set from `start` to `stop`. */
   #ticks: Timer | undefined;
-  #hasPeers = false;
+  #peers: readonly string[] = [];
+  #catchUpEndMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
   #flushTimer: Timer | undefined;
 
@@ -79,7 +82,7 @@ export class SharedState {
       log: options.log,
       counters: this.counters,
       durable: () => this.#node.durable,
-      flushed: () => this.#flushed(CHECKPOINT_TIMEOUT_MS),
+      flushed: () => this.flushed(CHECKPOINT_TIMEOUT_MS),
     });
   }
 
@@ -110,6 +113,15 @@ export class SharedState {
     return this.#node.isWhole;
   }
 
+  /** A gateway has just connected, and may have writes that this one lacks. */
+  get isCatchingUp(): boolean {
+    return this.#options.clock.monotonicMs() < this.#catchUpEndMs && !(this.isWhole && this.#node.isUpToDate);
+  }
+
+  get #hasPeers(): boolean {
+    return this.#peers.length > 0;
+  }
+
   get sync(): Pick<SyncNode, 'counters' | 'heldCount' | 'lagOf' | 'stability'> {
     return this.#node;
   }
@@ -130,7 +142,7 @@ export class SharedState {
     this.#ticks?.cancel();
     this.#ticks = undefined;
     this.#flushTimer?.cancel();
-    await this.#flushed(STOP_TIMEOUT_MS).catch(() => {});
+    await this.flushed(STOP_TIMEOUT_MS).catch(() => {});
     this.#isStopped = true;
     await this.#store.close();
   }
@@ -138,7 +150,9 @@ export class SharedState {
   /** Whom this replica can reach, and who has to know of a removal before it is dropped. */
   setPeers(peers: readonly string[], required: readonly string[]): void {
     const hadPeers = this.#hasPeers;
-    this.#hasPeers = peers.length > 0;
+    if (peers.some((name) => !this.#peers.includes(name)))
+      this.#catchUpEndMs = this.#options.clock.monotonicMs() + CATCH_UP_MS_MAX;
+    this.#peers = peers;
     if (this.#ticks !== undefined && this.#hasPeers !== hadPeers) this.#restartTicks();
     this.#step({ type: 'peers', peers, required });
   }
@@ -199,11 +213,26 @@ export class SharedState {
   }
 
   /** Resolves when all that is known by now is on the disk. Asked for again and again: a flush under way may have begun before. */
-  async #flushed(timeoutMs: number): Promise<void> {
+  async flushed(timeoutMs: number): Promise<void> {
     const vector = this.state.vector();
     await this.#until(() => {
       this.#step({ type: 'flush' });
       return dominates(this.#node.durable, vector);
+    }, timeoutMs);
+  }
+
+  /** Never rejects. */
+  async caughtUp(): Promise<void> {
+    await this.#until(() => !this.isCatchingUp, CATCH_UP_MS_MAX).catch(() => {});
+  }
+
+  /** Resolves when the reachable gateways of the site have the writes made here so far. Rejects with STATE_BEHIND. */
+  async replicated(timeoutMs: number): Promise<void> {
+    const own = new Map([[this.state.replica, this.state.counterOf(this.state.replica)]]);
+    await this.#until(() => {
+      const peers = this.#node.peersWithout(own);
+      if (peers.length > 0 && dominates(this.#node.durable, own)) this.#step({ type: 'pull', peers });
+      return peers.length === 0;
     }, timeoutMs);
   }
 

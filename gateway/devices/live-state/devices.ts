@@ -19,6 +19,7 @@ import {
   META_LEAF,
   metricLeaf,
   metricOf,
+  NAMES_LEAF,
   ROLE_PREFIX,
   SEEN_LEAF,
   UNIT_PREFIX,
@@ -91,7 +92,8 @@ function entryOf(doc: Doc): DeviceEntry | undefined {
   const metrics: DeviceEntry['metrics'] = {};
   let isThere = false;
   for (const { leaf, value } of doc.leaves()) {
-    if (value === undefined) continue;
+    // A message from before the device's removal may have assigned names again.
+    if (value === undefined || leaf === NAMES_LEAF) continue;
     isThere = true;
     const metric = metricOf(leaf);
     if (metric !== undefined && (value === null || isMetricValue(value))) metrics[metric] = value;

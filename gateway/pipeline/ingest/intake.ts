@@ -1,4 +1,5 @@
 import { parseShardTopic } from '../../../core/protocol/index.ts';
+import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import type { Taken } from '../retime/index.ts';
 import { Appender, type AppenderOptions } from './appender.ts';
@@ -6,6 +7,7 @@ import { type Arrival, type Decoded, Decoder, type DecoderOptions, type Refusal 
 import type { Fetched } from './fetched.ts';
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
+  declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
   /** No timestamp is rejected as being in the future while this is false. Default: always true. */
   knowsTime?: (() => boolean) | undefined;
   /** Keeps an invalid message, which is acknowledged once the result resolves. Never rejects. */
@@ -39,11 +41,14 @@ export class Intake extends Appender {
 
   /** Takes a batch of the feed and `extra` records. Retries until all is in the buffer; rejects when the signal aborts first. */
   async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
-    const { onRefused, onProvisional } = this.#options;
+    const { onRefused, onProvisional, declarations, buffer } = this.#options;
+    const ready = declarations?.ready(fetched.messages);
+    if (ready !== undefined) await ready;
     const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs());
+    const saved = declarations?.save(buffer.end);
     decoded.records.push(...extra);
     if (!isEmpty(decoded)) await this.append(decoded, signal);
-    await Promise.all(decoded.refusals.map(onRefused));
+    await Promise.all([saved, ...decoded.refusals.map(onRefused)]);
     if (decoded.eras.some(Boolean) || decoded.refusals.some(({ era }) => era))
       await onProvisional?.(fetched.origin, decoded);
   }

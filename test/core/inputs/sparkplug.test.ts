@@ -24,13 +24,14 @@ test('takes names, signs and units from the birth', () => {
   ]);
 });
 
-test('rejects an alias that is unknown or has changed its meaning since', () => {
+test('rejects an unknown alias, and reads a known one by the birth of its time', () => {
   const send = node();
   expect(() => send('NDATA/n', 'oneAlias')).toThrow('alias 1');
   send('NBIRTH/n', 'birth', 10);
   expect(summary(send('NDATA/n', 'oneAlias'))).toEqual([['g.n', { 'Tank/temperature': 10 }]]);
   send('NBIRTH/n', 'rebirth', 30);
-  expect(() => send('NDATA/n', 'oneAlias', 20)).toThrow('alias 1');
+  expect(summary(send('NDATA/n', 'oneAlias', 20))).toEqual([['g.n', { 'Tank/temperature': 10 }]]);
+  expect(() => send('NDATA/n', 'oneAlias')).toThrow('alias 1');
   expect(summary(send('NDATA/n', 'oneAlias', 40))).toEqual([['g.n', { Level: 50 }]]);
   // From another broker's feed, which lags.
   send('NBIRTH/n', 'birth', 10);

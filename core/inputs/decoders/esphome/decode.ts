@@ -1,4 +1,4 @@
-import { convertUnit, fieldName, isObject, metricOf, parseValue } from '../../../protocol/index.ts';
+import { convertUnit, isObject, metricOf, parseValue } from '../../../protocol/index.ts';
 import { availabilityIfDevice, confirmDevice } from '../../availability.ts';
 import type { Declarations } from '../../declarations.ts';
 import { asObject, asText, type Report, type RoutedMessage, tryParse } from '../../decoder.ts';
@@ -32,9 +32,8 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   const report = { device, ...confirmDevice(message) };
   if (typeof value === 'object' && value !== null) return reportOf(report, leavesOf(value, source));
   const quantity = unit && quantityOf(unit);
-  const name = path.startsWith('sensor/') ? sensorName(source, quantity, declared) : source;
-  const labels = name === source ? undefined : { [fieldName(name)]: fieldName(source) };
-  return reportOf({ ...report, labels }, [{ source, name, ...converted(value, unit?.[0], quantity) }]);
+  const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared) : { source };
+  return reportOf(report, [{ ...named, label: source, ...converted(value, unit?.[0], quantity) }]);
 }
 
 function declareUnit({ key, declared }: RoutedMessage, json: unknown): void {
@@ -52,21 +51,14 @@ function quantityOf([unit, deviceClass]: Declared): string | undefined {
   return convertUnit(quantity, 1, unit) === undefined ? undefined : quantity;
 }
 
-function sensorName(id: string, quantity: string | undefined, declared: Declarations): string {
-  if (metricOf(id) !== undefined) return (ownerOf(id, id, declared) ?? id) === id ? id : `sensor.${id}`;
-  if (quantity === undefined) return id;
-  return !SECONDARY.test(id) && ownerOf(quantity, id, declared) === id ? quantity : `${id}.${quantity}`;
-}
-
-/** The first sensor to claim a metric keeps it, so that two series never merge. */
-function ownerOf(metric: string, claimant: string, declared: Declarations): string | undefined {
-  const key = `owner/${metric}`;
-  try {
-    if (declared.get(key) === undefined) declared.set(key, claimant);
-  } catch {
-    // A full store must not cost the reading; the metric then has no owner.
-  }
-  return declared.get<string>(key);
+/** The first sensor to claim a metric keeps it. */
+function sensorField(id: string, quantity: string | undefined, declared: Declarations): Omit<Field, 'value'> {
+  const name = metricOf(id) === undefined ? quantity : id;
+  if (name === undefined) return { source: id };
+  const source = name === id ? `sensor.${id}` : `${id}.${name}`;
+  // 0.2.0 kept the claims here.
+  const owner = declared.latest(`owner/${name}`) ?? id;
+  return owner === id && (name === id || !SECONDARY.test(id)) ? { source, name, id: source } : { source };
 }
 
 function converted(raw: unknown, unit?: string, quantity?: string): Pick<Field, 'value' | 'unit'> {

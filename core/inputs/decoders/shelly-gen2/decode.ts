@@ -43,6 +43,11 @@ const QUANTITIES = quantities({
   total_act_ret: ['returned.energy', 'Wh'],
   total_act_ret_energy: ['returned.energy', 'Wh'],
 });
+/** Only one component has each of these, so the device need not remember which. */
+const UNCONTESTED = /^(relay|input|uptime|signal_strength)$/;
+/** An energy meter's `temperature:0` is its board's. That of an H&T or a Wall Display is the room's, and add-ons start at 100. */
+const METER_COMPONENT = /^(em1?(data)?|pm1):/;
+const METER_MODEL = /^shelly-?(pro|mini)?-?(3?em|pm)/i;
 const OMITTED = /^(id|source)$|(^|\.)(tF$|minute_ts$|x?by_minute\.)/;
 
 export function decodeShellyGen2(message: RoutedMessage): Report[] {
@@ -53,17 +58,32 @@ export function decodeShellyGen2(message: RoutedMessage): Report[] {
   const json = isShelly ? parseObject(payload) : asObject(tryParse(payload));
   const isStatus = path !== 'events/rpc';
   if (isStatus && !isShelly && !['id', 'cfg_rev', 'sta_ip'].some((key) => key in json)) return [];
+  const components = isStatus ? { [path.slice('status/'.length)]: json } : asObject(json['params']);
+  const isMeter = detectMeter(message, Object.keys(components), asText(json['src']) ?? device);
   const reports = isStatus
-    ? reportOf({ device }, componentFields(path.slice('status/'.length), json))
-    : notificationReports(device, json);
+    ? reportOf({ device }, componentFields(path.slice('status/'.length), json, isMeter))
+    : notificationReports(device, json, isMeter);
   return reports.map((report) => ({ ...report, ...confirmDevice(message) }));
 }
 
-function notificationReports(device: string, { method, params }: JsonObject): Report[] {
+/** Each component may report alone, so earlier messages count. */
+function detectMeter({ declared }: RoutedMessage, components: string[], model: string): boolean {
+  if (!METER_MODEL.test(model) && !components.some((component) => METER_COMPONENT.test(component))) {
+    return components.includes('temperature:0') && declared.get('isMeter') === true;
+  }
+  try {
+    declared.set('isMeter', true);
+  } catch {
+    // A full store must not cost the reading.
+  }
+  return true;
+}
+
+function notificationReports(device: string, { method, params }: JsonObject, isMeter: boolean): Report[] {
   const { ts: time, events, ...components } = asObject(params);
   if (method === 'NotifyStatus' || method === 'NotifyFullStatus') {
     const fields = Object.entries(components).flatMap(([component, status]) =>
-      componentFields(fieldName(component), status),
+      componentFields(fieldName(component), status, isMeter),
     );
     return reportOf({ device, time }, fields);
   }
@@ -75,13 +95,18 @@ function notificationReports(device: string, { method, params }: JsonObject): Re
 }
 
 /** Components without an id are services, such as `sys`, `cloud` and `mqtt`. */
-function componentFields(component: string, status: unknown): Field[] {
+function componentFields(component: string, status: unknown, isMeter: boolean): Field[] {
   const [type, id] = component.split(':');
-  return leavesOf(status).flatMap(({ source: field, value }) => {
+  return leavesOf(status).flatMap(({ source: field, value }): Field[] => {
     const phase = /^[abcn]_/.test(field) ? `${field[0]}.` : '';
     const [name, unit] = QUANTITIES.get(field.slice(phase.length)) ?? QUANTITIES.get(`${type}.${field}`) ?? [];
     const source = `${component}.${field}`;
-    if (name !== undefined) return [{ source, name: phase + channelName(name, Number(id ?? 0)), value, unit }];
+    if (isMeter && source === 'temperature:0.tC')
+      return [{ source, name: 'device_temperature', id: `${component}.device_temperature`, value }];
+    if (name !== undefined) {
+      const stored = phase + channelName(name, Number(id ?? 0));
+      return [{ source, name: stored, id: UNCONTESTED.test(name) ? undefined : source, value, unit }];
+    }
     return id === undefined || type === 'script' || OMITTED.test(field) ? [] : [{ source, value }];
   });
 }

@@ -34,7 +34,8 @@ export function decodeSparkplug(message: RoutedMessage): Report[] {
   if (body?.length) throw new LatticeError('READING_SCHEMA', 'Compressed Sparkplug payloads are not supported.');
   const availability = path === 'DATA' ? [] : trackSession(message, device, metrics);
   if (path === 'DEATH') return availability;
-  const birth = declared.get<Birth>(`birth/${device}`);
+  // Data from before the first birth is a dead letter, which can be replayed after it.
+  const birth = declared.get<Birth>(`birth/${device}`) ?? declared.latest<Birth>(`birth/${device}`);
   const known = birth !== undefined && receivedMs >= birth.sinceMs ? birth.definitions : [];
   const definitions = path === 'BIRTH' ? declareBirth(message, device, expand(metrics, new Map())) : known;
   const byName = new Map(definitions.map((definition) => [definition[0], definition]));

@@ -1,6 +1,16 @@
 import type { Descriptor } from '../../descriptor.ts';
 import { decodeTasmota, TASMOTA_RULES } from './decode.ts';
 
+/** Any other FullTopic, with the prefix last or in the middle. A leading `tasmota` is no part of the device's name. */
+function fullTopics(prefix: string, paths: string): RegExp[] {
+  const start = '^(?!(?:zigbee2mqtt|shellies|homie|homeassistant|rtl_433)/|(?:.*/)?cmnd/)';
+  const levels = '[^/]+(?:/[^/]+){0,7}';
+  return [
+    `${start}(?:tasmota/)?(?<key>${levels})/${prefix}/(?<path>${paths})$`,
+    `${start}(?:tasmota|(?<root>${levels}))/${prefix}/(?<name>(?<key>[^/]+)(?:/[^/]+){0,7})/(?<path>${paths})$`,
+  ].map((source) => new RegExp(source));
+}
+
 export const tasmota: Descriptor<'tasmota'> = {
   name: 'tasmota',
   title: 'Tasmota',
@@ -9,6 +19,8 @@ export const tasmota: Descriptor<'tasmota'> = {
     /^stat\/(?<name>(?<key>[^/]+)(?:\/.+)?)\/(?<path>POWER\d*|STATUS(?:8|10|11))$/,
     /^(?<key>[^/]+)\/tele\/(?<path>SENSOR|STATE|LWT|INFO1)$/,
     /^(?<key>[^/]+)\/stat\/(?<path>POWER\d*|STATUS(?:8|10|11))$/,
+    ...fullTopics('tele', 'SENSOR|STATE|LWT|INFO1'),
+    ...fullTopics('stat', 'POWER\\d*|STATUS(?:8|10|11)'),
   ],
   decode: decodeTasmota,
   payloadRules: TASMOTA_RULES,

@@ -50,6 +50,8 @@ export type SyncEvent =
   /** The disk did not take it; it is tried again with the next flush. */
   | { type: 'persistFailed' }
   | { type: 'tick' }
+  /** Requests a digest from these peers, ahead of the next pull. */
+  | { type: 'pull'; peers: readonly string[] }
   /** Goes on with a join that is done in steps. */
   | { type: 'continue' };
 

@@ -54,6 +54,11 @@ export class Stability {
     );
   }
 
+  /** Whether that replica has reported these writes to be on its disk. */
+  has(name: string, vector: VersionVector): boolean {
+    return dominates(this.#counted.get(name) ?? new Map(), vector);
+  }
+
   /** Undefined until it is known. */
   get required(): readonly string[] | undefined {
     return this.#required;

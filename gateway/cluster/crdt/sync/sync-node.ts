@@ -93,6 +93,17 @@ export class SyncNode {
     return lag;
   }
 
+  /** Whether this replica has all that the reachable gateways of its site have reported. */
+  get isUpToDate(): boolean {
+    const known = this.#deps.state.vector();
+    return [...this.#peers].every(([name, peer]) => isSite(name) || (peer.hasSpoken && dominates(known, peer.told)));
+  }
+
+  /** The reachable gateways of the site that have not confirmed these writes. */
+  peersWithout(vector: VersionVector): string[] {
+    return [...this.#peers.keys()].filter((name) => !isSite(name) && !this.stability.has(name, vector));
+  }
+
   step(event: SyncEvent, nowMs: number): SyncEffect[] {
     const effects: SyncEffect[] = [];
     this.#ownWrites.listen(nowMs, this.hasHeardAll);
@@ -117,6 +128,9 @@ export class SyncNode {
         break;
       case 'tick':
         this.#tick(nowMs, effects);
+        break;
+      case 'pull':
+        for (const name of event.peers) this.#ask(name, nowMs, effects);
         break;
       case 'continue':
         this.#goOn(this.#incoming.continue(), effects);

@@ -6,6 +6,7 @@ import {
   type MetricValue,
   type NormalReading,
   type PayloadRules,
+  physicalRange,
   storedMetrics,
   TIME_QUALITIES,
 } from '../../../../core/protocol/index.ts';
@@ -54,7 +55,7 @@ export function compile(
   const results = [storedMetrics(reading)];
   for (const values of trials.slice(1)) {
     const payload = Buffer.from(parts.map((part, at) => part + (values[at] ?? '')).join(''), 'latin1');
-    const [other, ...more] = decode({ ...message, payload });
+    const [other, ...more] = decode({ ...message, payload, isTrial: true });
     if (other?.reading === undefined || more.length > 0 || outlineOf(other) !== outlineOf(update)) return undefined;
     results.push(storedMetrics(other.reading));
   }
@@ -67,9 +68,13 @@ export function compile(
     const slot = slots.findIndex(
       ({ role }, at) => role === 'value' && trials.every((values, nth) => inSlot(values[at]) === results[nth]?.[name]),
     );
-    if (slot !== NONE) fields.push({ slot, convert, constant: 0 });
-    else if (results.some((result) => result[name] !== first)) return undefined;
-    else fields.push({ slot, convert: undefined, constant: typeof first === 'string' ? first : Number(first) });
+    const range = typeof first === 'number' ? physicalRange(name, unit !== undefined) : undefined;
+    const [min, max] = range ?? [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+    if (slot !== NONE) fields.push({ slot, convert, constant: 0, min, max });
+    else if (results.some((result) => result[name] !== first) || Number(first) < min || Number(first) > max)
+      return undefined;
+    else
+      fields.push({ slot, convert: undefined, constant: typeof first === 'string' ? first : Number(first), min, max });
   }
   const timeQuality = TIME_QUALITIES.indexOf(reading.timeQuality);
   const flags = !reading.isCanonical || update.input ? FLAGS.decoded : 0;
@@ -84,6 +89,7 @@ export function compile(
       slots: Uint8Array.from(kinds),
       fields,
       ...header,
+      boundSlots: slots.flatMap(({ role }, at) => (role === 'bound' ? at : [])),
       timeOf: rules?.time?.resolve,
       timeQuality,
       hasTieBreak,
@@ -116,7 +122,7 @@ function variations(slots: readonly Slot[], sent: readonly string[]): string[][]
 }
 
 /** All of an update but its values. */
-function outlineOf({ reading, toPayload: _, ...update }: DeviceUpdate): string {
+function outlineOf({ reading, toPayload: _, basis, ...update }: DeviceUpdate): string {
   const kinds = Object.entries(reading?.metrics ?? {}).map(([name, value]) => [name, typeof value]);
-  return JSON.stringify([update, { ...reading, metrics: kinds }]);
+  return JSON.stringify([update, basis?.isReusable, basis?.values, { ...reading, metrics: kinds }]);
 }

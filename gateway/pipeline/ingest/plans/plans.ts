@@ -1,5 +1,6 @@
 import { PAYLOAD_RULES } from '../../../../core/inputs/index.ts';
 import {
+  type Basis,
   type DecodeOptions,
   type FeedMessages,
   isSeq,
@@ -23,6 +24,10 @@ interface Plan {
   /** Of its readings. */
   shard: number;
   boot: string | undefined;
+  /** Those of the template's `boundSlots`. */
+  texts: readonly string[] | undefined;
+  /** The declarations that it depends on. */
+  basis: Basis | undefined;
   /** When the last message that the general decoder took for this plan was received. */
   checkedMs: number;
   next: Plan | undefined;
@@ -59,7 +64,7 @@ const UNTIMED = TIME_QUALITIES.indexOf('none');
 
 /**
  * Decodes a message like an earlier one of its topic, from bytes straight into a batch. A plan depends on no state but its
- * device's row: settings are fixed for the process, decoders that read declarations get no plans, and names once admitted stay so.
+ * device's row and its basis: settings are fixed for the process, and names once admitted stay so.
  */
 export class Plans {
   readonly #timeZone: string;
@@ -94,7 +99,7 @@ export class Plans {
       if (!fits(plan, scanner, messages, at)) continue;
       // An earlier message may be from before the device's removal.
       if (receivedMs < checkedMs || receivedMs - checkedMs > PLAN_LIMITS.ageMsMax) return false;
-      if (shape.device.isDeleted || shape.units !== plan.units) return false;
+      if (shape.device.isDeleted || shape.units !== plan.units || plan.basis?.isCurrent() === false) return false;
       if (boot !== undefined && !scanner.hasText(template.bootSlot, boot)) return false;
       const index = batch.add(shape);
       batch.receivedMs[index] = receivedMs;
@@ -124,24 +129,40 @@ export class Plans {
     const rules = PAYLOAD_RULES.get(update.input);
     if (rules === undefined && update.input !== undefined && update.input !== 'lattice') return;
     if (reading.issues ?? update.meta ?? update.availability) return;
+    const { basis } = update;
+    if (basis?.isReusable === false) return;
     const topic = this.#topicOf(scanner, messages, at) ?? this.#addTopic(messages, at);
     if (topic === undefined) return;
     let plan = topic.plans;
     while (plan !== undefined && !fits(plan, scanner, messages, at)) plan = plan.next;
-    let template = plan?.shape === shape ? plan.template : undefined;
+    let template = plan?.shape === shape && plan.basis?.isCurrent() !== false ? plan.template : undefined;
+    const [start, end] = [messages.payloadStart[at] as number, messages.payloadEnd[at] as number];
     if (template === undefined) {
       if (topic.credit < COMPILE_COST) return;
       topic.credit -= COMPILE_COST;
       const example = { message, update, reading, rules, hasTieBreak: batch.tieBreak[index] !== NONE };
-      const [start, end] = [messages.payloadStart[at] as number, messages.payloadEnd[at] as number];
       const found = this.#templates.of(example, shape, (each) => scanner.matches(each, start, end));
       template = found === 'full' ? this.#noteFull(message.receivedMs) : found;
       if (template === undefined) return;
     }
+    const { boundSlots } = template;
+    if (boundSlots.length > 0 && !scanner.matches(template, start, end)) return;
+    const texts = boundSlots.length > 0 ? boundSlots.map((slot) => scanner.text(slot)) : undefined;
     const { account, receivedMs: checkedMs } = message;
     const shard = batch.shard[index] as number;
     const next = without(topic.plans, plan, PLAN_LIMITS.plansPerTopicMax - 1);
-    topic.plans = { template, shape, units: shape.units, account, shard, boot: reading.boot, checkedMs, next };
+    topic.plans = {
+      template,
+      shape,
+      units: shape.units,
+      account,
+      shard,
+      boot: reading.boot,
+      texts,
+      basis,
+      checkedMs,
+      next,
+    };
   }
 
   #topicOf(scanner: Scanner, messages: FeedMessages, at: number): Topic | undefined {
@@ -214,25 +235,32 @@ function without(plan: Plan | undefined, replaced: Plan | undefined, count: numb
 }
 
 /** Leaves the payload's values in the scanner. */
-function fits({ template, account }: Plan, scanner: Scanner, messages: FeedMessages, at: number): boolean {
+function fits({ template, account, texts }: Plan, scanner: Scanner, messages: FeedMessages, at: number): boolean {
   return (
     account === messages.accounts[messages.account[at] as number] &&
-    scanner.matches(template, messages.payloadStart[at] as number, messages.payloadEnd[at] as number)
+    scanner.matches(template, messages.payloadStart[at] as number, messages.payloadEnd[at] as number) &&
+    (texts === undefined || hasTexts(scanner, template.boundSlots, texts))
   );
+}
+
+function hasTexts(scanner: Scanner, slots: readonly number[], texts: readonly string[]): boolean {
+  for (let at = 0; at < slots.length; at++)
+    if (!scanner.hasText(slots[at] as number, texts[at] as string)) return false;
+  return true;
 }
 
 function readFields({ fields }: Template, { values }: Scanner, batch: ReadingBatch, index: number): boolean {
   const first = batch.valueAt[index] as number;
   for (let field = 0; field < fields.length; field++) {
-    const { slot, convert, constant } = fields[field] as FieldSource;
+    const { slot, convert, constant, min, max } = fields[field] as FieldSource;
     if (slot === NONE) {
       batch.values[first + field] = typeof constant === 'string' ? batch.strings.push(constant) - 1 : constant;
-    } else if (convert === undefined) batch.values[first + field] = values[slot] as number;
-    else {
-      const converted = convert(values[slot] as number);
-      if (converted === undefined) return false;
-      batch.values[first + field] = converted;
+      continue;
     }
+    let value = values[slot] as number;
+    if (convert !== undefined) value = convert(value) ?? Number.NaN;
+    if (!(value >= min && value <= max)) return false;
+    batch.values[first + field] = value;
   }
   return true;
 }

@@ -6,7 +6,7 @@ export interface Slot {
   start: number;
   end: number;
   kind: number;
-  role: 'value' | 'ignored' | 'ts' | 'seq' | 'boot' | 'time';
+  role: 'value' | 'ignored' | 'bound' | 'ts' | 'seq' | 'boot' | 'time';
 }
 
 const TOKEN = /"([^"]*)"(\s*:)?|-?\d[\d.e+-]*|true|false|[{}[\]]/gi;
@@ -54,10 +54,12 @@ function ownRole(key: string, kind: number, depth: number): Role {
   return kind !== SLOTS.text ? undefined : key === 'boot' ? key : key === 'tq' ? 'constant' : undefined;
 }
 
-function inputRole(key: string, kind: number, depth: number, { time, constant, ignored }: PayloadRules): Role {
+function inputRole(key: string, kind: number, depth: number, rules: PayloadRules): Role {
+  const { time, constant, ignored, bound } = rules;
   if (depth === 0) return undefined;
   if (time?.keys.includes(key)) return key === time.keys[0] && depth === 1 && kind === SLOTS.text ? 'time' : undefined;
   if (constant.test(key)) return 'constant';
+  if (kind === SLOTS.text && bound?.test(key)) return 'bound';
   return kind !== SLOTS.text ? 'value' : ignored.test(key) ? 'ignored' : 'constant';
 }
 

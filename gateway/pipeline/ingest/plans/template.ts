@@ -10,6 +10,9 @@ export interface FieldSource {
   slot: number;
   convert: Converter | undefined;
   constant: number | string;
+  /** A value outside these takes the general decoder, which reports it. */
+  min: number;
+  max: number;
 }
 
 /** How payloads that differ only in their values become a reading. Devices with the same firmware share one. */
@@ -25,6 +28,8 @@ export interface Template {
   seqSlot: number;
   bootSlot: number;
   timeSlot: number;
+  /** Texts that decide names, such as a probe's id. Each plan has its own. */
+  boundSlots: readonly number[];
   /** Reads the text in `timeSlot`; see PayloadRules. */
   timeOf: ((text: string, receivedMs: number) => unknown) | undefined;
   /** Without a `timeSlot`: an index into TIME_QUALITIES. */

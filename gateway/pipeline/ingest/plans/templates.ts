@@ -13,7 +13,7 @@ export class Templates {
   readonly #decoding: DecodeOptions;
   readonly #countMax: number;
   readonly #byKey = new Map<string, Template>();
-  /** The latest for each kind of topic and list of fields, which spares a fleet's other devices the compilation. */
+  /** The latest for each kind of topic, set of declarations and list of fields, which spares a fleet's other devices the compilation. */
   readonly #byForm = new Map<string, Template>();
 
   constructor(decoding: DecodeOptions, countMax: number) {
@@ -29,7 +29,10 @@ export class Templates {
   /** Undefined if the example can have none. */
   of(example: Example, shape: Shape, matches: (template: Template) => boolean): Template | 'full' | undefined {
     const { topic } = example.message;
-    const kind = [example.update.input, isStateTopic(topic), topic.slice(topic.lastIndexOf('/'))];
+    const { input, basis } = example.update;
+    // Devices that send the same bytes may have declared different units.
+    const declared = basis && JSON.stringify([basis.values, example.reading.convertedFrom]);
+    const kind = [input, isStateTopic(topic), topic.slice(topic.lastIndexOf('/')), declared];
     const form = [...kind, ...shape.series.map(({ name }) => name)].join('\n');
     const latest = this.#byForm.get(form);
     if (latest !== undefined && matches(latest)) return latest;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { createInputs, inputsSchema } from '../../../../core/inputs/index.ts';
-import { type ClockEra, fnv1a, shardOf } from '../../../../core/protocol/index.ts';
+import { type ClockEra, fnv1a, issuesWithRanges, shardOf } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
@@ -48,16 +48,17 @@ function gateway({ isTracing = false } = {}) {
       site: 'home',
       timeZone: 'America/New_York',
       trustedAccounts: ['admin'],
-      inputs: (message) => {
+      inputs: (...args) => {
         calls.inputs++;
-        return inputs(message);
+        return inputs(...args);
       },
     },
     onRepeated: ({ device }, verdict) => repeated.push([device, verdict]),
     registry: {
       noteUpdate: ({ reading, availability, meta }) => {
         calls.general++;
-        if (reading?.issues ?? availability ?? meta) live.push([reading?.issues, availability, meta]);
+        const issues = reading && issuesWithRanges(reading);
+        if (issues ?? availability ?? meta) live.push([issues, availability, meta]);
       },
       noteAvailability: (...args) => live.push(args),
       noteMeta: (...args) => live.push(args),
@@ -107,12 +108,12 @@ function gateway({ isTracing = false } = {}) {
 
 /** `#` is a number, `?` a boolean, `<word>` a header value. */
 const PLANNED: [topic: string, form: string][] = [
-  [STATE, '{"temperature":#,"humidity":#,"pressure":#}'],
+  [STATE, '{"temperature":#,"humidity":#,"pressure":<large>}'],
   ['mesh/v1/home/d2/state', '{"ts":<ts>,"seq":<seq>,"boot":"<boot>","tq":"sync","temperature":#,"open":?}'],
   ['mesh/v1/home/d3/state', '{"boot":"<boot>","seq":<seq>,"a":?,"b":?,"c":?,"power":?,"2":#,"1":#}'],
   ['mesh/v1/home/d4/state', ' { "ts" : <ts>, "level" : #, "gone": null, "mode": "eco" }\n'],
   ['mesh/v1/home/d5/state', '{"in":{"temperature":{"value":#,"unit":"°F"}},"flow":{"value":#,"unit":"l"},"fan":"off"}'],
-  ['mesh/v1/home/Living Room/state', '{"temperature":#,"temperature_unit":"K"}'],
+  ['mesh/v1/home/Living Room/state', '{"temperature":<large>,"temperature_unit":"K"}'],
   ['mesh/v1/home/d6/temperature', '#'],
   ['mesh/v1/home/d6/open', '?'],
   [
@@ -120,12 +121,15 @@ const PLANNED: [topic: string, form: string][] = [
     '{"Time":"<time>","BME280":{"Temperature":#,"DewPoint":#,"Pressure":#},"PressureUnit":"mmHg","TempUnit":"F"}',
   ],
   ['tele/t2/SENSOR', '{"Time":"<time>","DS18B20-1":{"Id":"<boot>","Temperature":#},"Switch1":"ON","TempUnit":"C"}'],
+  ['tele/t6/SENSOR', '{"Time":"<time>","DS18B20":{"Id":"<probe>","Temperature":#},"AM2301":{"Humidity":#}}'],
   ['tele/t3/SENSOR', '{"Time":"<time>","ENERGY":{"TotalStartTime":"<time>","Today":#,"Power":[#,#]}}'],
   ['tele/t3/STATE', '{"Time":"<time>","Uptime":"0T<seq>","UptimeSec":#,"POWER":"OFF","Wifi":{"AP":#,"Signal":#}}'],
   ['zigbee2mqtt/z1', '{"battery":#,"contact":?,"last_seen":"<time>","voltage":3000}'],
 ];
 /** Here a value decides more than its own field. */
 const TRICKY: typeof PLANNED = [
+  ['tele/t6/SENSOR', '{"DS18B20-1":{"Id":"<probe>","Temperature":#},"DS18B20-2":{"Id":"<probe>","Temperature":#}}'],
+  ['tele/t1/SENSOR', '{"A":{"Temperature":#},"K":{"ProbeTemperature":#},"TempUnit":"F"}'],
   ['zigbee2mqtt/z2', '{"battery":#,"voltage":#}'],
   ['zigbee2mqtt/z2/voltage', '#'],
   ['tele/hub/SENSOR', '{"ZbReceived":{"0x1":{"Device":"0x1","Name":#,"Power":#,"Endpoint":#}}}'],
@@ -171,11 +175,16 @@ function generator(seed: number, oddRate: number) {
     const seq = isOdd() ? 1 + below(5) : (seqs.get(topic) ?? 0) + 1;
     seqs.set(topic, Math.max(seq, seqs.get(topic) ?? 0));
     const values: Record<string, () => unknown> = {
-      '#': () => (random.next() < 0.2 ? random.next() * 100 : (random.next() * 2_000 - 500).toFixed(below(6))),
+      '#': () => {
+        const value = isOdd() ? random.next() * 2_000 - 500 : random.next() * 50;
+        return random.next() < 0.2 ? value : value.toFixed(below(6));
+      },
+      '<large>': () => (400 + random.next() * 100).toFixed(below(6)),
       '?': () => random.next() < 0.5,
       '<ts>': () => (isOdd() ? NOW_MS : nowMs),
       '<seq>': () => seq,
       '<boot>': () => (isOdd() ? pick(['b2', '', 'a b', ':', 'é', 'a\\"']) : 'b1'),
+      '<probe>': () => (random.next() < 5 * oddRate ? pick(['B', 'C', '']) : 'A'),
       '<time>': () => (isOdd() ? pick(ODD_TIMES) : new Date(nowMs + 3_600_000).toISOString().slice(0, 19)),
     };
     let payload = form.replace(/[#?]|<\w+>/g, (mark) =>
@@ -205,7 +214,8 @@ describe('plans', () => {
       const messages = Array.from({ length: 1 + below(60) }, () => message(pick(forms)));
       if (below(5) === 0) messages.push(...messages.slice(-3));
       expect(planned.decode(messages)).toEqual(general.decode(messages));
-      if (below(30) === 0) for (const { decoder } of [planned, general]) decoder.forget(new Set([below(64)]));
+      const shards = new Set([below(64)]);
+      if (below(30) === 0) for (const { decoder } of [planned, general]) decoder.forget(shards);
     }
     expect(planned.dedupIndex.snapshot()).toEqual(general.dedupIndex.snapshot());
     expect(planned.calls.general).toBeLessThan(0.7 * general.calls.general);
@@ -235,6 +245,26 @@ describe('plans', () => {
     decoder.forget(new Set([shardOf('home', 'd1')]));
     expect(generalCalls(NOW_MS)).toBe(1);
     expect(generalCalls(NOW_MS + PLAN_LIMITS.ageMsMax + 1)).toBe(1);
+  });
+
+  it('follow the probes of a device, and share a template between devices with other probes', () => {
+    const { decode, calls } = gateway();
+    const one = (id: string) => `{"DS18B20":{"Id":"${id}","Temperature":1}}`;
+    const fleet = Array.from({ length: 50 }, (_, nth) => ({ topic: `tele/t${nth}/SENSOR`, payload: one(`P${nth}`) }));
+    decode([...fleet, ...fleet]);
+    expect(calls).toEqual({ general: 50, inputs: 50 + 1 });
+    const both = '{"DS18B20-1":{"Id":"B","Temperature":1},"DS18B20-2":{"Id":"P0","Temperature":1}}';
+    const messages = [one('B'), one('B'), one('B'), both, one('B'), one('P0')].map((payload, nth) => ({
+      topic: 'tele/t0/SENSOR',
+      payload,
+      receivedMs: NOW_MS + nth,
+    }));
+    expect(decode(messages).readings.map(({ metrics }) => Object.keys(metrics).join())).toEqual([
+      ...Array(3).fill('temperature'),
+      'DS18B20-1.temperature,temperature',
+      'DS18B20-1.temperature',
+      'temperature',
+    ]);
   });
 
   it('are rarely compiled for a topic whose shape changes each time', () => {

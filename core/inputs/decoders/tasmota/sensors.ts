@@ -1,0 +1,130 @@
+import { convertUnit, fieldName, isObject, metricOf } from '../../../protocol/index.ts';
+import { asText, type JsonObject } from '../../decoder.ts';
+import { type Field, leavesOf, type Quantities, quantities } from '../../fields.ts';
+
+const SENSOR = quantities({
+  Temperature: ['temperature'],
+  DewPoint: ['dew_point'],
+  Humidity: ['humidity'],
+  Pressure: ['pressure'],
+  SeaPressure: ['sea_level.pressure'],
+  Illuminance: ['illuminance'],
+  CarbonDioxide: ['co2'],
+  TVOC: ['voc'],
+  PM1: ['pm1'],
+  'PM2.5': ['pm25'],
+  PM10: ['pm10'],
+  Moisture: ['moisture'],
+  Battery: ['battery'],
+  Voltage: ['voltage'],
+  Current: ['current'],
+  Power: ['power'],
+  ApparentPower: ['apparent_power'],
+  ReactivePower: ['reactive_power', 'var'],
+  Factor: ['power_factor'],
+  Frequency: ['frequency'],
+  Distance: ['distance'],
+});
+const ENERGY = quantities({
+  ...Object.fromEntries(SENSOR),
+  Total: ['energy'],
+  Today: ['energy_today', 'kWh'],
+  Yesterday: ['energy_yesterday', 'kWh'],
+});
+const TABLES = new Map<string, Quantities>([
+  ['ENERGY', ENERGY],
+  ['ESP32', quantities({ Temperature: ['cpu_temperature'] })],
+  // The metering chip inside a plug.
+  ...['BL09XX', 'BL0906', 'BL0940'].map((chip) => [chip, quantities({ Temperature: ['device_temperature'] })] as const),
+]);
+/** Each of these keys states the unit of all fields of a quantity, at any depth. */
+const UNIT_KEYS = [
+  { key: 'TempUnit', metric: 'temperature', fields: /Temp(?![a-z])|Temperature|DewPoint|HeatIndex/ },
+  { key: 'PressureUnit', metric: 'pressure', fields: /Pressure/ },
+  { key: 'SpeedUnit', metric: 'wind_speed', fields: /Speed/ },
+];
+const OTHER_QUANTITY = /Delta|Diff|Offset|Colou?r|Fan|Unit|Error|\.(Id|Address|Type)$/;
+const HEADER = new Set(['Time', 'Epoch', ...UNIT_KEYS.map(({ key }) => key)]);
+const OMITTED = new Set(['Id', 'Address', 'mac', 'TotalStartTime']);
+/** One of several sensors of a type, by index or address. These may report in separate messages. */
+const NUMBERED_SENSOR = /[-_](0x)?[\dA-Fa-f]+$|[\da-f]{6}$/;
+
+/** The fields of a SENSOR message. */
+export function sensorFields(json: JsonObject): Field[] {
+  const fields: Field[] = [];
+  for (const member in json) {
+    const readings = json[member];
+    // Smart meter scripts often leave the name empty.
+    const sensor = fieldName(member || 'SML');
+    if (!isObject(readings)) {
+      if (!HEADER.has(sensor)) leavesOf(readings, sensor, fields);
+      continue;
+    }
+    const table = TABLES.get(sensor) ?? SENSOR;
+    const isNumbered = NUMBERED_SENSOR.test(sensor);
+    const serial = serialOf(readings);
+    const add = (name: string, value: unknown, unit: string | undefined): void => {
+      const source = `${sensor}.${name}`;
+      const field = { source, name: isNumbered ? undefined : name, value, unit };
+      if (serial !== undefined) fields.push({ ...field, ...probeOf(serial, name, !isNumbered) });
+      else fields.push(isNumbered ? field : { ...field, id: source, replaces: () => false });
+    };
+    for (const key in readings) {
+      const value = readings[key];
+      // Analog inputs are numbered: Temperature1.
+      const quantity = table.has(key) ? key : key.replace(/\d$/, '');
+      const known = table.get(quantity);
+      if (known === undefined) {
+        if (!OMITTED.has(key)) for (const field of otherFields(json, sensor, key, value)) fields.push(field);
+        continue;
+      }
+      const name = quantity === key ? known[0] : `${known[0]}_${key.at(-1)}`;
+      const unit = statedUnit(json, quantity)?.unit ?? known[1];
+      if (Array.isArray(value)) for (const [at, phase] of value.entries()) add(`${name}_${at + 1}`, phase, unit);
+      else add(name, value, unit);
+    }
+  }
+  return fields;
+}
+
+function serialOf(readings: unknown): string | undefined {
+  const serial = isObject(readings) ? (readings['Id'] ?? readings['Address']) : undefined;
+  return typeof serial === 'string' ? asText(serial) : undefined;
+}
+
+/** Tasmota numbers 1-Wire probes by address at each start, and does not number the only one. */
+function probeOf(serial: string, name: string, isOnly: boolean): Pick<Field, 'id' | 'replaces'> {
+  const replaces = (id: string): boolean => isOnly && id.startsWith('Id-') && id.endsWith(`.${name}`);
+  return { id: `${fieldName(`Id-${serial}`)}.${name}`, replaces };
+}
+
+/** Fields outside the tables keep their source names. */
+function otherFields(json: JsonObject, sensor: string, key: string, tree: unknown): Field[] {
+  const serial = serialOf(tree);
+  return leavesOf(tree, `${sensor}.${key}`).map((leaf) => {
+    const { source, value } = leaf;
+    const path = source.slice(sensor.length + 1);
+    // Old firmware nests its probes: {"DS18x20":{"DS1":{"Address":…,"Temperature":…}}}.
+    const isProbe = serial !== undefined && path === `${key}.Temperature`;
+    const field = isProbe ? { ...leaf, ...probeOf(serial, 'temperature', false) } : leaf;
+    const stated = typeof value === 'number' && !OTHER_QUANTITY.test(path) ? statedUnit(json, path) : undefined;
+    if (stated === undefined) return field;
+    const { metric, unit } = stated;
+    // A speed was right in any unit, so its series continues as it is. A new one gets a name that says it is in m/s.
+    if (metric === 'wind_speed') return { ...field, name: windName(path), id: source, unit };
+    const converted = convertUnit(metric, value as number, unit);
+    return { ...field, value: converted ?? value, unit: converted === undefined ? unit : metricOf(metric)?.symbol };
+  });
+}
+
+function windName(path: string): string {
+  const statistic = path.replace(/Speed\.?/, '').toLowerCase();
+  if (statistic === 'max' || statistic === 'gust') return 'wind_gust';
+  return /^(act|wind)?$/.test(statistic) ? 'wind_speed' : `${statistic}.wind_speed`;
+}
+
+function statedUnit(json: JsonObject, path: string): { metric: string; unit: string } | undefined {
+  const stated = UNIT_KEYS.find(({ key, fields }) => key in json && fields.test(path));
+  const unit = stated && asText(json[stated.key]);
+  return stated && unit ? { metric: stated.metric, unit: unit.replace(/^[CF]$/, '°$&') } : undefined;
+}

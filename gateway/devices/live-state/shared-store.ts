@@ -1,0 +1,109 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from '../../../core/inputs/index.ts';
+import type { FeedMessages } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts';
+import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
+
+const COLLECTION = 'input';
+/** Each has a second leaf for its history. */
+const DECLARATIONS_PER_SCOPE_MAX = 8_192;
+const HISTORY_LEAF = `=${HISTORY_PREFIX}`;
+/** Beyond these, ingest goes on: readings matter more than a failing disk or a peer that hangs. */
+const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
+
+function placeOf(scope: string, name: string): Place {
+  const isOfDevice = scope.startsWith(DEVICE_SCOPE);
+  const key = isOfDevice ? scope.slice(DEVICE_SCOPE.length) : scope;
+  return { collection: isOfDevice ? DEVICES : COLLECTION, key, leaf: `=${name}` };
+}
+
+/** Keeps declarations in the gateways' CRDT state, so that they survive a restart and follow a shard to its next owner. */
+export class SharedStore implements DeclarationStore {
+  revision = 0;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  #opened: SharedState | undefined;
+  #isUnsaved = false;
+  /** Buffer positions that cursors must not pass, in ascending order. */
+  readonly #holds: number[] = [];
+
+  /** `clock` has mesh time. */
+  constructor(clock: Pick<Clock, 'wallMs'>) {
+    this.#clock = clock;
+  }
+
+  /** Until then, every access throws STATE_BEHIND. */
+  open(shared: SharedState): void {
+    this.#opened = shared;
+    shared.state.onChange(({ collection, leaf }) => {
+      if (collection === COLLECTION || leaf === NAMES_LEAF) this.revision++;
+    });
+  }
+
+  get #shared(): SharedState {
+    if (this.#opened !== undefined) return this.#opened;
+    throw new LatticeError('STATE_BEHIND', 'The declarations are not loaded yet.');
+  }
+
+  /** The messages behind later buffer positions may have declared something that a standby lacks. */
+  get replicatedPosition(): number {
+    return this.#holds[0] ?? Number.POSITIVE_INFINITY;
+  }
+
+  nowMs(): number {
+    return this.#clock.wallMs();
+  }
+
+  hasField(device: string, name: string): boolean {
+    return this.#shared.state.doc(DEVICES, device)?.leaf(metricLeaf(name))?.value !== undefined;
+  }
+
+  get(scope: string, name: string): unknown {
+    return this.#shared.state.leaf(placeOf(scope, name))?.value;
+  }
+
+  set(scope: string, name: string, value: unknown): void {
+    const place = placeOf(scope, name);
+    const isNew = !name.startsWith(HISTORY_PREFIX) && value !== undefined && this.get(scope, name) === undefined;
+    if (isNew && place.collection === COLLECTION) this.#makeRoom(scope);
+    this.#shared.write(place, value as StateValue | undefined);
+    this.#isUnsaved = true;
+  }
+
+  /** Resolves when the messages may be decoded, unless they already may: a gateway that was down lacks declarations. */
+  ready(messages: FeedMessages): Promise<void> | undefined {
+    if (this.#opened?.isCatchingUp !== true) return undefined;
+    return [...messages].every(({ topic }) => topic.startsWith('mesh/')) ? undefined : this.#opened.caughtUp();
+  }
+
+  /**
+   * Call after decoding a batch that will follow `bufferEnd`. Resolves when what it declared is on the disk, and holds
+   * `replicatedPosition` until the reachable gateways have it too. Never rejects.
+   */
+  save(bufferEnd: number): Promise<void> | undefined {
+    if (!this.#isUnsaved) return undefined;
+    this.#isUnsaved = false;
+    const position = bufferEnd - 1;
+    this.#holds.push(position);
+    void this.#shared
+      .replicated(TIMEOUT_MS.peers)
+      .catch(() => {})
+      .then(() => this.#holds.splice(this.#holds.indexOf(position), 1));
+    return this.#shared.flushed(TIMEOUT_MS.disk).catch(() => {});
+  }
+
+  /** At the limit, the histories of deleted declarations go first. */
+  #makeRoom(key: string): void {
+    const doc = this.#shared.state.doc(COLLECTION, key);
+    if (doc === undefined || doc.size < 2 * DECLARATIONS_PER_SCOPE_MAX) return;
+    let count = 0;
+    for (const { leaf, value } of [...doc.leaves()]) {
+      if (value === undefined) continue;
+      if (!leaf.startsWith(HISTORY_LEAF)) count++;
+      else if (this.get(key, leaf.slice(HISTORY_LEAF.length)) === undefined)
+        this.#shared.write({ collection: COLLECTION, key, leaf }, undefined);
+    }
+    if (count < DECLARATIONS_PER_SCOPE_MAX) return;
+    throw new LatticeError('STATE_FULL', `A device or hub may declare ${DECLARATIONS_PER_SCOPE_MAX} units or births.`);
+  }
+}

@@ -1,1 +1,0 @@
-export { sharedStore } from './shared-store.ts';
