@@ -33,15 +33,15 @@ const TICK_MS = 250;
 /** Without a peer, a tick only looks for timestamps from a wrong clock. */
 const LONE_TICK_MS = 1_000;
 const DURABLE_POLL_MS = 20;
-/** How long a disk may take for what was written last, when the gateway stops, and when a checkpoint waits for it. */
+/** Time allowed for the final flush on stop. The next constant is the same limit for a checkpoint. */
 const STOP_TIMEOUT_MS = 1_000;
 const CHECKPOINT_TIMEOUT_MS = 60_000;
 /** After a peer has connected, readers wait at most this long for its writes. */
 const CATCH_UP_MS_MAX = 10_000;
 
 /**
- * The state that the gateways share, at one of them: read and written here at any time, written to the disk in groups, and brought to the
- * others and from them. What is written is told to nobody before it is on the disk.
+ * One gateway's replica of the shared CRDT state. It is always readable and writable locally, persisted by group commit, and
+ * replicated to peers. Writes are replicated only once they are durable.
  */
 export class SharedState {
   readonly counters: SharedStateCounters = {
@@ -108,7 +108,7 @@ export class SharedState {
     return this.#store.state;
   }
 
-  /** Whether what is read has its causes; false while a large difference from another gateway is being taken in. */
+  /** Whether the state is causally consistent; false while a large delta is being joined. */
   get isWhole(): boolean {
     return this.#node.isWhole;
   }
@@ -136,7 +136,7 @@ export class SharedState {
     this.#flushSoon();
   }
 
-  /** Safe twice. What was written is on the disk then, unless the disk does not take it. */
+  /** Flushes pending writes, unless the disk fails. Idempotent. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#ticks?.cancel();
@@ -147,7 +147,7 @@ export class SharedState {
     await this.#store.close();
   }
 
-  /** Whom this replica can reach, and who has to know of a removal before it is dropped. */
+  /** `peers` are reachable now. `required` must all have seen a tombstone before it is pruned. */
   setPeers(peers: readonly string[], required: readonly string[]): void {
     const hadPeers = this.#hasPeers;
     if (peers.some((name) => !this.#peers.includes(name)))
@@ -196,23 +196,23 @@ export class SharedState {
     return new DocRef(access, collection, key);
   }
 
-  /** Version of what can be read now, for a client to hand back. */
+  /** A token for the current version, which a client can pass back to `reach`. */
   version(): string {
     return encodeVersion(this.state.vector());
   }
 
-  /** Resolves when what the version says can be read here. Rejects with STATE_BEHIND or STATE_VALUE_INVALID. */
+  /** Resolves once this replica has caught up to the version. Rejects with STATE_BEHIND or STATE_VALUE_INVALID. */
   async reach(version: string, timeoutMs: number): Promise<void> {
     const vector = decodeVersion(version);
     await this.#until(() => this.isWhole && dominates(this.state.vector(), vector), timeoutMs);
   }
 
-  /** Resolves when that is on the disk here. Rejects with STATE_BEHIND, or with what the disk says. */
+  /** Resolves once the version is on disk here. Rejects with STATE_BEHIND or a disk error. */
   async durable(vector: VersionVector, timeoutMs: number): Promise<void> {
     await this.#until(() => dominates(this.#node.durable, vector), timeoutMs);
   }
 
-  /** Resolves when all that is known by now is on the disk. Asked for again and again: a flush under way may have begun before. */
+  /** Resolves once all current writes are on disk. Requests a flush repeatedly, since one in progress may have started earlier. */
   async flushed(timeoutMs: number): Promise<void> {
     const vector = this.state.vector();
     await this.#until(() => {
@@ -338,7 +338,7 @@ export class SharedState {
     }
   }
 
-  /** Replaces the log by a checkpoint, while work goes on; it does so by itself as the log grows. Never rejects. */
+  /** Replaces the log with a checkpoint in the background. This also happens automatically as the log grows. Never rejects. */
   checkpoint(): Promise<void> {
     return this.#checkpointer.checkpoint();
   }

@@ -3,19 +3,19 @@ import type { Delta, ReplicaId, State } from '../core/index.ts';
 import type { SyncMessage, SyncRefusal } from './messages.ts';
 import type { Sending } from './outgoing.ts';
 
-/* What goes into a SyncNode and what comes out of it. */
+/* The inputs and outputs of a SyncNode. */
 
 export interface SyncConfig {
   site: string;
-  /** The own name, as the gateways of the site know it. */
+  /** This gateway's name. */
   name: string;
-  /** Between two pulls, each from one peer, in ms; half of it random. */
+  /** Interval between pulls, each from one peer; half of it is random jitter. */
   pullIntervalMs: number;
-  /** How long a delta that came too early waits before what it lacks is asked for, in ms. */
+  /** How long an out-of-order delta waits before the missing writes are requested. */
   gapTimeoutMs: number;
-  /** How long after its start a replica that writes waits for all others to say what they know of its writes, before it tells its own, in ms. */
+  /** After startup, how long a replica waits for all peers to report which of its writes they know, before it sends new ones. */
   silenceMsMax: number;
-  /** Deltas that wait for others; beyond, the oldest goes, and is asked for again. */
+  /** Maximum buffered deltas. The oldest is dropped and requested again. */
   heldMax: number;
   /** Entries that are joined in one step. */
   entriesPerStep: number;
@@ -32,37 +32,37 @@ export const SYNC_DEFAULTS = {
 export interface SyncDeps {
   state: State;
   random: Random;
-  /** Takes the greatest stamp of a delta into account; false when it lies too far ahead. */
+  /** Feeds a delta's greatest timestamp to the hybrid logical clock; false if it is too far in the future. */
   believes: (stampMs: number, peer: string) => boolean;
-  /** Whether a replica of that name may write: of a gateway that is agreed on. */
+  /** Whether the replica belongs to a known gateway, and so may write. */
   isAgreed: (replica: ReplicaId) => boolean;
-  /** A name for a new life of this replica. */
+  /** Generates a new replica id. */
   newReplica: () => ReplicaId;
 }
 
 export type SyncEvent =
-  /** `required`: who has to know of a removal before it is dropped; `peers`: who can be reached now. */
+  /** `peers` are reachable now. `required` must all have seen a tombstone before it is pruned. */
   | { type: 'peers'; peers: readonly string[]; required: readonly string[] }
   | { type: 'message'; from: string; message: SyncMessage }
-  /** Time to write: what is new goes to the disk, and what waits for that to the peers. */
+  /** Persists new writes, and then sends the messages that wait for them. */
   | { type: 'flush' }
   | { type: 'persisted' }
-  /** The disk did not take it; it is tried again with the next flush. */
+  /** The write failed and is retried with the next flush. */
   | { type: 'persistFailed' }
   | { type: 'tick' }
   /** Requests a digest from these peers, ahead of the next pull. */
   | { type: 'pull'; peers: readonly string[] }
-  /** Goes on with a join that is done in steps. */
+  /** Continues an incremental join. */
   | { type: 'continue' };
 
 export type SyncEffect =
   | Sending
   /** Answered by `persisted` or `persistFailed`. */
   | { type: 'persist'; delta: Delta }
-  /** Asks for a `continue`, when others had their turn. */
+  /** Requests a `continue` event after yielding to the event loop. */
   | { type: 'continue' }
-  /** It has lost writes that others know, and goes on in another name; that has to be on the disk before all else. */
+  /** The replica lost writes that peers know, and continues under a new id. That id must be persisted first. */
   | { type: 'renamed'; from: ReplicaId; to: ReplicaId }
   | { type: 'refused'; peer: string; reason: SyncRefusal }
-  /** Two replicas know the same and are not the same; it is mended by what is sent next. */
+  /** Two replicas have the same version but different content. A repair follows. */
   | { type: 'diverged'; peer: string };

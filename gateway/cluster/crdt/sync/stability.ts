@@ -2,16 +2,17 @@ import { dominates, joinVectors, meetVectors, type VersionVector } from '../core
 import type { Report } from './messages.ts';
 
 /**
- * What everybody knows (Baquero, Almeida, Shoker 2017, "Pure operation-based replicated data types", causal stability). A report counts once
- * what the reporter knew is known here: until then, a write might be on its way that was made without knowing of a removal.
+ * Tracks which writes every replica has seen (causal stability: Baquero, Almeida, Shoker 2017, "Pure operation-based replicated
+ * data types"). A report counts only once we cover the reporter's version; until then, a write concurrent with a removal might be
+ * in flight.
  */
 export class Stability {
   readonly #counted = new Map<string, VersionVector>();
   readonly #waiting = new Map<string, Report>();
-  /** Undefined until it is known who they are: nothing is stable then. */
+  /** Undefined until the members are known; nothing is stable before then. */
   #required: readonly string[] | undefined;
 
-  /** Who has to know, this replica left out. */
+  /** Sets the other replicas whose reports are required. */
   require(names: readonly string[]): void {
     this.#required = names;
     const kept = new Set(names);
@@ -26,13 +27,13 @@ export class Stability {
     if (this.#required?.includes(report.of) !== true) return;
     if (dominates(known, report.at)) {
       this.#count(report);
-      // One that waited for longer may count by now, and says less.
+      // Keep an older waiting report, since it will count sooner.
     } else if (!this.#waiting.has(report.of)) {
       this.#waiting.set(report.of, report);
     }
   }
 
-  /** Looks again at the reports that waited for more to be known here. */
+  /** Counts the waiting reports that our version now covers. */
   review(known: VersionVector): void {
     for (const [of, report] of this.#waiting) {
       if (!dominates(known, report.at)) continue;
@@ -41,12 +42,12 @@ export class Stability {
     }
   }
 
-  /** What the required and this replica, which has `durable` on its disk, all know; nothing while one has not reported. */
+  /** The version that all required replicas and our `durable` version cover; empty until all have reported. */
   stable(durable: VersionVector): VersionVector {
     return this.#meet(durable, this.#required);
   }
 
-  /** The same, of the gateways of the own site alone. */
+  /** Like `stable`, but only for the gateways of our site. */
   stableOfSite(durable: VersionVector): VersionVector {
     return this.#meet(
       durable,
@@ -59,12 +60,12 @@ export class Stability {
     return dominates(this.#counted.get(name) ?? new Map(), vector);
   }
 
-  /** Undefined until it is known. */
+  /** Undefined until the members are known. */
   get required(): readonly string[] | undefined {
     return this.#required;
   }
 
-  /** Names of those who have not reported yet. */
+  /** The required replicas that have not reported yet. */
   missing(): string[] {
     return this.#required?.filter((name) => !this.#counted.has(name)) ?? [];
   }

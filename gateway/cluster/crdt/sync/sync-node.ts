@@ -11,15 +11,15 @@ import { isSite, siteName } from './site-name.ts';
 import { Stability } from './stability.ts';
 
 /*
- * Anti-entropy between the replicas of a state. Pure: events in, effects out.
+ * Anti-entropy between replicas, as a pure state machine: events in, effects out.
  *
- * Push on change: with each flush to the disk a replica sends its own new writes to every peer, as a delta that says what has to be known
- * before. One that comes too early waits a little for what it hangs on. Pull on a timer: a digest tells a peer what is known, and it sends
- * exactly what is not; so a lost push costs one round. Nothing is told before it is on the disk: a replica that crashed must not give the
- * number of a write that others know to another one.
+ * Push: with each flush, a replica sends its new writes to every peer as a delta that names its dependencies. A delta that
+ * arrives early waits briefly for them. Pull: on a timer, a replica sends a digest and the peer replies with exactly what is
+ * missing, so a lost push costs one round. Nothing is sent before it is durable, or a crashed replica could reuse a counter that
+ * peers know.
  *
- * What is sent is taken out of the state in the moment that the flush takes out what it writes: later, a value may have been overwritten by
- * one that is not on the disk yet, and whoever is told neither would see effects of a value that it never had.
+ * Outgoing deltas are taken at the same moment as the flush. Later, a value may have been overwritten by one that is not durable
+ * yet, and a peer that gets neither would see effects without their cause.
  */
 
 export class SyncNode {
@@ -33,14 +33,14 @@ export class SyncNode {
   readonly #incoming: Incoming;
   readonly #journal: Journal;
   readonly #ownWrites: OwnWrites;
-  /** What other sites have said to this replica; it passes it on to the gateways of its own. */
+  /** Reports from remote sites, which this replica relays to the gateways of its own site. */
   readonly #siteReports = new Map<string, Report>();
   readonly #heard = new Set<string>();
-  /** A difference that takes more than one step to join is on its way to the disk. */
+  /** Tracks a delta that needs several join steps, until it is durable. */
   #largeDifference: 'none' | 'joining' | 'flushing' = 'none';
   #nextPullMs = 0;
 
-  /** `durable`: what was read from the disk. */
+  /** `durable` is the version loaded from disk. */
   constructor(config: SyncConfig, deps: SyncDeps, durable: VersionVector) {
     this.#config = config;
     this.#deps = deps;
@@ -61,31 +61,31 @@ export class SyncNode {
     return { ...this.#incoming.counters, ...this.#counters };
   }
 
-  /** What is on the disk. */
+  /** The version that is on disk. */
   get durable(): VersionVector {
     return this.#journal.durable;
   }
 
-  /** Whether what can be read has its causes; false while a large difference is being joined. */
+  /** Whether the state is causally consistent; false while a large delta is being joined. */
   get isWhole(): boolean {
     return !this.#incoming.isJoining;
   }
 
   /**
-   * Whether all have said what they know since this replica was started: the gateways of the site that are agreed on, and other sites where it
-   * is this one that hears from them. Then nobody knows more of its writes than it does.
+   * Whether every member gateway, and every remote site that we relay for, has reported its version since startup. No peer then
+   * knows more of our writes than we do.
    */
   get hasHeardAll(): boolean {
     const { required } = this.stability;
     return required?.every((name) => this.#heard.has(name) || (isSite(name) && !this.#peers.has(name))) ?? false;
   }
 
-  /** Deltas that wait for what they hang on. */
+  /** Number of deltas waiting for their dependencies. */
   get heldCount(): number {
     return this.#incoming.heldCount;
   }
 
-  /** Whether all that is known here is known to the peer, as far as it has said. */
+  /** Number of our known writes that the peer lacks, as far as we know. */
   lagOf(peer: string): number {
     const told = this.#peers.get(peer)?.told ?? new Map();
     let lag = 0;
@@ -123,7 +123,7 @@ export class SyncNode {
       case 'persistFailed':
         this.#journal.fail();
         this.#largeDifference = 'none';
-        // What was to be sent is asked for, or told with the next flush.
+        // The dropped messages are requested again or sent with the next flush.
         for (const peer of this.#peers.values()) peer.told = meetVectors([peer.told, this.durable]);
         break;
       case 'tick':
@@ -183,7 +183,7 @@ export class SyncNode {
     peer.told = vector;
     this.#noteHeard(from, peer);
     for (const report of reports) {
-      // Each speaks for itself. What other sites say comes by way of the one gateway that hears them.
+      // A peer reports only for itself, except that a gateway of our site may relay the reports of remote sites.
       if (report.of !== from && !(isSite(report.of) && !isSite(from))) continue;
       this.stability.note(report, known);
       if (isSite(from)) this.#siteReports.set(from, report);
@@ -191,7 +191,7 @@ export class SyncNode {
     if (wantsReply && !dominates(vector, known)) peer.isOwed = true;
     if (!dominates(known, vector)) this.#ask(from, nowMs, effects);
     else if (wantsReply && !peer.isOwed) this.#sendDigest(from, false, effects);
-    // In the middle of a join the sums are of something between.
+    // During a join, the sums reflect an intermediate state.
     const isQuiet = this.isWhole && sameVector(known, this.durable);
     if (isQuiet && groups !== undefined && sameVector(known, vector) && !groups.equals(state.digest.groups())) {
       effects.push({ type: 'diverged', peer: from });
@@ -227,13 +227,13 @@ export class SyncNode {
       peer.told = joinVectors(peer.told, to);
       this.#noteHeard(from, peer);
     }
-    // What a peer sends is on its disk.
+    // A peer sends only what it has on disk.
     if (!isSite(from)) this.stability.note({ of: from, vector: to, at: to }, known);
     this.stability.review(known);
   }
 
   #flush(effects: SyncEffect[]): void {
-    // In the middle of a join some of what stands here lacks its causes.
+    // Do not flush during a join, when the state is causally incomplete.
     if (this.#journal.isFlushing || !this.isWhole) {
       this.#counters.deferred++;
       return;
@@ -271,7 +271,7 @@ export class SyncNode {
     if (names.length > 0) this.#ask(names[this.#deps.random.below(names.length)] as string, nowMs, effects);
   }
 
-  /** Not again before an answer had its time: two that lack something of each other would answer questions by questions. */
+  /** Rate-limited, or two replicas that each lack the other's writes would answer requests with requests forever. */
   #ask(to: string, nowMs: number, effects: SyncEffect[]): void {
     const peer = this.#peers.get(to);
     if (peer === undefined || nowMs - peer.askedMs < this.#config.gapTimeoutMs) return;
@@ -281,7 +281,7 @@ export class SyncNode {
 
   #sendDigest(to: string, wantsReply: boolean, effects: SyncEffect[]): void {
     const peer = this.#peers.get(to);
-    // Who is told what the disk has would send all that is on its way there again.
+    // While a large delta is not yet durable, our digest would make the peer send it again.
     if (peer === undefined || (peer.hasSpoken && this.#largeDifference !== 'none')) return;
     const { state } = this.#deps;
     const vector = this.#ownWrites.tellable(this.durable);
@@ -297,7 +297,7 @@ export class SyncNode {
     effects.push({ type: 'send', to, message });
   }
 
-  /** To a gateway of the site: what is on the own disk. To another site: what is on the disks of all of this one. */
+  /** A gateway of our site gets our durable version. A remote site gets the version that is durable on all our gateways. */
   #reports(to: string): Report[] {
     const { name, site } = this.#config;
     const durable = this.#ownWrites.tellable(this.durable);
@@ -315,7 +315,7 @@ export class SyncNode {
         return;
       }
       this.#noticeAmnesia(message.at, effects);
-      // It asks again.
+      // Drop it; the repair is requested again later.
       if (!this.isWhole || (message.cause === 'missed' && !this.#repair.isStillTrue(from, message))) return;
       const { state } = this.#deps;
       const { cause, vector, at, floor, buckets } = message;
@@ -332,7 +332,7 @@ export class SyncNode {
     if (answer !== undefined) effects.push(answer);
   }
 
-  /** Others may know more of this replica's own writes than it does: its disk has gone back in time. */
+  /** Renames this replica if a peer knows more of its writes than it does, which means that its disk was rolled back. */
   #noticeAmnesia(vector: VersionVector, effects: SyncEffect[]): void {
     const renamed = this.#ownWrites.renameIfForgetful(vector);
     if (renamed === undefined) return;
