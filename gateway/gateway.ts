@@ -334,8 +334,7 @@ class Gateway {
       shadows: this.#fleet.shadows,
       time: this.#site.timeService(),
       shards: this.#shards?.service,
-      deadLetters: this.#readings,
-      gaps: this.#readings,
+      delivery: this.#readings,
       alerts: this.#alerts,
       jobs: this.#site.duties,
       artifacts: this.#site.artifacts,
@@ -352,15 +351,11 @@ class Gateway {
       shared: this.#fleet.shared,
       clock: this.#deps.clock,
     };
-    void api.register(adminRoutes(admin), { prefix: '/v1/admin' });
-    void api.register(storeRoutes(this.#config, this.#deps.clock), { prefix: '/v1/store' });
-    void api.register(
-      deviceRoutes({
-        ...admin,
-        liveDevice: (site, device) => this.#fleet.device(site, device, registry.get(site, device)),
-      }),
-    );
-    void api.register(decodeRoutes(this.#config.inputs, decodeOptionsOf(this.#config), this.#site.meshClock));
+    const { site, inputs } = this.#config;
+    adminRoutes(api, admin);
+    storeRoutes(api, this.#config, this.#deps.clock);
+    deviceRoutes(api, admin, (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined);
+    decodeRoutes(api, inputs, decodeOptionsOf(this.#config), this.#site.meshClock);
     secureApp(api, tls, this.#deps.log);
     try {
       const url = await api.listen(http);

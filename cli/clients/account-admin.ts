@@ -13,6 +13,7 @@ import {
 import { TerminalPrompter } from '../../core/command/prompter.ts';
 import { loadConfig } from '../../core/config/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { callGateways } from '../../core/gateway-client/index.ts';
 import {
   accountsOf,
   type Endpoints,
@@ -22,9 +23,9 @@ import {
   readSettings,
 } from '../../core/local-mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
-import { accountListSchema, adminAccount } from '../../gateway/admin/accounts.ts';
+import { adminAccount } from '../../gateway/admin/accounts.ts';
+import { ADMIN } from '../../gateway/admin/operations.ts';
 import type { SiteKeys } from '../../gateway/admin/site-keys.ts';
-import { askGateways } from './ask-gateways.ts';
 import { isContext } from './contexts.ts';
 import { connectionLost, connectToBroker } from './mqtt.ts';
 import { siteKeysOf } from './site-keys.ts';
@@ -78,7 +79,7 @@ export class AccountAdmin extends AccountEditor {
   protected save(name: string, record: AccountRecord): Promise<unknown> {
     const siteKey = this.#siteKey;
     // A user who changes their own password is disconnected by the brokers, which is no failure of the gateway's write.
-    if (siteKey === undefined) return askGateways(this.endpoints, '/v1/admin/accounts', { name, record });
+    if (siteKey === undefined) return callGateways(this.endpoints, ADMIN.writeAccount, { body: { name, record } });
     return Promise.race([writeAccount(this.clients, { site: this.site, siteKey }, name, record), ...this.disconnects]);
   }
 
@@ -105,9 +106,7 @@ export class AccountAdmin extends AccountEditor {
       await this.atEach((client) => readAccounts(client, { site: endpoints.site, siteKey, directory }));
       return;
     }
-    const { configured, records, lockOuts } = accountListSchema.parse(
-      await askGateways(endpoints, '/v1/admin/accounts'),
-    );
+    const { configured, records, lockOuts } = await callGateways(endpoints, ADMIN.accounts);
     this.directory = new AccountDirectory(configured);
     for (const [name, record] of records) this.directory.setRecord(name, record);
     for (const [device, issuedSince] of lockOuts) this.directory.setLockOut(device, issuedSince);

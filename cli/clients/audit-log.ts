@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
+import { type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
+import { ADMIN } from '../../gateway/admin/operations.ts';
 import {
   type Act,
   type AuditLogOptions,
@@ -16,25 +17,32 @@ import {
   revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
 import { transactionAnswerSchema } from '../../gateway/cluster/coordination/drivers/http/index.ts';
-import { askGateways } from './ask-gateways.ts';
+import { callSite } from './gateway-api.ts';
 import { openSite, type Site } from './site.ts';
 
-/** No gateway, or no majority of them, has answered. */
+/** No gateway, or no quorum, has responded. */
 const UNHEARD: ReadonlySet<ErrorCode> = new Set(['UNREACHABLE', 'COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
 
 /** Holds one file for each operation that was carried out while the gateways had no quorum. */
 const PENDING_DIRECTORY = 'audit-pending';
 
-/**
- * Does what the operator asks for and enters it in the site's ledger, before: nothing is done that does not stand there. What was
- * refused then is entered too. The first act introduces the operator, whose key is made then, by the site's root key.
- */
+/** Enters an operation's audit event under the user's key, and then calls it. */
+export function callAudited<Op extends Operation & { audit: string }>(
+  { data }: { data: string },
+  op: Op,
+  call: Call<Op>,
+  details: Act['details'],
+) {
+  return entered(openSite({ data, json: false }), { act: op.audit, details }, () => callSite({ data }, op, call));
+}
+
+/** Writes the audit entry first, so that no action goes unrecorded, and a second entry if the action fails. */
 export async function entered<T>(site: Site, act: Act, deed: (entry: number) => Promise<T>): Promise<T> {
   return carriedOut(site, act, await enter(site, act), deed);
 }
 
 /**
- * The same for what may not wait for the gateways: a stolen device is locked out, and a broker drained, also while none of them answers.
+ * The same for actions that must work while the gateways are down, such as locking out a stolen device or draining a broker.
  * The entry then waits in the data folder for enterPending.
  */
 export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Promise<T>): Promise<T> {
@@ -84,7 +92,7 @@ async function enter(site: Site, act: Act): Promise<number> {
   return append(site, act);
 }
 
-/** Resolves with the number of the entry. */
+/** Resolves with the entry's sequence number. */
 async function append(site: Site, act: Act): Promise<number> {
   const options = await auditLogOf(site);
   const standing = await auditedTransaction(options, act);
@@ -96,13 +104,13 @@ async function carriedOut<T>(site: Site, act: Act, sequence: number, deed: (entr
     return await deed(sequence);
   } catch (error) {
     const details = { sequence, code: codeOf(error), reason: messageOf(error) };
-    // What went wrong is what the operator has to hear of, also when it cannot be entered.
+    // The user needs the original error, even if it cannot be entered.
     await append(site, { act: `${act.act}.failed`, details }).catch(() => {});
     throw error;
   }
 }
 
-/** Takes the right to sign from somebody, a gateway or an operator. Throws COORDINATION_REJECTED when nobody of that name has it. */
+/** Revokes a gateway's or an operator's right to sign. Throws COORDINATION_REJECTED if there is no such author. */
 export async function revokeAuthor(site: Site, name: string): Promise<number> {
   const options = await auditLogOf(site);
   const revoked = await revokeAuditAuthor(options, name);
@@ -118,7 +126,7 @@ async function auditLogOf({ target, caller, coordinator, operator, dataDir }: Si
     author: { name: operator, key },
     group: {
       get: (key, options) => coordinator.get(key, options),
-      // The gateways take nothing else there, where all other changes of the ledger are refused.
+      // The ordinary transaction route refuses the audit log's keys.
       transaction: (body, options) =>
         caller.call({ method: 'POST', path: 'ledger', body, kind: 'change' }, transactionAnswerSchema, options),
     },
@@ -128,7 +136,7 @@ async function auditLogOf({ target, caller, coordinator, operator, dataDir }: Si
     await enrolAuthor(log, siteKey, log.author);
     return log;
   }
-  const gateways = target.gateways.map((http) => ({ http: http.replace(/\/$/, '') }));
-  const enrolled = await askGateways({ ...target, gateways }, '/v1/admin/authors', { publicKey: key.publicKey });
-  return { ...log, author: { name: z.object({ name: z.string() }).parse(enrolled).name, key } };
+  const account = { ...target, gateways: target.gateways.map((http) => ({ http })) };
+  const { name } = await callGateways(account, ADMIN.enrol, { body: { publicKey: key.publicKey } });
+  return { ...log, author: { name, key } };
 }

@@ -1,15 +1,16 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { codeOf, fetchFaultOf, LatticeError } from '../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
-import { answerOf, gatewayRequest } from '../../core/gateway-client/index.ts';
+import { gatewayRequest, readResponse, tryGateways } from '../../core/gateway-client/index.ts';
 import {
   loadEndpoints,
   remoteEndpoints,
   type SiteDescription,
   siteDescriptionSchema,
 } from '../../core/local-mesh/index.ts';
+import { SITE } from '../../core/operations/site.ts';
 import { loginUrl } from './contexts.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -28,12 +29,12 @@ export interface Discovered {
 
 /** GET as JSON; undefined for 404. Throws UNREACHABLE, AUTH_FAILED and the server's errors. */
 export async function getFrom(url: string, path: string, account: Credentials): Promise<unknown> {
-  const response = await gatewayRequest(`${url}${path}`, { account, timeoutMs: TIMEOUT_MS }).catch((cause: unknown) => {
-    throw new LatticeError('UNREACHABLE', `${url}: ${fetchFaultOf(cause)}.`, { cause });
-  });
-  if (response.status === 401)
+  const { body } = await tryGateways([{ http: url }], true, async () => {
+    const response = await gatewayRequest(`${url}${path}`, { account, timeoutMs: TIMEOUT_MS });
+    if (response.status !== 401) return { body: response.status === 404 ? undefined : await readResponse(response) };
     throw new LatticeError('AUTH_FAILED', `${url} rejected the password of ${account.username}.`);
-  return response.status === 404 ? undefined : answerOf(response, false);
+  });
+  return body;
 }
 
 /** Fetches the site's description from the first gateway that has a leader, or else from any. Throws as getFrom does. */
@@ -42,7 +43,7 @@ export async function discover(urls: readonly string[], account: Credentials): P
   let leaderless: Discovered | undefined;
   const ask = async (url: string, index: number): Promise<Discovered> => {
     if (index > 0) await sleep(HEDGE_MS, undefined, { signal: found.signal });
-    const description = siteDescriptionSchema.safeParse(await getFrom(url, '/v1/admin/site', account)).data;
+    const description = siteDescriptionSchema.safeParse(await getFrom(url, SITE.describe.path, account)).data;
     if (description === undefined)
       throw new LatticeError('USAGE', `${url} is not a gateway (port 8181) or console (8080) that supports logins.`);
     if (description.hasLeader) return { url, description };

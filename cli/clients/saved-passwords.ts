@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { gatewayRequest } from '../../core/gateway-client/index.ts';
+import { codeOf } from '../../core/errors/index.ts';
+import { callGateways, type Input } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, saveEndpoints, updateBuiltInUser } from '../../core/local-mesh/index.ts';
+import { ADMIN } from '../../gateway/admin/operations.ts';
 import { isContext } from './contexts.ts';
 
 const RETRY_DELAYS_MS = [0, 500, 2_000];
-const TIMEOUT_MS = 3_000;
 
 /** Commands log in with a saved password. Applies a user's change to this folder, and for built-in users to every node's. */
 export async function updateSavedPasswords(
@@ -20,18 +21,18 @@ export async function updateSavedPasswords(
   }
   if (username !== 'operator' && username !== 'reader') return;
   // A part on another machine has no pid.
-  for (const { id, http } of account.gateways.filter(({ pid }) => pid === 0)) {
-    let status: number | undefined;
+  const body = { username, change } as Input<typeof ADMIN.builtInUser, 'body'>;
+  for (const at of account.gateways.filter(({ pid }) => pid === 0)) {
+    let fault: string | undefined;
     for (const delayMs of RETRY_DELAYS_MS) {
       await sleep(delayMs);
-      const request = { account, body: { username, change }, timeoutMs: TIMEOUT_MS };
-      status = (await gatewayRequest(`${http}/v1/admin/built-in-users`, request).catch(() => undefined))?.status;
+      fault = await callGateways(account, ADMIN.builtInUser, { at, body }).then(() => undefined, codeOf);
       // The new password may not have reached this gateway yet, and its arrival closes open connections.
-      if (status !== 401 && status !== undefined) break;
+      if (fault !== 'AUTH_FAILED' && fault !== 'UNREACHABLE') break;
     }
-    if (status !== 200 && change.password !== undefined) {
+    if (fault !== undefined && change.password !== undefined) {
       process.stderr.write(
-        `Warning: ${id} did not save the new password for commands on its machine; repeat this command when it is online.\n`,
+        `Warning: ${at.id} did not save the new password for commands on its machine; repeat this command when it is online.\n`,
       );
     }
   }

@@ -1,11 +1,10 @@
 import { resolve } from 'node:path';
-import { z } from 'zod';
-import { releaseSchema } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
-import { localSiteKeys, publicKeysSchema, type SiteKeys } from '../../gateway/admin/site-keys.ts';
-import { askGateways } from './ask-gateways.ts';
+import { readSecrets } from '../../core/local-mesh/index.ts';
+import { ADMIN } from '../../gateway/admin/operations.ts';
+import { localSiteKeys, type SiteKeys } from '../../gateway/admin/site-keys.ts';
 import { isContext } from './contexts.ts';
+import { callSite } from './gateway-api.ts';
 
 /** Uses the data folder's site key or, in a context, a gateway's. Throws USAGE. */
 export function siteKeysOf(data: string): SiteKeys {
@@ -18,11 +17,10 @@ export function siteKeysOf(data: string): SiteKeys {
       `${dataDir} has no site key; pass the mesh's data folder with --data, or run \`lattice login URL\`.`,
     );
   }
-  const ask = (path: string, body?: object) => askGateways(loadEndpoints(dataDir), `/v1/admin/${path}`, body);
   return {
-    publicKeys: async () => publicKeysSchema.parse(await ask('keys')),
+    publicKeys: () => callSite({ data }, ADMIN.publicKeys),
     devicePassword: async (device, issue) =>
-      z.object({ password: z.string() }).parse(await ask('device-passwords', { device, issue })).password,
-    signRelease: async (release) => releaseSchema.parse(await ask('signatures', release)),
+      (await callSite({ data }, ADMIN.devicePassword, { body: { device, issue } })).password,
+    signRelease: (body) => callSite({ data }, ADMIN.sign, { body }),
   };
 }

@@ -1,30 +1,57 @@
-import type { AccountRecord } from '../auth/index.ts';
+import type { Grants } from '../auth/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../protocol/index.ts';
 import { type Clock, delay } from '../time/index.ts';
 import type { AccountEditor } from './editor.ts';
 
-type Issued = Pick<AccountRecord, 'acl' | 'certificate'> & { issue: number };
+/** Enters the details in the audit log, and then runs the action. */
+export type Audit = <T>(details: Record<string, string>, action: () => Promise<T>) => Promise<T>;
 
-/** The issue number for a new device, which no earlier removal or lock-out revokes. */
-export function firstIssue({ directory: { records, lockOuts }, clock }: AccountEditor, device: string): number {
-  return Math.max(nowS(clock), records.get(device)?.issuedSince ?? 0, lockOuts.get(device) ?? 0);
+type Certificate = { fingerprint: string; expiresAt: string };
+
+/** How the caller, a command or a gateway, audits a change and gets a certificate. */
+export interface IssueOptions<C extends Certificate> {
+  audit: Audit;
+  /** Runs before anything is changed, so that its failure leaves the account as it was. */
+  certify?: (issue: number) => Promise<C | undefined>;
 }
 
 /** An issue number above that of every password and certificate so far. */
-export function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, device: string): number {
+function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, device: string): number {
   return Math.max(nowS(clock), records.get(device)?.issue ?? 0, lockOuts.get(device) ?? 0) + 1;
 }
 
-export async function addDevice(editor: AccountEditor, device: string, issued: Issued): Promise<void> {
-  await editor.write(device, { role: 'device', isRemoved: false, certificate: undefined, ...issued });
-  await untilIssue(editor.clock, issued.issue);
+/** Resolves with the issue number of its password, which no earlier removal or lock-out revokes. Throws USAGE, ACCOUNT_EXISTS. */
+export function addDevice<C extends Certificate>(
+  editor: AccountEditor,
+  device: string,
+  options: IssueOptions<C> & { acl: Grants },
+) {
+  editor.assertAvailable(device);
+  const { records, lockOuts } = editor.directory;
+  const issue = Math.max(nowS(editor.clock), records.get(device)?.issuedSince ?? 0, lockOuts.get(device) ?? 0);
+  return issueCredentials(editor, device, { issue, acl: options.acl }, options);
 }
 
-/** Revokes the passwords and certificates with a lower issue number. */
-export async function rotateDevice(editor: AccountEditor, device: string, issued: Issued): Promise<void> {
-  const { issue, certificate } = issued;
-  await editor.write(device, { role: 'device', isRemoved: false, certificate, issue, issuedSince: issue });
-  await untilIssue(editor.clock, issue);
+/** Revokes the earlier passwords and certificates. */
+export function rotateDevice<C extends Certificate>(editor: AccountEditor, device: string, options: IssueOptions<C>) {
+  const issue = nextIssue(editor, device);
+  return issueCredentials(editor, device, { issue, issuedSince: issue }, options);
+}
+
+async function issueCredentials<C extends Certificate>(
+  editor: AccountEditor,
+  device: string,
+  change: { issue: number; issuedSince?: number; acl?: Grants },
+  { audit, certify }: IssueOptions<C>,
+): Promise<{ issue: number; certificate: C | undefined }> {
+  const { issue } = change;
+  const certificate = await certify?.(issue);
+  const details = { site: editor.site, device, ...(certificate && { certificateExpiresAt: certificate.expiresAt }) };
+  await audit(details, async () => {
+    await editor.write(device, { role: 'device', isRemoved: false, certificate: certificate?.fingerprint, ...change });
+    await untilIssue(editor.clock, issue);
+  });
+  return { issue, certificate };
 }
 
 /** Revokes the device's access, and clears its retained messages and live state. */

@@ -1,3 +1,5 @@
-export { consoleRoute } from './console-routes.ts';
+export { type Call, callGateways, findAtGateways, openAtGateways } from './client.ts';
+export { neverSent, tryGateways } from './failover.ts';
+export { type Input, type Operation, type Output, operation, type PathParams } from './operation.ts';
 export { gatewayRequest } from './request.ts';
-export { answerOf, lost } from './responses.ts';
+export { errorOf, errorSchema, readResponse } from './responses.ts';

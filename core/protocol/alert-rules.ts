@@ -1,19 +1,5 @@
 import { z } from 'zod';
 
-/*
- * Alert rules, their state and their history. Any gateway answers for the whole site. Readers may GET; the rest needs an
- * operator and enters the audit log. Errors are `{code, what, detail}`.
- *
- *   GET    /alerts                      AlertsView: rules, pending and firing alerts, delivery counters
- *   GET    /alerts/rules                AlertRule[]
- *   POST   /alerts/rules                AlertRuleRequest -> AlertRule; 409 ALERT_RULE_EXISTS unless `replace`
- *   DELETE /alerts/rules/:name          -> {}
- *   POST   /alerts/rules/:name/silence  AlertSilenceRequest -> AlertRule
- *   DELETE /alerts/rules/:name/silence  -> AlertRule
- *   POST   /alerts/rules/:name/test     -> AlertTestResult; sends a test notification to each destination
- *   GET    /alerts/history              ?rule=&device=&limit= -> AlertEvent[], newest first
- */
-
 const DAY_MS = 86_400_000;
 export const ALERT_RULES_MAX = 2_000;
 export const ALERT_HISTORY_MAX = 1_000;

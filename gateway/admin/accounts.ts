@@ -1,29 +1,19 @@
 import mqtt, { type MqttClient } from 'mqtt';
-import { z } from 'zod';
 import { readAccounts, readKeyUse, writeAccount } from '../../core/accounts/index.ts';
 import {
   type Account,
   AccountDirectory,
+  type AccountRecord,
   ADMIN_USERNAME,
-  accountRecordSchema,
-  accountSchema,
   derivedPassword,
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import type { Output } from '../../core/gateway-client/index.ts';
 import { hostPort } from '../../core/net/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../../core/tls/index.ts';
+import type { ADMIN } from './operations.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
-
-export const accountListSchema = z.object({
-  configured: z.array(accountSchema),
-  records: z.array(z.tuple([z.string(), accountRecordSchema])),
-  lockOuts: z.array(z.tuple([z.string(), z.number()])),
-});
-export const accountChangeSchema = z.strictObject({
-  name: z.string().min(1).max(256),
-  record: accountRecordSchema,
-});
 
 export interface AccountSite {
   site: string;
@@ -34,7 +24,7 @@ export interface AccountSite {
 }
 
 /** Reads from the brokers, since the gateway's own directory can lag behind a change. */
-export async function listAccounts(site: AccountSite): Promise<z.infer<typeof accountListSchema>> {
+export async function listAccounts(site: AccountSite): Promise<Output<typeof ADMIN.accounts, 'response'>> {
   const directory = new AccountDirectory(site.accounts);
   await withBrokers(site, (clients) =>
     Promise.all(clients.map((client) => readAccounts(client, { ...site, directory }))),
@@ -47,7 +37,7 @@ export function listKeyUse(site: AccountSite): Promise<[string, string][]> {
   return withBrokers(site, ([client]) => readKeyUse(client as MqttClient, site.site));
 }
 
-export function changeAccount(site: AccountSite, { name, record }: z.infer<typeof accountChangeSchema>): Promise<void> {
+export function changeAccount(site: AccountSite, name: string, record: AccountRecord): Promise<void> {
   return withBrokers(site, (clients) => writeAccount(clients, site, name, record));
 }
 

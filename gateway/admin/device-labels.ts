@@ -34,7 +34,7 @@ export async function changeLabel(
   log: AuditLogOptions,
   device: string,
   change: DeviceLabel,
-  details: Act['details'],
+  { act, details }: Act,
 ): Promise<DeviceLabel> {
   const key = PREFIX + device;
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -43,7 +43,7 @@ export async function changeLabel(
     const after = { ...(label && { label }), ...(location && { location }) };
     const { succeeded } = await auditedTransaction(
       log,
-      { act: 'device.set', details: { ...details, device, ...after } },
+      { act, details: { ...details, device, ...after } },
       {
         compare: [{ key, target: 'version', op: '=', value: before?.version ?? 0 }],
         operations: [

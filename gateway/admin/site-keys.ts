@@ -1,4 +1,3 @@
-import { z } from 'zod';
 import {
   allSiteKeys,
   derivedPassword,
@@ -7,37 +6,17 @@ import {
   parseBasicAuth,
   type SiteKeyRing,
 } from '../../core/auth/index.ts';
-import {
-  type Release,
-  releaseSchema,
-  resignRelease,
-  signRelease,
-  siteArtifactKey,
-} from '../../core/device/artifacts/index.ts';
-import { manifestSchema } from '../../core/device/artifacts/manifest.ts';
-import { isMeshName } from '../../core/protocol/index.ts';
+import { type Release, resignRelease, signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
+import type { Output } from '../../core/gateway-client/index.ts';
 import { siteRootKey } from '../cluster/audit-log/index.ts';
-
-export const passwordRequestSchema = z.strictObject({
-  device: z.string().refine(isMeshName, 'must be a device name'),
-  issue: z.int().min(0).optional(),
-});
-export const unsignedReleaseSchema = z.strictObject({
-  manifest: manifestSchema.omit({ root: true, chunkBytes: true }),
-  chunks: releaseSchema.shape.chunks,
-});
-export const publicKeysSchema = z.object({
-  artifacts: z.string(),
-  auditRoot: z.string(),
-  keyState: z.string().optional(),
-});
+import type { ADMIN } from './operations.ts';
 
 /** What commands need from the site key. A gateway performs it for a client that has no key. */
 export interface SiteKeys {
-  publicKeys(): Promise<z.infer<typeof publicKeysSchema>>;
+  publicKeys(): Promise<Output<typeof ADMIN.publicKeys, 'response'>>;
   /** Without an issue number, the plain derived password. */
   devicePassword(device: string, issue?: number): Promise<string>;
-  signRelease(release: z.infer<typeof unsignedReleaseSchema>): Promise<Release>;
+  signRelease(release: Output<typeof ADMIN.sign, 'body'>): Promise<Release>;
 }
 
 export function localSiteKeys(siteKey: string): SiteKeys {

@@ -1,9 +1,10 @@
 import type { z } from 'zod';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { ALERTS } from '../../core/operations/alerts.ts';
 import { ALERT_RULES_MAX, type AlertSilenceRequest, type alertRuleRequestSchema } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { type Act, type AuditAuthor, auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
+import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import { describeDestinations, encryptDestinations } from './channels/index.ts';
 import { isInForce, type RuleRecord, settingsOf } from './core/index.ts';
@@ -37,7 +38,7 @@ export class RuleBook {
     const { name } = request;
     const settings = settingsOf(request);
     const destinations = describeDestinations(request.destinations);
-    return this.#change(name, { act: 'alert.add', details: { ...settings, destinations, by } }, (known) => {
+    return this.#change(name, { act: ALERTS.add.audit, details: { ...settings, destinations, by } }, (known) => {
       if (known !== undefined && !request.replace)
         throw new LatticeError('ALERT_RULE_EXISTS', `The rule ${name} exists.`);
       if (known === undefined && mirror.rules.size >= ALERT_RULES_MAX)
@@ -60,13 +61,13 @@ export class RuleBook {
 
   /** Throws ALERT_RULE_UNKNOWN, as do the others. */
   async remove(name: string, by: string): Promise<void> {
-    await this.#change(name, { act: 'alert.remove', details: { by } }, (known) => void existing(name, known));
+    await this.#change(name, { act: ALERTS.remove.audit, details: { by } }, (known) => void existing(name, known));
   }
 
   silence(name: string, { forMs, device = '*', reason }: AlertSilenceRequest, by: string): Promise<RuleRecord> {
     const nowMs = Math.floor(this.#options.clock.wallMs());
     const silence = { device, sinceMs: nowMs, untilMs: nowMs + forMs, by, ...(reason !== undefined && { reason }) };
-    return this.#change(name, { act: 'alert.silence', details: silence }, (known) => {
+    return this.#change(name, { act: ALERTS.silence.audit, details: silence }, (known) => {
       const rule = existing(name, known);
       const others = rule.silences.filter((each) => isInForce(each, nowMs) && each.device !== device);
       if (others.length >= SILENCES_MAX)
@@ -76,13 +77,13 @@ export class RuleBook {
   }
 
   unsilence(name: string, by: string): Promise<RuleRecord> {
-    const act = { act: 'alert.unsilence', details: { by } };
+    const act = { act: ALERTS.unsilence.audit, details: { by } };
     return this.#change(name, act, (known) => ({ ...existing(name, known), silences: [] }));
   }
 
   /** Records that a test notification is sent. */
   noteTest(name: string, by: string): Promise<RuleRecord> {
-    return this.#change(name, { act: 'alert.test', details: { by } }, (known) => existing(name, known));
+    return this.#change(name, { act: ALERTS.test.audit, details: { by } }, (known) => existing(name, known));
   }
 
   async #change<T extends RuleRecord | undefined>(
@@ -90,13 +91,11 @@ export class RuleBook {
     { act, details }: Act,
     next: (known: RuleRecord | undefined) => T,
   ): Promise<T> {
-    const { group, mirror, author, keys, clock } = this.#options;
+    const { group, mirror, author, clock } = this.#options;
     const key = ruleKey(name);
     for (;;) {
       const stored = await group.get(key);
       const rule = next(stored && (JSON.parse(stored.value) as RuleRecord));
-      // A new gateway answers requests before it has enrolled. If this fails, the transaction reports the reason.
-      await enrolAuthor({ group, clock }, keys.siteKey, author).catch(() => {});
       const result = await auditedTransaction(
         { group, clock, author },
         { act, details: { name, ...details } },

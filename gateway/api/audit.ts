@@ -1,14 +1,19 @@
 import type { FastifyRequest } from 'fastify';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { type Act, type AuditAuthor, auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
+import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 
 export interface AuditParts {
-  config: { siteKey: string };
+  /** Undefined on a gateway without consensus. */
   agreement: Agreement | undefined;
+  /** Signs this gateway's audit entries. */
   author?: AuditAuthor | undefined;
   clock: Clock;
+}
+
+export function auditLogOf({ agreement, author, clock }: AuditParts) {
+  return agreement && author && { group: agreement.coordinator, clock, author };
 }
 
 /** The details of an audit entry that name the user behind a request. */
@@ -17,21 +22,16 @@ export function actorOf({ identity, delegation }: FastifyRequest): Record<string
 }
 
 /**
- * Enters an operation in the audit log, with the request's user as `by`, before it is carried out. Resolves with a function that
+ * Enters the audit event of a request's operation, with its user as `by`, before it is carried out. Resolves with a function that
  * enters its failure. Rejects as the audit log does; a gateway without consensus has none.
  */
-export async function enterRequest(
-  { config, agreement, author, clock }: AuditParts,
-  request: FastifyRequest,
-  { act, details }: Act,
-): Promise<(error: unknown) => Promise<void>> {
-  if (agreement === undefined || author === undefined) return async () => {};
-  const log = { group: agreement.coordinator, clock, author };
+export async function enterRequest(parts: AuditParts, request: FastifyRequest, details: Act['details']) {
+  const [log, act] = [auditLogOf(parts), request.routeOptions.config.operation?.audit];
+  if (log === undefined || act === undefined) return undefined;
   const who = actorOf(request);
-  await enrolAuthor(log, config.siteKey, author);
   const entered = await auditedTransaction(log, { act, details: { ...details, ...who } });
   if (!entered.succeeded) throw new LatticeError('COORDINATION_REJECTED', 'The audit entry could not be written.');
-  return async (error) => {
+  return async (error: unknown): Promise<void> => {
     const failure = { sequence: entered.entry.sequence, code: codeOf(error), reason: messageOf(error).slice(0, 500) };
     // The user has to hear of the first error, even if it cannot be entered.
     await auditedTransaction(log, { act: `${act}.failed`, details: { ...failure, ...who } }).catch(() => {});

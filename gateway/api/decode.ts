@@ -1,25 +1,20 @@
-import type { FastifyPluginAsync } from 'fastify';
-import { z } from 'zod';
+import type { FastifyInstance } from 'fastify';
 import { createInputs, explainMessage, type InputsConfig } from '../../core/inputs/index.ts';
+import { DEVICES } from '../../core/operations/devices.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { answerErrors, checked } from './coordination/index.ts';
+import { router } from './router.ts';
 
-export const decodeRequestSchema = z.strictObject({
-  topic: z.string().regex(/^[^+#]+$/, 'must be a topic without wildcards'),
-  payloadBase64: z.base64(),
-});
-
-/** `lattice decode` over HTTP. It changes nothing, so readers may use it. */
-export function decodeRoutes(inputsConfig: InputsConfig, options: DecodeOptions, clock: Clock): FastifyPluginAsync {
-  return async (scope) => {
-    answerErrors(scope);
-    scope.post('/decode', async ({ body }) => {
-      const { topic, payloadBase64 } = checked(decodeRequestSchema, body);
-      const payload = Buffer.from(payloadBase64, 'base64');
-      const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()) };
-      // Decoders of its own, since they remember what messages declare.
-      return explainMessage(message, { ...options, inputsConfig, inputs: createInputs(inputsConfig) });
-    });
-  };
+export function decodeRoutes(
+  app: FastifyInstance,
+  inputsConfig: InputsConfig,
+  options: DecodeOptions,
+  clock: Clock,
+): void {
+  router(app)(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
+    const payload = Buffer.from(payloadBase64, 'base64');
+    const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()) };
+    // Fresh decoders, since they remember what messages declare.
+    return explainMessage(message, { ...options, inputsConfig, inputs: createInputs(inputsConfig) });
+  });
 }

@@ -4,13 +4,13 @@ import {
   DELEGATION_HEADER,
   type Delegation,
   LOGIN_LINK_USER,
+  type SiteKeyRing,
   verifyDelegation,
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { consoleRoute } from '../../core/gateway-client/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
 import { type AuditParts, enterRequest } from './audit.ts';
-import { describeError } from './coordination/responses.ts';
+import { describeError } from './errors.ts';
 
 declare module 'fastify' {
   interface FastifyRequest {
@@ -19,12 +19,14 @@ declare module 'fastify' {
   }
 }
 
+type Parts = AuditParts & { authenticator: Authenticator };
+
 /** Ids of a request that an audit entry lists; it counts the rest. */
 const IDS_LISTED_MAX = 100;
 
 /** Lets the console act for its users, on the routes that it may use. Add it after the hook that authenticates. */
-export function acceptDelegation(app: FastifyInstance, parts: AuditParts & { authenticator: Authenticator }): void {
-  const failures = new WeakMap<FastifyRequest, (error: unknown) => Promise<void>>();
+export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts: Parts): void {
+  const failures = new WeakMap<FastifyRequest, Awaited<ReturnType<typeof enterRequest>>>();
   app.decorateRequest('delegation', undefined);
   app.addHook('onRequest', async (request, reply) => {
     const header = request.headers[DELEGATION_HEADER];
@@ -32,11 +34,13 @@ export function acceptDelegation(app: FastifyInstance, parts: AuditParts & { aut
     const refuse = (reason: string) =>
       reply.code(403).send(describeError(new LatticeError('REFUSED_FOR_SAFETY', reason)));
     const isConsole = request.identity?.role === 'console';
-    const delegation = isConsole ? verifyDelegation(parts.config, String(header), request) : undefined;
+    const delegation = isConsole ? verifyDelegation(keys, String(header), request) : undefined;
     if (delegation === undefined) {
       return refuse("The console's credentials.sessionKey is not this site's; see `lattice key derive`.");
     }
-    if (routeOf(request) === undefined) return refuse('This operation is not available through the console.');
+    const { operation } = request.routeOptions.config;
+    if (!operation?.console || operation.method !== request.method)
+      return refuse('This operation is not available through the console.');
     const { username } = delegation;
     const known = parts.authenticator.directory.users.get(username)?.role;
     const isOperator = known === undefined ? username === LOGIN_LINK_USER : known === 'operator';
@@ -45,15 +49,11 @@ export function acceptDelegation(app: FastifyInstance, parts: AuditParts & { aut
     return undefined;
   });
   app.addHook('preHandler', async (request) => {
-    const act = request.delegation && request.identity?.role === 'operator' ? routeOf(request)?.act : undefined;
-    if (act !== undefined)
-      failures.set(request, await enterRequest(parts, request, { act, details: detailsOf(request) }));
+    const { audit, isSelfAudited } = request.routeOptions.config.operation ?? {};
+    if (!request.delegation || audit === undefined || isSelfAudited) return;
+    failures.set(request, await enterRequest(parts, request, detailsOf(request)));
   });
   app.addHook('onError', async (request, _reply, error) => failures.get(request)?.(error));
-}
-
-function routeOf({ method, routeOptions }: FastifyRequest): ReturnType<typeof consoleRoute> {
-  return consoleRoute(method, routeOptions.url ?? '');
 }
 
 function detailsOf({ params, body }: FastifyRequest): Act['details'] {

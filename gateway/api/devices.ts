@@ -1,144 +1,93 @@
 import { randomUUID } from 'node:crypto';
-import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
-import { z } from 'zod';
-import { addDevice, assertName, firstIssue, nextIssue, removeDevice, rotateDevice } from '../../core/accounts/index.ts';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { type Audit, addDevice, assertName, removeDevice, rotateDevice } from '../../core/accounts/index.ts';
 import { type AccountDirectory, issuedPassword, mergeGrants } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { CONVENTIONS, type Convention } from '../../core/inputs/index.ts';
+import type { Convention } from '../../core/inputs/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
-import { deviceCommandSchema, deviceLabelSchema } from '../../core/protocol/index.ts';
-import {
-  callThroughBroker,
-  changeLabel,
-  describeSite,
-  deviceSettings,
-  editDevices,
-  kindGrants,
-  readLabels,
-} from '../admin/index.ts';
-import { type Act, enrolAuthor } from '../cluster/audit-log/index.ts';
+import { DEVICES } from '../../core/operations/devices.ts';
+import { callThroughBroker, changeLabel, deviceSettings, editDevices, kindGrants, readLabels } from '../admin/index.ts';
 import type { AdminApi } from './admin.ts';
 import { adminAccess } from './admin-access.ts';
-import { actorOf, enterRequest } from './audit.ts';
-import { answerErrors, checked } from './coordination/index.ts';
-import { requireOperator } from './require-operator.ts';
-
-export const deviceKindSchema = z.strictObject({
-  kind: z.enum(CONVENTIONS).optional().describe("The firmware. Default: Lattice's own topics."),
-});
-export const callRequestSchema = z.strictObject({
-  method: deviceCommandSchema.shape.method,
-  params: deviceCommandSchema.shape.params,
-  id: deviceCommandSchema.shape.id.optional().describe('Idempotency key, to retry an earlier call.'),
-  timeoutS: z.int().min(1).max(60).default(10),
-});
-export const labelsQuerySchema = z.object({ revision: z.coerce.number().int().optional() });
-
-const DEVICE = '/devices/:site/:device';
+import { actorOf, auditLogOf, enterRequest } from './audit.ts';
+import { router } from './router.ts';
 
 /** Adds, rotates, removes, labels and calls the site's devices, by the same code as `lattice device`. */
-export function deviceRoutes(
-  api: AdminApi & { liveDevice: (site: string, device: string) => unknown },
-): FastifyPluginAsync {
-  const { config, authenticator, agreement, author, clock } = api;
+export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (device: string) => boolean): void {
+  const { config, authenticator, agreement, clock } = api;
   const { site, siteKey } = config;
-  const { required, authorize } = adminAccess(config);
-  const described = () => describeSite(config, required(config.admin, 'admin'), false);
-  const brokers = () => ({ ...config, brokers: described().brokers });
-  const deviceOf = (request: FastifyRequest): string => {
-    requireOperator(request);
-    const params = request.params as { site: string; device: string };
+  const { required, assertAdmin, describe, accountSite } = adminAccess(config);
+  const route = router(app, { assertAdmin });
+  const deviceOf = (params: { site: string; device: string }): string => {
     if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
     assertName(params.device);
     return params.device;
   };
   const assertDevice = ({ users, records }: AccountDirectory, device: string): void => {
-    if (!users.has(device) && (records.get(device)?.isRemoved === false || api.liveDevice(site, device))) return;
+    if (!users.has(device) && (records.get(device)?.isRemoved === false || isLive(device))) return;
     throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(device)}.`);
   };
-  const audited = async <T>(
-    request: FastifyRequest,
-    act: string,
-    details: Act['details'],
-    deed: () => Promise<T>,
-  ): Promise<T> => {
-    const enterFailure = await enterRequest(api, request, { act, details: { site, ...details } });
-    return deed().catch(async (error: unknown) => {
-      await enterFailure(error);
-      throw error;
-    });
-  };
-  const credentials = (device: string, issue: number, kind: Convention | undefined) => {
+  const auditOf =
+    (request: FastifyRequest, more?: object): Audit =>
+    async (details, action) => {
+      const enterFailure = await enterRequest(api, request, { ...details, ...more });
+      return action().catch(async (error: unknown) => {
+        await enterFailure?.(error);
+        throw error;
+      });
+    };
+  const credentials = (device: string, issue: number, kind: Convention | undefined): object => {
     const password = issuedPassword(siteKey, device, issue);
-    const { connection, setup, publishCommand } = deviceSettings(described(), { device, password, kind });
+    const { connection, setup, publishCommand } = deviceSettings(describe(), { device, password, kind });
     const { settings = publishCommand(), place = 'Publish a reading', notes = [] } = setup ?? {};
     return { ...connection, kind, settings, place, notes, isLoopback: isLoopback(connection.host) };
   };
 
-  return async (scope) => {
-    answerErrors(scope);
-    scope.post(DEVICE, async (request) => {
-      authorize(request);
-      const device = deviceOf(request);
-      const { kind } = checked(deviceKindSchema, request.body ?? {});
-      const acl = mergeGrants(kind ? kindGrants(kind, device) : {});
-      return editDevices(brokers(), clock, async (editor) => {
-        editor.assertAvailable(device);
-        const issue = firstIssue(editor, device);
-        await audited(request, 'device.add', { device, ...(kind && { kind }) }, () =>
-          addDevice(editor, device, { issue, acl }),
-        );
-        return credentials(device, issue, kind);
-      });
+  route(DEVICES.add, async ({ params, body: { kind } }, request) => {
+    const device = deviceOf(params);
+    const options = {
+      acl: mergeGrants(kind ? kindGrants(kind, device) : {}),
+      audit: auditOf(request, kind && { kind }),
+    };
+    const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));
+    return credentials(device, issue, kind);
+  });
+  route(DEVICES.rotate, async ({ params, body }, request) => {
+    const device = deviceOf(params);
+    const { issue } = await editDevices(accountSite(), clock, (editor) => {
+      assertDevice(editor.directory, device);
+      return rotateDevice(editor, device, { audit: auditOf(request) });
     });
-    scope.post(`${DEVICE}/rotate`, async (request) => {
-      authorize(request);
-      const device = deviceOf(request);
-      const { kind } = checked(deviceKindSchema, request.body ?? {});
-      return editDevices(brokers(), clock, async (editor) => {
-        assertDevice(editor.directory, device);
-        const issue = nextIssue(editor, device);
-        await audited(request, 'device.rotate', { device }, () => rotateDevice(editor, device, { issue }));
-        return credentials(device, issue, kind);
-      });
+    return credentials(device, issue, body.kind);
+  });
+  route(DEVICES.remove, ({ params }, request) => {
+    const device = deviceOf(params);
+    return editDevices(accountSite(), clock, async (editor) => {
+      // An interrupted removal can be repeated.
+      if (editor.directory.records.get(device)?.role !== 'device') assertDevice(editor.directory, device);
+      await auditOf(request)({ site, device }, () => removeDevice(editor, device));
+      return { site, device, isRemoved: true };
     });
-    scope.delete(DEVICE, async (request) => {
-      authorize(request);
-      const device = deviceOf(request);
-      return editDevices(brokers(), clock, async (editor) => {
-        // An interrupted removal can be repeated.
-        if (editor.directory.records.get(device)?.role !== 'device') assertDevice(editor.directory, device);
-        await audited(request, 'device.remove', { device }, () => removeDevice(editor, device));
-        return { site, device, isRemoved: true };
-      });
-    });
-    scope.post(`${DEVICE}/call`, async (request) => {
-      const device = deviceOf(request);
-      const { method, params, id = randomUUID(), timeoutS } = checked(callRequestSchema, request.body);
-      const call = { site, device, id, method, params, timeoutMs: timeoutS * 1_000 };
-      // The arguments may hold a secret, and readers can read the audit log.
-      const result = await audited(request, 'device.call', { device, method, id }, () =>
-        callThroughBroker(brokers(), clock, call),
-      );
-      return { device, id, result };
-    });
-    scope.post(`${DEVICE}/label`, async (request) => {
-      const device = deviceOf(request);
-      const change = checked(deviceLabelSchema, request.body);
-      // This gateway's directory can lag behind a device that was just added.
-      try {
-        assertDevice(authenticator.directory, device);
-      } catch {
-        await editDevices(brokers(), clock, async ({ directory }) => assertDevice(directory, device));
-      }
-      const log = { group: required(agreement, 'agreement').coordinator, clock, author: required(author, 'agreement') };
-      await enrolAuthor(log, siteKey, log.author);
-      return { site, device, ...(await changeLabel(log, device, change, { site, ...actorOf(request) })) };
-    });
-    scope.get('/device-labels', async ({ query }) =>
-      agreement === undefined
-        ? { revision: 0, labels: [] }
-        : readLabels(agreement.coordinator, checked(labelsQuerySchema, query).revision),
-    );
-  };
+  });
+  route(DEVICES.call, async ({ params, body: { method, id = randomUUID(), ...body } }, request) => {
+    const device = deviceOf(params);
+    // The arguments may hold a secret, and readers can read the audit log.
+    const details = { site, device, method, id };
+    const call = { ...details, params: body.params, timeoutMs: body.timeoutS * 1_000 };
+    return { device, id, result: await auditOf(request)(details, () => callThroughBroker(accountSite(), clock, call)) };
+  });
+  route(DEVICES.label, async ({ params, body }, request) => {
+    const device = deviceOf(params);
+    // This gateway's directory can lag behind a device that was just added.
+    try {
+      assertDevice(authenticator.directory, device);
+    } catch {
+      await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, device));
+    }
+    const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
+    return { site, device, ...(await changeLabel(required(auditLogOf(api), 'agreement'), device, body, act)) };
+  });
+  route(DEVICES.labels, ({ query }) =>
+    agreement === undefined ? { revision: 0, labels: [] } : readLabels(agreement.coordinator, query.revision),
+  );
 }

@@ -1,9 +1,9 @@
 import type { FastifyInstance } from 'fastify';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
 
-/** What an answer was given by, so that it can be handed back with the next request, to any gateway. */
+/** The version of the replicated state behind a response. */
 export const VERSION_HEADER = 'lattice-version';
-/** The version that an answer has to be no older than. */
+/** The oldest version that the client accepts. */
 export const AFTER_HEADER = 'lattice-after';
 
 const REACH_TIMEOUT_MS = 2_000;
@@ -15,8 +15,8 @@ export interface SessionState {
 }
 
 /**
- * Every answer carries the version of the state that it was made from. A client that hands it back reads its own writes and nothing older
- * than it has read, whichever gateway it asks: one that is behind waits until it is not, or says that it is (503, STATE_BEHIND).
+ * Gives clients read-your-writes and monotonic reads across gateways. A gateway that is behind the version that a client sends back
+ * waits to catch up, or else responds with 503 STATE_BEHIND.
  */
 export function keepSessions(app: FastifyInstance, state: SessionState): void {
   app.addHook('preHandler', async (request, reply) => {
@@ -31,7 +31,7 @@ export function keepSessions(app: FastifyInstance, state: SessionState): void {
     }
   });
   app.addHook('onSend', async (request, reply) => {
-    // It names the gateways: nothing for strangers.
+    // The version names the gateways, so it is only for authenticated clients.
     if (request.identity !== undefined) reply.header(VERSION_HEADER, state.version());
   });
 }

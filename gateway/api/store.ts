@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
-import type { FastifyPluginAsync } from 'fastify';
-import { z } from 'zod';
+import type { FastifyInstance } from 'fastify';
+import { DELIVERY } from '../../core/operations/delivery.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import {
   createReader,
@@ -10,7 +10,7 @@ import {
   type StoreCount,
 } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { answerErrors, checked } from './coordination/index.ts';
+import { router } from './router.ts';
 
 const DAY_MS = 86_400_000;
 /** VictoriaMetrics' default, for a store that does not report its retention. */
@@ -18,13 +18,12 @@ const ASSUMED_RETENTION_MS = 31 * DAY_MS;
 /** More than a probe may take, and than the clocks of its sender and this gateway should differ. */
 const PROBE_WINDOW_MS = 15 * 60_000;
 
-export const probeQuerySchema = z.strictObject({ device: z.string().min(1).max(128) });
-
 /** Answers the questions of `status` and `doctor` about the store, so that they need neither its credentials nor its query language. */
 export function storeRoutes(
+  app: FastifyInstance,
   { site, store, dataDir }: { site: string; store: StoreConfig; dataDir: string },
   clock: Clock,
-): FastifyPluginAsync {
+): void {
   const withReader = async <T>(ask: (reader: EngineReader) => Promise<T>): Promise<T> => {
     const reader = createReader(store, { clock });
     return ask(reader).finally(() => reader.close());
@@ -41,22 +40,20 @@ export function storeRoutes(
   };
   /** Concurrent requests share one count, which scans the whole store. */
   let counting: Promise<StoreCount> | undefined;
-  return async (scope) => {
-    answerErrors(scope);
-    scope.get('/count', () => {
-      counting ??= withReader(count).finally(() => {
-        counting = undefined;
-      });
-      return counting;
+  const route = router(app);
+  route(DELIVERY.storeCount, () => {
+    counting ??= withReader(count).finally(() => {
+      counting = undefined;
     });
-    scope.get('/probes', ({ query }) => {
-      const nowMs = Math.round(clock.wallMs());
-      const series = { measurement: MEASUREMENTS.probe, site, ...checked(probeQuerySchema, query), metric: 'probe' };
-      const range = { ...series, fromMs: nowMs - PROBE_WINDOW_MS, toMs: nowMs + PROBE_WINDOW_MS };
-      return withReader(async (reader) => ({
-        marks: await reader.values(range),
-        buckets: (await reader.buckets(range, 10_000)).length,
-      }));
-    });
-  };
+    return counting;
+  });
+  route(DELIVERY.storeProbes, ({ query }) => {
+    const nowMs = Math.round(clock.wallMs());
+    const series = { measurement: MEASUREMENTS.probe, site, ...query, metric: 'probe' };
+    const range = { ...series, fromMs: nowMs - PROBE_WINDOW_MS, toMs: nowMs + PROBE_WINDOW_MS };
+    return withReader(async (reader) => ({
+      marks: await reader.values(range),
+      buckets: (await reader.buckets(range, 10_000)).length,
+    }));
+  });
 }

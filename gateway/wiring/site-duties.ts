@@ -2,7 +2,7 @@ import type { Registry } from 'prom-client';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
-import { type AuditAuthor, enrolAuthor, replaceAuditRoot, siteRootKey } from '../cluster/audit-log/index.ts';
+import { type AuditAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Agreement } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { StoreUpkeep, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
@@ -193,12 +193,11 @@ export class SiteDuties {
 
   /** What this gateway does for its site stands in the ledger in its own name. */
   async #enrol(): Promise<void> {
-    const { config, agreement, author, clock, log } = this.#options;
+    const { author, clock, log } = this.#options;
     const { signal } = this.#stopped;
     while (!signal.aborted) {
       try {
-        await replaceAuditRoot({ group: agreement.coordinator, clock }, config);
-        await enrolAuthor({ group: agreement.coordinator, clock }, config.siteKey, author);
+        await author.enrol?.();
         // What it writes is entered in the ledger.
         if (!signal.aborted) this.#shards.start();
         return;

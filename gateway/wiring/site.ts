@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../core/time/index.ts';
 import { fillHlcMetrics, type TimeService } from '../api/index.ts';
 import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
-import { type AuditAuthor, loadOrCreateSigningKey } from '../cluster/audit-log/index.ts';
+import { type AuditAuthor, loadOrCreateSigningKey, selfEnrolling } from '../cluster/audit-log/index.ts';
 import { type Agreement, openAgreement } from '../cluster/bootstrap/index.ts';
 import { type Membership, openMembership } from '../cluster/membership/index.ts';
 import type { GatewayConfig } from '../config.ts';
@@ -139,7 +139,11 @@ export class SiteParts {
     const own = { name: id, site, siteKey, dataDir, members };
     const agreement = await openAgreement(config, { ...this.#deps, ...own, stamps: this.stamps });
     this.#agreement = agreement;
-    const author = { name: id, key: await loadOrCreateSigningKey(join(dataDir, 'ledger.key')) };
+    const key = await loadOrCreateSigningKey(join(dataDir, 'ledger.key'));
+    const author = selfEnrolling({ group: agreement.coordinator, clock: this.#deps.clock }, this.#config, {
+      name: id,
+      key,
+    });
     this.#author = author;
     this.#sites = openSites(config, agreement, {
       ...this.#deps,

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict';
 import { globSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { askGateways } from '../../cli/clients/ask-gateways.ts';
+import { z } from 'zod';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { writeMirrored } from '../../core/files/index.ts';
+import { findAtGateways, operation } from '../../core/gateway-client/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { readEndMark } from '../../core/wal/end-mark.ts';
 import { nodeLogFs } from '../../core/wal/index.ts';
@@ -35,7 +36,11 @@ export interface Recording {
 }
 
 const ask = async <T>(node: TestMesh, path: string, body?: object, method?: 'DELETE'): Promise<T> =>
-  (await askGateways(node.endpoints, path, body, method)) as T;
+  (await findAtGateways(
+    node.endpoints,
+    operation(`${method ?? (body ? 'POST' : 'GET')} /${path.slice(1)}`, '', { body: z.unknown() }),
+    { body },
+  )) as T;
 
 async function post(node: TestMesh, url: string, body?: string): Promise<string> {
   const headers = { authorization: basicAuthHeader(node.endpoints.username, node.endpoints.password) };

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
 import { queryStore } from '../../cli/clients/store-query.ts';
-import { pageSchema } from '../../cli/commands/dead-letter/dead-letters.ts';
+import { DELIVERY } from '../../core/operations/delivery.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
@@ -66,7 +66,9 @@ it('counts and keeps 49 rejected messages of 65, and names the device and the re
   await expected.expectStatus(mesh, 1);
   expect(await valuesOf('sloppy')).toEqual(valid);
   expect((await cli('status')).stdout).toMatch(/^home\/sloppy +rejected +7 +READING_NOT_JSON/m);
-  const { letters } = pageSchema.parse(JSON.parse((await cli('dead-letter', 'list', '--json')).stdout)[0]);
+  const { letters } = DELIVERY.deadLetters.response.parse(
+    JSON.parse((await cli('dead-letter', 'list', '--json')).stdout)[0],
+  );
   expect(letters.map(({ record }) => record)).toEqual(invalid);
 });
 

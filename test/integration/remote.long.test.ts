@@ -1,8 +1,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { askGateways } from '../../cli/clients/ask-gateways.ts';
+import { callGateways } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets, readSettings } from '../../core/local-mesh/index.ts';
+import { SHADOWS } from '../../core/operations/desired-state.ts';
 import { BOOT_FILES, fatFile, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { Laptop } from '../support/laptop.ts';
@@ -79,7 +80,10 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
       if (exit === 'stream') {
         let tick = 0;
         const change = () =>
-          askGateways(endpointsOf('two'), '/devices/home/kitchen/shadow', { state: { desired: { tick: tick++ } } });
+          callGateways(endpointsOf('two'), SHADOWS.update, {
+            params: { site: 'home', device: 'kitchen' },
+            body: { state: { desired: { tick: tick++ } } },
+          });
         const timer = setInterval(() => change().catch(() => {}), 500);
         await (await laptop.start(line, output).finally(() => clearInterval(timer))).kill();
         return;

@@ -16,6 +16,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['device', 'line-protocol'],
     ['inputs'],
     ['local-mesh', 'trace'],
+    ['operations'],
   ],
   broker: [
     ['clock-eras', 'properties', 'topic-filters'],

@@ -1,19 +1,13 @@
-import { resolve } from 'node:path';
-import { z } from 'zod';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
 import {
   type AlertDestination,
   type AlertRuleRequest,
-  alertEventSchema,
   alertNameSchema,
-  alertRuleSchema,
-  alertsViewSchema,
-  alertTestResultSchema,
   type WebhookFormat,
 } from '../../../core/protocol/index.ts';
 import { settingsOf } from '../../../gateway/alerts/core/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
 import { addedText, historyText, listText, silenceText, testText } from './text.ts';
 
@@ -52,15 +46,15 @@ export async function addRule(options: AddOptions): Promise<number> {
   };
   // A faulty condition is reported even while the site is down.
   settingsOf(request);
-  return print(options, await ask(options, alertRuleSchema, '/rules', request), addedText);
+  return print(options, await callSite(options, ALERTS.add, { body: request }), addedText);
 }
 
 export async function listRules(options: Options): Promise<number> {
-  return print(options, await ask(options, alertsViewSchema, ''), listText);
+  return print(options, await callSite(options, ALERTS.view), listText);
 }
 
 export async function testRule(options: RuleOptions): Promise<number> {
-  const result = await ask(options, alertTestResultSchema, `${pathOf(options)}/test`, {});
+  const result = await callSite(options, ALERTS.test, ofRule(options));
   print(options, result, testText);
   return result.results.every(({ ok }) => ok) ? EXIT.ok : EXIT.failed;
 }
@@ -69,15 +63,14 @@ export async function silenceRule(
   options: RuleOptions & { for: number; reason?: string; end?: true },
 ): Promise<number> {
   const { for: forMs, device, reason, end } = options;
-  const path = `${pathOf(options)}/silence`;
   const rule = await (end
-    ? ask(options, alertRuleSchema, path, {}, 'DELETE')
-    : ask(options, alertRuleSchema, path, { forMs, device, reason }));
+    ? callSite(options, ALERTS.unsilence, ofRule(options))
+    : callSite(options, ALERTS.silence, { ...ofRule(options), body: { forMs, device, reason } }));
   return print(options, rule, silenceText);
 }
 
 export async function removeRule(options: RuleOptions): Promise<number> {
-  await ask(options, z.object({}), pathOf(options), {}, 'DELETE');
+  await callSite(options, ALERTS.remove, ofRule(options));
   return print(options, { removed: options.name }, ({ removed }) => `Removed the rule ${removed}.`);
 }
 
@@ -85,8 +78,8 @@ export async function showHistory(
   options: Options & { name?: string; device?: string; limit: number },
 ): Promise<number> {
   const { name, device, limit } = options;
-  const query = new URLSearchParams({ ...(name && { rule: name }), ...(device && { device }), limit: String(limit) });
-  return print(options, await ask(options, z.array(alertEventSchema), `/history?${query}`), historyText);
+  const query = { rule: name || undefined, device: device || undefined, limit };
+  return print(options, await callSite(options, ALERTS.history, { query }), historyText);
 }
 
 function destinationsOf({ webhook = [], format, email, smtp, from }: AddOptions): AlertDestination[] {
@@ -99,22 +92,10 @@ function destinationsOf({ webhook = [], format, email, smtp, from }: AddOptions)
   return [...webhooks, { channel: 'email', to: email, smtp, from }];
 }
 
-function pathOf({ name }: RuleOptions): string {
+function ofRule({ name }: RuleOptions): { params: { name: string } } {
   if (!alertNameSchema.safeParse(name).success)
     throw new LatticeError('ALERT_RULE_UNKNOWN', `There is no rule ${name}.`);
-  return `/rules/${name}`;
-}
-
-async function ask<T>(
-  { data }: Options,
-  schema: z.ZodType<T>,
-  path: string,
-  body?: object,
-  method?: 'DELETE',
-): Promise<T> {
-  const answer = schema.safeParse(await askGateways(loadEndpoints(resolve(data)), `/alerts${path}`, body, method));
-  if (!answer.success) throw new LatticeError('UNREACHABLE', 'The gateway sent an invalid response.');
-  return answer.data;
+  return { params: { name } };
 }
 
 function print<T>({ json }: Options, value: T, textOf: (value: T) => string): number {

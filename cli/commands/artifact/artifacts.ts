@@ -9,26 +9,27 @@ import {
   checkedManifest,
   chunkHash,
   type Manifest,
-  releaseSchema,
   signRelease,
 } from '../../../core/device/artifacts/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { ARTIFACTS } from '../../../core/operations/updates.ts';
 import type { CopiesReport } from '../../../gateway/devices/artifacts/index.ts';
-import { entered } from '../../clients/audit-log.ts';
-import { openSite, printJson } from '../../clients/site.ts';
+import { callAudited } from '../../clients/audit-log.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { printJson } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
-import { askAnyGateway } from './requests.ts';
 
 interface Options {
   data: string;
   json: boolean;
 }
 
-/** Chunks on their way at once. */
+/** Concurrent chunk uploads. */
 const UPLOADS_MAX = 4;
 
-/** Signs a file and gives it to the gateways. Throws USAGE, UNREACHABLE, ARTIFACT_OUTDATED, ARTIFACT_STORE_FULL and others. */
+/** Signs a file and uploads it. Throws USAGE, UNREACHABLE, ARTIFACT_OUTDATED, ARTIFACT_STORE_FULL and others. */
 export async function putArtifact(
   options: Options & { artifact: string; file: string; label?: string; key?: string },
 ): Promise<number> {
@@ -48,8 +49,7 @@ export async function putArtifact(
     const uploaded = await upload(endpoints, contents, chunks);
     const { root } = checkedManifest(release);
     const details = { name, version, root, publicKey: release.publicKey };
-    const site = openSite({ data, json: options.json });
-    await entered(site, { act: 'artifact.put', details }, () => askAnyGateway(endpoints, '/releases', release));
+    await callAudited(options, ARTIFACTS.publish, { body: release }, details);
     const told = { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
     if (options.json) printJson(told);
     else {
@@ -65,8 +65,7 @@ export async function putArtifact(
 }
 
 export async function listArtifacts({ data, json, name }: Options & { name?: string }): Promise<number> {
-  type Listed = Manifest & { publicKey: string; atMs: number };
-  const all = ((await askAnyGateway(loadEndpoints(resolve(data)), '')) ?? []) as Listed[];
+  const all = await callSite({ data }, ARTIFACTS.list);
   const found = all.filter((one) => name === undefined || one.name === name);
   if (json) printJson(found);
   else if (found.length === 0) process.stdout.write('There are no artifacts.\n');
@@ -80,16 +79,13 @@ export async function listArtifacts({ data, json, name }: Options & { name?: str
   return EXIT.ok;
 }
 
-/** Exit code 1 when its signature does not fit or a chunk is lost. Throws ARTIFACT_UNKNOWN, UNREACHABLE. */
+/** Exit code 1 if the signature is invalid or a chunk is lost. Throws ARTIFACT_UNKNOWN, UNREACHABLE. */
 export async function verifyArtifact(options: Options & { artifact: string; publicKey?: string }): Promise<number> {
   const { data, json } = options;
-  const dataDir = resolve(data);
-  const endpoints = loadEndpoints(dataDir);
-  const path = pathOf(options.artifact);
-  const release = releaseSchema.parse(await there(endpoints, path, options.artifact));
-  const trusted = options.publicKey ?? (await siteKeysOf(dataDir).publicKeys()).artifacts;
+  const release = await callSite(options, ARTIFACTS.release, ofRelease(options.artifact));
+  const trusted = options.publicKey ?? (await siteKeysOf(data).publicKeys()).artifacts;
   const signature = signatureOf(() => checkedManifest(release, [trusted]));
-  const copies = (await there(endpoints, `${path}/check`, options.artifact, {})) as CopiesReport;
+  const copies = (await callSite(options, ARTIFACTS.check, ofRelease(options.artifact))) as CopiesReport;
   const isWhole = copies.copiesMin > 0;
   if (json) printJson({ ...signature, ...copies, isWhole });
   else {
@@ -107,13 +103,8 @@ export async function verifyArtifact(options: Options & { artifact: string; publ
 
 export async function removeArtifact({ data, json, artifact }: Options & { artifact: string }): Promise<number> {
   if (!artifact.includes('@')) throw new LatticeError('USAGE', 'Specify the version to remove: NAME@VERSION.');
-  const endpoints = loadEndpoints(resolve(data));
-  const path = pathOf(artifact);
-  await there(endpoints, path, artifact);
-  const site = openSite({ data, json });
-  await entered(site, { act: 'artifact.remove', details: { artifact } }, () =>
-    askAnyGateway(endpoints, `${path}/remove`, {}),
-  );
+  await callSite({ data }, ARTIFACTS.release, ofRelease(artifact));
+  await callAudited({ data }, ARTIFACTS.remove, ofRelease(artifact), { artifact });
   if (json) printJson({ removed: artifact });
   else process.stdout.write(`Removed ${artifact}; its chunks are deleted after an hour.\n`);
   return EXIT.ok;
@@ -159,7 +150,7 @@ async function chunkAt(contents: FileHandle, position: number): Promise<Uint8Arr
 }
 
 async function nextVersion(endpoints: Endpoints, name: string): Promise<number> {
-  const listed = ((await askAnyGateway(endpoints, '')) ?? []) as Manifest[];
+  const listed = await callGateways(endpoints, ARTIFACTS.list);
   return 1 + Math.max(0, ...listed.filter((one) => one.name === name).map(({ version }) => version));
 }
 
@@ -167,16 +158,16 @@ async function nextVersion(endpoints: Endpoints, name: string): Promise<number> 
 async function upload(
   endpoints: Endpoints,
   contents: FileHandle,
-  chunks: readonly string[],
+  chunks: string[],
 ): Promise<{ sent: number; copiesMin?: number }> {
-  const answer = (await askAnyGateway(endpoints, '/lacking', { chunks })) as { chunks: string[] };
+  const answer = await callGateways(endpoints, ARTIFACTS.lacking, { body: { chunks } });
   const lacking = [...new Set(answer.chunks)];
   const copies: number[] = [];
   const next = lacking.values();
   const work = async (): Promise<void> => {
     for (const chunk of next) {
-      const bytes = await chunkAt(contents, chunks.indexOf(chunk) * CHUNK_BYTES);
-      copies.push(((await askAnyGateway(endpoints, `/chunks/${chunk}`, bytes)) as { copies: number }).copies);
+      const body = await chunkAt(contents, chunks.indexOf(chunk) * CHUNK_BYTES);
+      copies.push((await callGateways(endpoints, ARTIFACTS.upload, { params: { chunk }, body })).copies);
     }
   };
   await Promise.all(Array.from({ length: UPLOADS_MAX }, work));
@@ -193,15 +184,8 @@ export function partsOf(artifact: string): { name: string; version?: number } {
   throw new LatticeError('USAGE', `"${artifact}" is neither NAME nor NAME@VERSION.`);
 }
 
-function pathOf(artifact: string): string {
-  const { name, version = 'newest' } = partsOf(artifact);
-  return `/releases/${name}/${version}`;
-}
-
-async function there(endpoints: Endpoints, path: string, artifact: string, body?: object): Promise<unknown> {
-  const found = await askAnyGateway(endpoints, path, body);
-  if (found !== undefined) return found;
-  throw new LatticeError('ARTIFACT_UNKNOWN', `There is no ${artifact}.`);
+function ofRelease(artifact: string): { params: { name: string; version: number | string } } {
+  return { params: { version: 'newest', ...partsOf(artifact) } };
 }
 
 function signatureOf(check: () => Manifest): { isSigned: boolean; reason?: string } {

@@ -4,10 +4,11 @@ import { splitLines } from '../../../core/bytes/index.ts';
 import { bytes } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { keyFor, readKeyFile } from '../../../core/files/index.ts';
-import { answerOf, gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
+import { openAtGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
+import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { engineAdvice } from '../../clients/external-store.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
 import { type BackupRecord, writeArchive } from './archive.ts';
@@ -78,14 +79,12 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
 
 /** From the first gateway that can take one. */
 async function openSnapshot(endpoints: Endpoints): Promise<AsyncIterable<Uint8Array>> {
-  const errors: LatticeError[] = [];
-  for (const { http } of endpoints.gateways) {
+  const errors: unknown[] = [];
+  for (const at of endpoints.gateways) {
     try {
-      const response = await gatewayRequest(`${http}/v1/admin/snapshot`, { account: endpoints, body: {} });
-      if (response.ok) return response.body as AsyncIterable<Uint8Array>;
-      await answerOf(response, false);
+      return (await openAtGateways(endpoints, ADMIN.snapshot, { at })).body as AsyncIterable<Uint8Array>;
     } catch (error) {
-      errors.push(error instanceof LatticeError ? error : lost(http, false, error));
+      errors.push(error);
     }
   }
   throw errors.find((error) => codeOf(error) !== 'UNREACHABLE') ?? errors[0];

@@ -2,36 +2,22 @@ import { resolve } from 'node:path';
 import { z } from 'zod';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
+import { DELIVERY } from '../../../core/operations/delivery.ts';
 import { enteredIfHeard } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 
 const AUDITED_IDS_MAX = 100;
+
+type Gateway = Endpoints['gateways'][number];
+type Outcome = { stored: number; refused: { id: string; reason: string }[]; withoutStore: number };
 
 interface Options {
   data: string;
   json: boolean;
 }
 
-export const pageSchema = z.object({
-  total: z.number(),
-  letters: z.array(
-    z.object({
-      id: z.number(),
-      atMs: z.number(),
-      store: z.string(),
-      reason: z.string(),
-      measurement: z.string(),
-      tags: z.record(z.string(), z.string()),
-      record: z.unknown(),
-      /** Only for a message that the gateway rejected. */
-      code: z.string().optional(),
-      topic: z.string().optional(),
-      payloadBase64: z.string().optional(),
-    }),
-  ),
-});
 const outcomeSchema = z.object({
   stored: z.number().default(0),
   refused: z.array(z.object({ id: z.number(), reason: z.string() })).default([]),
@@ -42,10 +28,12 @@ const outcomeSchema = z.object({
 /** Prints the rejected messages and points, gateway by gateway. Throws UNREACHABLE. */
 export async function listDeadLetters({ data, json, limit }: Options & { limit: number }): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
-  const ids = endpoints.gateways.map(({ id }) => id);
-  const responses = await askEach(ids, (id) => askGateways(only(endpoints, id), `/dead-letters?limit=${limit}`));
-  const pages = [...responses].map(([gateway, page]) => ({ gateway, ...pageSchema.parse(page) }));
-  const exitCode = responses.size < ids.length ? EXIT.unreachable : EXIT.ok;
+  const { gateways } = endpoints;
+  const responses = await askEach(gateways, (at) =>
+    callGateways(endpoints, DELIVERY.deadLetters, { at, query: { limit } }),
+  );
+  const pages = [...responses].map(([gateway, page]) => ({ gateway, ...page }));
+  const exitCode = responses.size < gateways.length ? EXIT.unreachable : EXIT.ok;
   if (json) {
     printJson(pages);
     return exitCode;
@@ -70,7 +58,7 @@ export async function listDeadLetters({ data, json, limit }: Options & { limit: 
   return exitCode;
 }
 
-/** Has letters written again, or let go. Throws USAGE, UNREACHABLE. */
+/** Replays or discards dead letters. Throws USAGE, UNREACHABLE. */
 export async function actOnDeadLetters(
   act: 'replay' | 'discard',
   { data, json, ids, all }: Options & { ids: string[]; all: boolean },
@@ -78,12 +66,11 @@ export async function actOnDeadLetters(
   if (all === ids.length > 0) throw new LatticeError('USAGE', 'Specify either GATEWAY/NUMBER ids or --all.');
   const endpoints = loadEndpoints(resolve(data));
   const chosen = all ? new Map(endpoints.gateways.map(({ id }) => [id, 'all' as const])) : byGateway(ids, endpoints);
-  const sum = { stored: 0, refused: [] as { id: string; reason: string }[], withoutStore: 0, discarded: 0 };
+  const sum = { stored: 0, refused: [] as Outcome['refused'], withoutStore: 0, discarded: 0 };
   const details = all ? { ids: 'all' } : { ids: ids.slice(0, AUDITED_IDS_MAX), count: ids.length };
-  const responses = await enteredIfHeard(data, { act: `dead-letter.${act}`, details }, () =>
-    askEach([...chosen.keys()], (id) =>
-      askGateways(only(endpoints, id), `/dead-letters/${act}`, { ids: chosen.get(id) }),
-    ),
+  const gateways = endpoints.gateways.filter(({ id }) => chosen.has(id));
+  const responses = await enteredIfHeard(data, { act: DELIVERY[act].audit, details }, () =>
+    askEach(gateways, (at) => callGateways(endpoints, DELIVERY[act], { at, body: { ids: chosen.get(at.id) ?? [] } })),
   );
   for (const [gateway, answer] of responses) {
     const outcome = outcomeSchema.parse(answer);
@@ -99,28 +86,20 @@ export async function actOnDeadLetters(
 }
 
 /** The responses by gateway id. Skips an unreachable gateway with a warning; throws UNREACHABLE if all are. */
-async function askEach(ids: readonly string[], ask: (id: string) => Promise<unknown>): Promise<Map<string, unknown>> {
-  const responses = new Map<string, unknown>();
-  for (const id of ids) {
+async function askEach<T>(gateways: Gateway[], ask: (at: Gateway) => Promise<T>): Promise<Map<string, T>> {
+  const responses = new Map<string, T>();
+  for (const at of gateways) {
     try {
-      responses.set(id, await ask(id));
+      responses.set(at.id, await ask(at));
     } catch (error) {
-      if (codeOf(error) !== 'UNREACHABLE' || (id === ids.at(-1) && responses.size === 0)) throw error;
-      process.stderr.write(`UNREACHABLE: ${id} did not respond; its dead letters were skipped.\n`);
+      if (codeOf(error) !== 'UNREACHABLE' || (at === gateways.at(-1) && responses.size === 0)) throw error;
+      process.stderr.write(`UNREACHABLE: ${at.id} did not respond; its dead letters were skipped.\n`);
     }
   }
   return responses;
 }
 
-function replayText({
-  stored,
-  refused,
-  withoutStore,
-}: {
-  stored: number;
-  refused: { id: string; reason: string }[];
-  withoutStore: number;
-}): string {
+function replayText({ stored, refused, withoutStore }: Outcome): string {
   const lines = [`${count(stored)} stored.`];
   if (refused.length > 0) lines.push(`${count(refused.length)} rejected again:`);
   for (const { id, reason } of refused.slice(0, 20)) lines.push(`  ${id}  ${oneLine(reason, 240)}`);
@@ -128,11 +107,6 @@ function replayText({
   if (withoutStore > 0) lines.push(`${count(withoutStore)} belong to stores that are not configured any more.`);
   return `${lines.join('\n')}\n`;
 }
-
-const only = (endpoints: Endpoints, id: string): Endpoints => ({
-  ...endpoints,
-  gateways: endpoints.gateways.filter((gateway) => gateway.id === id),
-});
 
 function byGateway(ids: readonly string[], { gateways }: Endpoints): Map<string, number[]> {
   const chosen = new Map<string, number[]>();

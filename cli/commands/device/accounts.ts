@@ -1,10 +1,11 @@
-import { addDevice, firstIssue, nextIssue, removeDevice, rotateDevice } from '../../../core/accounts/index.ts';
+import { addDevice, type IssueOptions, removeDevice, rotateDevice } from '../../../core/accounts/index.ts';
 import type { Grants } from '../../../core/auth/index.ts';
 import type { Convention } from '../../../core/inputs/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
-import { type CertificateOptions, requestCertificate } from './certificate.ts';
+import { type CertificateOptions, type DeviceCertificate, requestCertificate } from './certificate.ts';
 import { writeCertificateFiles } from './certificate-files.ts';
 import { type DeviceCredentials, describeCredentials } from './credentials.ts';
 import { assertDevice } from './list.ts';
@@ -18,18 +19,9 @@ export function deviceAdd(
   const { kind } = options;
   const acl = validGrants(options, kind ? kindGrants(kind, device) : {});
   return AccountAdmin.run(options, async (admin) => {
-    admin.assertAvailable(device);
-    const { endpoints } = admin;
-    const issue = firstIssue(admin, device);
-    const certificate = await requestCertificate(options, endpoints, { device, issue });
-    const act = {
-      act: 'device.add',
-      details: { site: endpoints.site, device, ...auditedGrants(acl), ...audited(certificate) },
-    };
-    await entered(options.data, act, () =>
-      addDevice(admin, device, { issue, acl, certificate: certificate?.fingerprint }),
-    );
-    return credentials(admin, issue, `Added the device ${device}.${grantLines(acl)}`, { device, certificate, kind });
+    const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
+    const issued = await addDevice(admin, device, { acl, ...issueOptions(admin, device, options, entered, act) });
+    return credentials(admin, `Added the device ${device}.${grantLines(acl)}`, { device, kind, ...issued });
   });
 }
 
@@ -47,14 +39,10 @@ export function deviceRotate(
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     await assertDevice(admin, device);
-    const issue = nextIssue(admin, device);
-    const certificate = await requestCertificate(options, admin.endpoints, { device, issue });
-    const act = { act: 'device.rotate', details: { site: admin.endpoints.site, device, ...audited(certificate) } };
-    await entered(options.data, act, () =>
-      rotateDevice(admin, device, { issue, certificate: certificate?.fingerprint }),
-    );
-    const headline = `${device} has a new password${certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
-    return credentials(admin, issue, headline, { device, certificate });
+    const act = { act: DEVICES.rotate.audit, details: {} };
+    const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, entered, act));
+    const headline = `${device} has a new password${issued.certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
+    return credentials(admin, headline, { device, ...issued });
   });
 }
 
@@ -68,22 +56,31 @@ export function deviceRemove(
     // An interrupted removal can be repeated.
     if (admin.directory.records.get(device)?.role !== 'device') await assertDevice(admin, device);
     await confirmRemoval(device, options.yes);
-    await entered(options.data, { act: 'device.remove', details: { site, device } }, () => removeDevice(admin, device));
+    const act = { act: DEVICES.remove.audit, details: { site, device } };
+    await entered(options.data, act, () => removeDevice(admin, device));
     return { json: { site, device, isRemoved: true }, text: `Removed ${device}. Its history stays in the store.` };
   });
 }
 
-function audited(certificate: DeviceCredentials['certificate']): Record<string, string> {
-  return certificate === undefined ? {} : { certificateExpiresAt: certificate.expiresAt };
+function issueOptions(
+  { endpoints }: AccountAdmin,
+  device: string,
+  options: CertificateOptions,
+  entered: Entered,
+  { act, details }: Parameters<Entered>[1],
+): IssueOptions<DeviceCertificate> {
+  return {
+    audit: (more, action) => entered(options.data, { act, details: { ...more, ...details } }, action),
+    certify: (issue) => requestCertificate(options, endpoints, { device, issue }),
+  };
 }
 
 async function credentials(
   { endpoints, keys }: AccountAdmin,
-  issue: number,
   headline: string,
-  issued: Omit<DeviceCredentials, 'password'>,
+  issued: Omit<DeviceCredentials, 'password'> & { issue: number },
 ): Promise<{ json: unknown; text: string }> {
-  const { device, certificate } = issued;
+  const { device, issue, certificate } = issued;
   const password = await keys.devicePassword(device, issue);
   if (certificate?.files) await writeCertificateFiles(certificate.files, certificate);
   return describeCredentials(endpoints, headline, { ...issued, password });

@@ -1,12 +1,12 @@
 import { X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
-import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { fingerprintOf, generateKeys } from '../../../core/tls/index.ts';
 import { issueDeviceCertificate } from '../../../gateway/admin/device-certificates.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
+import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { type CertificateFiles, prepareCertificateFiles } from './certificate-files.ts';
 
@@ -53,7 +53,7 @@ export async function requestCertificate(
   const { publicKey, privateKey } = generateKeys();
   const request = { device, issue, publicKey, validDays: validDays ?? VALID_DAYS };
   const { cert } = isContext(data)
-    ? z.object({ cert: z.string() }).parse(await askGateways(endpoints, '/v1/admin/device-certificates', request))
+    ? await callGateways(endpoints, ADMIN.deviceCertificate, { body: request })
     : await issueDeviceCertificate(resolve(data), request, systemClock.wallMs());
   const expiresAt = new X509Certificate(cert).validToDate.toISOString();
   return { cert, key: privateKey, ca, fingerprint: fingerprintOf(cert), expiresAt, files };

@@ -1,14 +1,11 @@
 import { resolve } from 'node:path';
 import { assertName } from '../../../core/accounts/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { answerOf, gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { type DeviceLabel, deviceLabelSchema, deviceLabelsSchema } from '../../../core/protocol/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/index.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
-
-/** Labels need a quorum, and a list of devices should not wait for one. */
-const READ_TIMEOUT_MS = 3_000;
 
 export async function deviceSet(device: string, options: AccountOptions & DeviceLabel): Promise<number> {
   assertName(device);
@@ -17,8 +14,8 @@ export async function deviceSet(device: string, options: AccountOptions & Device
   const issue = deviceLabelSchema.safeParse({ label, location }).error?.issues[0];
   if (issue !== undefined) throw new LatticeError('USAGE', `--${issue.path.join()} ${issue.message}.`);
   const endpoints = loadEndpoints(resolve(options.data));
-  const response = await askGateways(endpoints, `/devices/${endpoints.site}/${device}/label`, { label, location });
-  const set = deviceLabelSchema.loose().parse(response);
+  const params = { site: endpoints.site, device };
+  const set = await callGateways(endpoints, DEVICES.label, { params, body: { label, location } });
   const text = `${device}\n  Label       ${set.label ?? '-'}\n  Location    ${set.location ?? '-'}`;
   process.stdout.write(`${options.json ? JSON.stringify(set) : text}\n`);
   return EXIT.ok;
@@ -29,10 +26,10 @@ export async function withLabels<T extends { device: string }>(
   endpoints: Endpoints,
   devices: Promise<T[]>,
 ): Promise<(T & DeviceLabel)[]> {
-  const requests = endpoints.gateways.map(async ({ http }) => {
-    const response = await gatewayRequest(`${http}/device-labels`, { account: endpoints, timeoutMs: READ_TIMEOUT_MS });
-    return new Map(deviceLabelsSchema.parse(await answerOf(response, false)).labels);
-  });
+  // Labels need a quorum, and a list of devices should not wait for one gateway after another.
+  const requests = endpoints.gateways.map(
+    async (at) => new Map((await callGateways(endpoints, DEVICES.labels, { at })).labels),
+  );
   const [list, labels] = await Promise.all([devices, Promise.any(requests).catch(() => undefined)]);
   if (labels === undefined)
     process.stderr.write('Labels and locations are not shown: they need a quorum of gateways.\n');

@@ -1,9 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { answerOf, gatewayRequest, lost } from '../../../core/gateway-client/index.ts';
+import { callGateways, findAtGateways } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
+import { DELIVERY } from '../../../core/operations/delivery.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
 import {
   MEASUREMENTS,
   meshTopic,
@@ -12,9 +14,9 @@ import {
   shardOf,
   shardPreference,
 } from '../../../core/protocol/index.ts';
-import { type Series, storeProbesSchema } from '../../../core/store-client/index.ts';
+import type { Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { gatewayDevice, gatewayStatus } from '../../clients/gateway-api.ts';
+import { gatewayStatus, type LiveDevice } from '../../clients/gateway-api.ts';
 import type { MeshShards } from '../../clients/mesh-shards.ts';
 import { connectToBroker } from '../../clients/mqtt.ts';
 import { queryStore } from '../../clients/store-query.ts';
@@ -225,19 +227,18 @@ class Probe {
   }
 
   async #isAtGateway(): Promise<boolean> {
-    const device = await gatewayDevice(this.#endpoints, this.#gateway, this.#device, this.#leftMs());
+    const params = { site: this.#endpoints.site, device: this.#device };
+    const call = { at: this.#gateway, params, timeoutMs: Math.min(this.#leftMs(), DEVICES.get.timeoutMs) };
+    const device = (await findAtGateways(this.#endpoints, DEVICES.get, call)) as LiveDevice | undefined;
     return device?.metrics['probe'] === this.#mark;
   }
 
   /** An external store is asked through the gateway, which has its credentials. */
   async #externalProbes(): Promise<{ marks: number[]; buckets: number }> {
     await delay(this.#clock, EXTERNAL_POLL_MS);
-    const url = `${this.#gateway.http}/v1/store/probes?${new URLSearchParams({ device: this.#device })}`;
     const timeoutMs = Math.max(this.#leftMs(), EXTERNAL_ANSWER_MS);
-    const response = await gatewayRequest(url, { account: this.#endpoints, timeoutMs }).catch((cause: unknown) => {
-      throw lost(url, false, cause);
-    });
-    return storeProbesSchema.parse(await answerOf(response, false));
+    const query = { device: this.#device };
+    return callGateways(this.#endpoints, DELIVERY.storeProbes, { at: this.#gateway, query, timeoutMs });
   }
 
   /** A write-only store cannot be asked; an empty backlog shows that it acknowledged the probe. */

@@ -1,31 +1,28 @@
 import { resolve } from 'node:path';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { callGateways, findAtGateways } from '../../../core/gateway-client/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { FLEET } from '../../../core/operations/desired-state.ts';
 import type { Settings } from '../../../gateway/devices/desired-config/index.ts';
 import type { FleetStatus, RolledOut } from '../../../gateway/devices/multi-site/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
 
 export interface FleetOptions {
   data: string;
   json: boolean;
-  /** The sites, or that of the data folder when left out. */
+  /** Default: the data folder's site. */
   site?: string[];
 }
 
-/**
- * Gives devices of several sites settings, at all of the sites or at none: `pairs` are device/setting and value, in turn. A value is JSON
- * where it can be read as such, else text; null takes the setting away. Throws USAGE, UNREACHABLE, TRANSACTION_ABORTED and as
- * the gateway says.
- */
+/** Changes settings at all of the sites or at none. `pairs` alternate DEVICE/SETTING and a value; null deletes the setting. */
 export async function fleetSet({ data, json, site }: FleetOptions, pairs: string[]): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
   const devices = settingsByDevice(pairs);
   const changes = (site ?? [endpoints.site]).flatMap((name) =>
     [...devices].map(([device, settings]) => ({ site: name, device, settings })),
   );
-  const rolledOut = (await ask(endpoints, '/changes', { changes })) as RolledOut;
+  const rolledOut = (await callGateways(endpoints, FLEET.change, { body: { changes } })) as RolledOut;
   const { pendingSites } = rolledOut;
   print(json, rolledOut, () => [
     ...rolledOut.devices.map((each) => `${each.site}/${each.device}: desired version ${each.version}.`),
@@ -34,12 +31,12 @@ export async function fleetSet({ data, json, site }: FleetOptions, pairs: string
   return EXIT.ok;
 }
 
-/** Prints what a device of each site is to do. Exit code 1 when nothing is desired of one of them. */
+/** Prints a device's desired settings at each site. Exit code 1 if one site has none. */
 export async function fleetGet({ data, json, site }: FleetOptions, device: string): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
   let code: number = EXIT.ok;
   for (const name of site ?? [endpoints.site]) {
-    const desired = await ask(endpoints, `/desired/${encodeURIComponent(name)}/${encodeURIComponent(device)}`);
+    const desired = await findAtGateways(endpoints, FLEET.desired, { params: { site: name, device } });
     if (desired === undefined) code = EXIT.failed;
     const told = desired === undefined ? 'no desired settings' : JSON.stringify(desired);
     print(json, { site: name, device, desired: desired ?? null }, () => [`${name}/${device}  ${told}`]);
@@ -47,9 +44,9 @@ export async function fleetGet({ data, json, site }: FleetOptions, device: strin
   return code;
 }
 
-/** Prints the sites and the changes that wait. Exit code 1 while a site cannot be reached or a change is in doubt. */
+/** Prints the sites and the pending changes. Exit code 1 while a site cannot be reached or a change is in doubt. */
 export async function fleetStatus({ data, json }: FleetOptions): Promise<number> {
-  const status = (await ask(loadEndpoints(resolve(data)), '/status')) as FleetStatus;
+  const status = (await callGateways(loadEndpoints(resolve(data)), FLEET.status)) as FleetStatus;
   const { sites, pending, decision } = status;
   print(json, status, () => [
     table(
@@ -82,9 +79,6 @@ function settingsByDevice(pairs: string[]): Map<string, Settings> {
   }
   return devices;
 }
-
-const ask = (endpoints: Endpoints, path: string, body?: object): Promise<unknown> =>
-  askGateways(endpoints, `/v1/fleet${path}`, body);
 
 function print(isJson: boolean, value: unknown, text: () => string[]): void {
   process.stdout.write(`${isJson ? JSON.stringify(value) : text().join('\n')}\n`);

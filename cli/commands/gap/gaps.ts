@@ -1,9 +1,10 @@
 import { resolve } from 'node:path';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { DELIVERY } from '../../../core/operations/delivery.ts';
 import type { DeliveryGap } from '../../../core/protocol/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
 import { enteredIfHeard } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 import { acceptStoreDamage } from '../../clients/store-damage.ts';
@@ -61,10 +62,10 @@ export async function acknowledgeGaps(
     ...(acknowledged.includes(DAMAGE_GAP.id) && { damage: [...nodeDamage(dataDir), ...storeProblems] }),
     ...(reason === undefined ? {} : { reason }),
   };
-  await enteredIfHeard(dataDir, { act: 'gap.ack', details }, async () => {
+  await enteredIfHeard(dataDir, { act: DELIVERY.acknowledgeGaps.audit, details }, async () => {
     const endpoints = loadEndpoints(dataDir);
-    for (const gateway of endpoints.gateways.filter(({ id }) => mesh.gateways.some((up) => up.id === id))) {
-      await askGateways({ ...endpoints, gateways: [gateway] }, '/gaps/acknowledge', { ids: all ? 'all' : ids });
+    for (const at of endpoints.gateways.filter(({ id }) => mesh.gateways.some((up) => up.id === id))) {
+      await callGateways(endpoints, DELIVERY.acknowledgeGaps, { at, body: { ids: all ? 'all' : ids } });
     }
     const isStoreDamage = acknowledged.includes(DAMAGE_GAP.id) && storeProblems.length > 0;
     if (isStoreDamage) await acceptStoreDamage(endpoints);

@@ -1,11 +1,12 @@
 import { resolve } from 'node:path';
 import { duration, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { hasPolicies } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { type JobsView, jobsViewSchema } from '../../../gateway/jobs/scheduler/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
 import { engineAdvice, leftToEngine } from '../../clients/external-store.ts';
 import { printJson } from '../../clients/site.ts';
 
@@ -29,16 +30,15 @@ export async function listJobs({ data, json }: Options): Promise<number> {
   return view.jobs.some(({ last }) => last?.outcome === 'failed') ? EXIT.failed : EXIT.ok;
 }
 
-/** Has the leader run a job, and tells how it went. Throws UNREACHABLE, COORDINATION_UNAVAILABLE, and what the leader says. */
+/** Runs a job at the leader and prints its result. Throws UNREACHABLE, COORDINATION_UNAVAILABLE and the leader's errors. */
 export async function runJob({ data, json, name, timeoutS }: Options & { name: string; timeoutS: number }) {
   const endpoints = loadEndpoints(resolve(data));
   const engineJob = engineJobs(endpoints).find((job) => job === name);
   if (engineJob !== undefined) throw leftToEngine(endpoints.store, engineJob);
   const { leader } = await readJobs(endpoints);
-  const gateways = endpoints.gateways.filter(({ id }) => id === leader);
-  if (gateways.length === 0) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The gateways have no leader.');
-  const path = `/jobs/${encodeURIComponent(name)}/run`;
-  const { startedAtMs } = (await askGateways({ ...endpoints, gateways }, path, {})) as { startedAtMs: number };
+  const at = endpoints.gateways.find(({ id }) => id === leader);
+  if (at === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The gateways have no leader.');
+  const { startedAtMs } = await callGateways(endpoints, GATEWAY.runJob, { at, params: { name } });
   const last = await endOf(endpoints, { name, startedAtMs, leader, timeoutMs: timeoutS * 1_000 });
   if (json) printJson({ name, ...last });
   else process.stdout.write(`${name} ${last.outcome} after ${duration(last.durationMs)}: ${last.detail ?? 'done'}\n`);
@@ -64,10 +64,8 @@ function engineJobs({ store }: Endpoints): ('rollups' | 'retention')[] {
   return hasPolicies({ driver: store.driver ?? 'embedded', bucket: store.bucket }) ? [] : ['rollups', 'retention'];
 }
 
-async function readJobs(endpoints: Endpoints): Promise<JobsView> {
-  const { data } = jobsViewSchema.safeParse(await askGateways(endpoints, '/jobs'));
-  if (data === undefined) throw new LatticeError('UNREACHABLE', 'The gateways sent an invalid response.');
-  return data;
+function readJobs(endpoints: Endpoints): Promise<JobsView> {
+  return callGateways(endpoints, { ...GATEWAY.jobs, response: jobsViewSchema });
 }
 
 interface Begun {

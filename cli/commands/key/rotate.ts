@@ -1,9 +1,10 @@
 import { resolve } from 'node:path';
 import { EXIT } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
-import { type KeySummary, keySummarySchema, summarizeKeys } from '../../../gateway/admin/key-status.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
+import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
+import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { enteredIfHeard } from '../../clients/audit-log.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { printJson } from '../../clients/site.ts';
@@ -20,26 +21,26 @@ const POLL_MS = 500;
 
 export function rotateKey(options: Options & { grace: number }): Promise<number> {
   const graceMs = options.grace;
-  return changeKeys(options, 'rotate', { graceMs }, (keys) => rotatedKeys(keys, clock.wallMs(), graceMs));
+  return changeKeys(options, ADMIN.rotateKey, { graceMs }, (keys) => rotatedKeys(keys, clock.wallMs(), graceMs));
 }
 
 export function endGrace(options: Options): Promise<number> {
-  return changeKeys(options, 'end-grace', {}, withoutGrace);
+  return changeKeys(options, ADMIN.endGrace, {}, withoutGrace);
 }
 
 /** Exit code 1 if a node that was online has not applied the change in time. */
 async function changeKeys(
   { data, json }: Options,
-  action: string,
+  op: typeof ADMIN.rotateKey | typeof ADMIN.endGrace,
   details: Record<string, number>,
   change: (keys: MeshKeys) => MeshKeys,
 ): Promise<number> {
   const dataDir = resolve(data);
   const endpoints = loadEndpoints(dataDir);
   const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
-  const summary: KeySummary = await enteredIfHeard(data, { act: `key.${action}`, details }, async () =>
+  const summary = await enteredIfHeard(data, { act: op.audit, details }, async () =>
     isContext(dataDir)
-      ? keySummarySchema.parse(await askGateways(endpoints, `/v1/admin/key/${action}`, details))
+      ? callGateways(endpoints, op, { body: details as { graceMs: number } })
       : summarizeKeys(await updateKeys(dataDir, change), clock.wallMs()),
   );
   const isLate = ({ name }: { name: string }): boolean => online.some((each) => each.name === name);

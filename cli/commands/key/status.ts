@@ -1,7 +1,7 @@
 import { oneLine, table } from '../../../core/command/output.ts';
-import { type KeySummary, keyStatusSchema } from '../../../gateway/admin/key-status.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { ADMIN, type KeySummary } from '../../../gateway/admin/operations.ts';
 import { AccountAdmin, type AccountOptions } from '../../clients/account-admin.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
 import { devicesOf } from '../device/list.ts';
 import { keyHolders } from './holders.ts';
 
@@ -16,7 +16,7 @@ const STATES = { old: 'logs in with an old password', unseen: 'no login since th
 export function keyStatus(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const { endpoints } = admin;
-    const { logins, ...summary } = keyStatusSchema.parse(await askGateways(endpoints, '/v1/admin/key'));
+    const { logins, ...summary } = await callGateways(endpoints, ADMIN.keyStatus);
     const holders = await keyHolders(endpoints);
     const pending = holders.filter(({ keyState }) => keyState !== summary.keyState).map(({ name }) => name);
     const { moved, devices } = await sortDevices(admin, summary, new Map(logins));

@@ -1,20 +1,17 @@
-import { resolve } from 'node:path';
 import { duration, table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { EXIT } from '../../../core/errors/index.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
 import { type Answer, GROUPS, parseQuery, type Query, type Row } from '../../../gateway/analytics/queries/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
 
-/** Asks any gateway about the whole fleet, and prints the answer and how fresh it is. Throws QUERY_INVALID and UNREACHABLE. */
+/** Runs a fleet query, and prints the result and how fresh it is. Throws QUERY_INVALID and UNREACHABLE. */
 export async function query(options: { data: string; json: boolean }, words: string[]): Promise<number> {
   const text = words.join(' ');
-  // What is no question is told without a mesh, too.
+  // A syntax error is reported even while the site is down.
   const asked = parseQuery(text);
-  const answer = await askGateways(loadEndpoints(resolve(options.data)), `/query?q=${encodeURIComponent(text)}`);
-  if (answer === undefined)
-    throw new LatticeError('UNREACHABLE', 'The gateways do not support queries; check their version.');
+  const answer = await callSite(options, GATEWAY.query, { query: { q: text } });
   if (options.json) printJson(answer);
   else process.stdout.write(`${answerText(answer as Answer, asked)}\n`);
   return EXIT.ok;

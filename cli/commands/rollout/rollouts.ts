@@ -2,10 +2,11 @@ import { resolve } from 'node:path';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { ROLLOUTS } from '../../../core/operations/updates.ts';
 import type { RolloutView } from '../../../gateway/devices/rollouts/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
-import { entered } from '../../clients/audit-log.ts';
-import { openSite, printJson } from '../../clients/site.ts';
+import { callAudited } from '../../clients/audit-log.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { printJson } from '../../clients/site.ts';
 import { partsOf } from '../artifact/artifacts.ts';
 
 interface Options {
@@ -24,12 +25,12 @@ export interface StartOptions extends Options {
   patienceS: number;
 }
 
-/** Throws ARTIFACT_UNKNOWN, ROLLOUT_BUSY, UNREACHABLE and as the gateway says. */
+/** Throws ARTIFACT_UNKNOWN, ROLLOUT_BUSY, UNREACHABLE and the gateway's errors. */
 export async function startRollout(options: StartOptions): Promise<number> {
   const { data, json, device = ['*'], first = [], waves, failingMax, patienceS } = options;
   const sites = options.site ?? [loadEndpoints(resolve(data)).site];
   const at = (names: string[]): string[] => sites.flatMap((site) => names.map((name) => `${site}/${name}`));
-  const request = {
+  const body = {
     ...partsOf(options.artifact),
     devices: at(device),
     first: at(first),
@@ -37,13 +38,13 @@ export async function startRollout(options: StartOptions): Promise<number> {
     failingMax: failingMax / 100,
     patienceMs: patienceS * 1_000,
   };
-  print(json, await change({ data, json }, 'rollout.start', '', request));
+  print(json, (await callAudited(options, ROLLOUTS.start, { body }, body)) as RolloutView);
   return EXIT.ok;
 }
 
-/** Exit code 1 when one of those that are shown was halted. Throws ROLLOUT_UNKNOWN, UNREACHABLE. */
+/** Exit code 1 if a listed rollout was halted. Throws ROLLOUT_UNKNOWN, UNREACHABLE. */
 export async function showRollouts({ data, json, id }: Options & { id?: string }): Promise<number> {
-  const all = ((await askGateways(loadEndpoints(resolve(data)), '/rollouts')) ?? []) as RolloutView[];
+  const all = (await callSite({ data }, ROLLOUTS.list)) as RolloutView[];
   const isShown = (one: RolloutView): boolean =>
     id === undefined ? one === all.at(-1) || !['done', 'halted'].includes(one.phase) : one.id === id;
   const shown = all.filter(isShown);
@@ -54,20 +55,9 @@ export async function showRollouts({ data, json, id }: Options & { id?: string }
 }
 
 export async function changeRollout(options: Options & { id: string; change: 'halt' | 'resume' }): Promise<number> {
-  const path = `/${encodeURIComponent(options.id)}/${options.change}`;
-  print(options.json, await change(options, `rollout.${options.change}`, path, { id: options.id }));
+  const params = { id: options.id };
+  print(options.json, (await callAudited(options, ROLLOUTS[options.change], { params }, params)) as RolloutView);
   return EXIT.ok;
-}
-
-/** Entered in the ledger before it is done. */
-async function change({ data, json }: Options, act: string, path: string, body: object): Promise<RolloutView> {
-  const site = openSite({ data, json });
-  const endpoints = loadEndpoints(site.dataDir);
-  const done = await entered(site, { act, details: { ...body } }, () =>
-    askGateways(endpoints, `/rollouts${path}`, body),
-  );
-  if (done !== undefined) return done as RolloutView;
-  throw new LatticeError('ROLLOUT_UNKNOWN', 'Rollouts need `agreement` in the gateway configuration.');
 }
 
 function print(json: boolean, view: RolloutView): void {

@@ -3,33 +3,35 @@ import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { meshTopic, type ShadowDocument, shadowDocumentSchema } from '../../../core/protocol/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import { connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
 
 export interface ShadowOptions {
   data: string;
   json: boolean;
-  /** That of the data folder when left out. */
+  /** Default: the data folder's site. */
   site?: string;
 }
 
 /** Exit code 1 when there is no shadow, or a conflict in it. */
 export async function shadowGet(options: ShadowOptions, device: string): Promise<number> {
-  const found = await ask(options, device);
+  const found = await callSite(options, SHADOWS.get, ofDevice(options, device));
   print(options, found);
   return found.conflicts === undefined ? EXIT.ok : EXIT.failed;
 }
 
-/** `pairs` are settings and values, in turn. Throws USAGE, UNREACHABLE and as the gateway says. */
+/** `pairs` alternate settings and values. Throws USAGE, UNREACHABLE and the gateway's errors. */
 export async function shadowSet(options: ShadowOptions, device: string, pairs: string[]): Promise<number> {
   if (pairs.length % 2 !== 0) throw new LatticeError('USAGE', 'Settings and values come in pairs: SETTING VALUE.');
-  const desired: [string, unknown][] = [];
+  const desired: [string, ReturnType<typeof parsedValue>][] = [];
   for (let at = 0; at < pairs.length; at += 2)
     desired.push([pairs[at] as string, parsedValue(pairs[at + 1] as string)]);
-  print(options, await ask(options, device, '', { state: { desired: Object.fromEntries(desired) } }));
+  const body = { state: { desired: Object.fromEntries(desired) } };
+  print(options, await callSite(options, SHADOWS.update, { ...ofDevice(options, device), body }));
   return EXIT.ok;
 }
 
@@ -38,7 +40,8 @@ export async function shadowSettle(
   device: string,
   { setting, value }: { setting: string; value: string },
 ): Promise<number> {
-  print(options, await ask(options, device, '/settle', { setting, value: parsedValue(value) }));
+  const body = { setting, value: parsedValue(value) };
+  print(options, await callSite(options, SHADOWS.settle, { ...ofDevice(options, device), body }));
   return EXIT.ok;
 }
 
@@ -63,10 +66,8 @@ export async function shadowWatch(options: ShadowOptions, device: string): Promi
   return EXIT.ok;
 }
 
-async function ask({ data, site }: ShadowOptions, device: string, path = '', body?: object): Promise<ShadowDocument> {
-  const endpoints: Endpoints = loadEndpoints(resolve(data));
-  const names = [site ?? endpoints.site, device].map(encodeURIComponent).join('/');
-  return shadowDocumentSchema.parse(await askGateways(endpoints, `/devices/${names}/shadow${path}`, body));
+function ofDevice({ data, site = loadEndpoints(resolve(data)).site }: ShadowOptions, device: string) {
+  return { params: { site, device } };
 }
 
 function print({ json }: ShadowOptions, document: ShadowDocument): void {

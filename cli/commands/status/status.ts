@@ -2,7 +2,9 @@ import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, type StoreEndpoint, storeTitle } from '../../../core/local-mesh/index.ts';
+import { DELIVERY } from '../../../core/operations/delivery.ts';
 import {
   type BrokerHealth,
   type GatewayStatus,
@@ -16,9 +18,8 @@ import {
   meshFilter,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
-import { type Series, storeCountSchema } from '../../../core/store-client/index.ts';
+import type { Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { refusedQueries } from '../../clients/refused-queries.ts';
@@ -211,7 +212,7 @@ async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
 async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promise<StoreAnswer> {
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
   try {
-    const answer = storeCountSchema.parse(await askGateways({ ...endpoints, gateways }, '/v1/store/count'));
+    const answer = await callGateways({ ...endpoints, gateways }, DELIVERY.storeCount);
     return {
       storeCount: answer.numbered,
       storePoints: answer.points,

@@ -1,9 +1,10 @@
 import { printWarning } from '../../../core/data-files/index.ts';
 import { codeOf } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { policyDurationMs, quoteIdentifier, type Series } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { askGateways } from '../../clients/ask-gateways.ts';
 import type { StoreRemote } from './remote.ts';
 
 const ATTEMPTS = 10;
@@ -17,8 +18,8 @@ export async function startExternalRollups(dataDir: string): Promise<void> {
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     // Only the leader accepts it.
     const codes = await Promise.all(
-      endpoints.gateways.map((gateway) =>
-        askGateways({ ...endpoints, gateways: [gateway] }, '/jobs/rollups/run', {}).then(() => undefined, codeOf),
+      endpoints.gateways.map((at) =>
+        callGateways(endpoints, GATEWAY.runJob, { at, params: { name: 'rollups' } }).then(() => undefined, codeOf),
       ),
     );
     if (codes.includes(undefined) || codes.includes('JOB_UNKNOWN')) return;

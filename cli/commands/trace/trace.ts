@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { answerOf, gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { deviceId, type TracedMessage, type TraceView, traceViewSchema } from '../../../core/protocol/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { deviceId, type TracedMessage, type TraceView } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { gatewayDevices } from '../../clients/gateway-api.ts';
@@ -99,26 +100,8 @@ function summaryText(
 /** Returns a function that starts, renews or ends one trace, at whichever gateway responds. */
 function poller(endpoints: Endpoints, device: string): (end?: boolean) => Promise<TraceView> {
   const id = randomUUID();
-  const gateways = [...endpoints.gateways];
-  return async (end = false) => {
-    let fault = new LatticeError('UNREACHABLE', 'No gateway responded.');
-    for (const gateway of [...gateways]) {
-      try {
-        const url = `${gateway.http}/devices/${endpoints.site}/${device}/trace`;
-        const response = await gatewayRequest(url, {
-          account: endpoints,
-          body: { id, end },
-          timeoutMs: REQUEST_TIMEOUT_MS,
-        });
-        return traceViewSchema.parse(await answerOf(response, false));
-      } catch (error) {
-        if (error instanceof LatticeError && error.code !== 'UNREACHABLE') throw error;
-        if (error instanceof LatticeError) fault = error;
-        gateways.push(...gateways.splice(gateways.indexOf(gateway), 1));
-      }
-    }
-    throw fault;
-  };
+  const call = { params: { site: endpoints.site, device }, timeoutMs: REQUEST_TIMEOUT_MS };
+  return (end = false) => callGateways(endpoints, DEVICES.trace, { ...call, body: { id, end } });
 }
 
 async function similarNames(endpoints: Endpoints, name: string): Promise<string[]> {

@@ -1,5 +1,6 @@
-import { gatewayRequest } from '../../../core/gateway-client/index.ts';
-import { type GatewayStatus, gatewayStatusSchema } from '../../../core/protocol/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
+import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { StoreReader } from './store.ts';
 
@@ -7,7 +8,7 @@ const POLL_MS = 2_000;
 const STATUS_TIMEOUT_MS = 1_500;
 
 export interface PollerEvents {
-  /** undefined: the gateway did not answer, or not with a status. */
+  /** `status` is undefined if the gateway sent no valid one. */
   gateway(id: string, status: GatewayStatus | undefined): void;
   store(up: boolean, roundTripMs: number | null): void;
   storeDamage(problems: string[]): void;
@@ -21,7 +22,7 @@ interface PollerOptions {
   events: PollerEvents;
 }
 
-/** Asks every gateway for its status and the store for a sign of life. A status costs each gateway a request to every broker. */
+/** Polls every gateway's status and pings the store. A status costs each gateway a request to every broker. */
 export class Poller {
   readonly #options: PollerOptions;
   readonly #aborter = new AbortController();
@@ -68,16 +69,9 @@ export class Poller {
   }
 
   async #pollGateway({ id, http }: { id: string; http: string }): Promise<void> {
-    const status = await this.#status(http).catch(() => undefined);
+    const account = { username: 'console', password: this.#options.password, gateways: [{ http }] };
+    const limits = { timeoutMs: STATUS_TIMEOUT_MS, signal: this.#aborter.signal };
+    const status = await callGateways(account, GATEWAY.status, limits).catch(() => undefined);
     if (!this.#aborter.signal.aborted) this.#options.events.gateway(id, status);
-  }
-
-  async #status(http: string): Promise<GatewayStatus> {
-    const response = await gatewayRequest(new URL('/status', http), {
-      account: { username: 'console', password: this.#options.password },
-      timeoutMs: STATUS_TIMEOUT_MS,
-      signal: this.#aborter.signal,
-    });
-    return gatewayStatusSchema.parse(await response.json());
   }
 }

@@ -3,7 +3,8 @@ import type { ReadableStream } from 'node:stream/web';
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
-import { consoleRoute } from '../../../core/gateway-client/index.ts';
+import { errorSchema } from '../../../core/gateway-client/index.ts';
+import { isForConsole } from '../../../core/operations/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { ApiFault } from '../model/types.ts';
 import { delegationOf } from './login.ts';
@@ -13,12 +14,7 @@ const BODY_BYTES_MAX = 64 * 1024;
 /** Requests in flight; further ones are refused. */
 const IN_FLIGHT_MAX = 128;
 
-const gatewayFault = z.object({
-  code: z.string().optional(),
-  what: z.string().optional(),
-  detail: z.string().optional(),
-  message: z.string().optional(),
-});
+const gatewayFault = errorSchema.extend({ message: z.string() }).partial();
 
 /** Forwards `/api/gateway/ROUTE` to a gateway as the logged-in user. The gateway checks the role and writes the audit entry. */
 export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPluginAsync {
@@ -34,7 +30,7 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
         const { method } = request;
         const target = new URL(request.url, 'http://console');
         const path = target.pathname.slice(PREFIX.length);
-        if (!target.pathname.startsWith(PREFIX) || consoleRoute(method, path) === undefined) {
+        if (!target.pathname.startsWith(PREFIX) || !isForConsole(method, path)) {
           throw new LatticeError('REFUSED_FOR_SAFETY', 'This operation is not available through the console.');
         }
         if (reply.raw.destroyed) return reply.hijack();
@@ -49,10 +45,8 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
         const gateway = target.searchParams.get('gateway') ?? undefined;
         target.searchParams.delete('gateway');
         try {
-          const response = await gateways.send({
-            ...{ user: delegationOf(request), method, url: path + target.search, gateway },
-            ...{ body: request.body as Buffer | undefined, signal: closed.signal },
-          });
+          const [user, url, body] = [delegationOf(request), path + target.search, request.body as Buffer | undefined];
+          const response = await gateways.send({ user, method, url, gateway, body, signal: closed.signal });
           // A 401 would tell the page that its own session has ended.
           if (!response.ok)
             return reply.code(response.status === 401 ? 502 : response.status).send(await faultOf(response));

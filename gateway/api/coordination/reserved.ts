@@ -1,12 +1,12 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { KeyRange, Transaction } from '../../cluster/coordination/index.ts';
 
-/** The mesh's own keys: the ledger, disks, jobs, the configuration of the fleet, transactions. */
+/** Internal keys: the audit log, disks, jobs, desired configuration and transactions. */
 const RESERVED_PREFIX = 'lattice/';
-/** The first key behind them: '0' follows '/'. */
+/** The end of that range: '0' follows '/'. */
 const RESERVED_END = 'lattice0';
 
-/** Throws KEY_RESERVED when a transaction may change what is the mesh's own. */
+/** Throws KEY_RESERVED if a transaction could change an internal key. */
 export function checkNotReserved({ success, failure }: Transaction): void {
   for (const operation of [...success, ...failure]) {
     if (operation.op === 'get') continue;

@@ -3,9 +3,9 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { HEARTBEAT_MS, type WatchLine } from '../../cluster/coordination/drivers/http/index.ts';
 import type { Coordinator, KeyRange } from '../../cluster/coordination/index.ts';
-import { describeError } from './responses.ts';
+import { describeError } from '../errors.ts';
 
-/** Values as NDJSON. What is not read is not asked for. */
+/** Values as NDJSON, pulled only as fast as the client reads. */
 export function ndjson(values: AsyncIterable<unknown>): Readable {
   return Readable.from(lines(values), { objectMode: false });
 }
@@ -15,8 +15,8 @@ async function* lines(values: AsyncIterable<unknown>): AsyncGenerator<string> {
 }
 
 /**
- * A watch as lines, until the signal aborts. It ends with an error line, also when this gateway has no leader: it would hear of
- * nothing, and another gateway may.
+ * A watch as lines, until the signal aborts. It ends with an error line if this gateway loses its leader, since it would then miss
+ * changes that another gateway may see.
  */
 export async function* watchLines(
   coordinator: Coordinator,
@@ -27,12 +27,12 @@ export async function* watchLines(
   const ended = new AbortController();
   const any = AbortSignal.any([signal, ended.signal]);
   try {
-    // What was acknowledged anywhere before is before the watch.
+    // A linearizable read, so that the watch starts after every acknowledged change.
     const first = fromRevision ?? (await coordinator.range({ key: ' ' }, { signal: any })).revision + 1;
     const batches = coordinator.watch(range, { fromRevision: first, signal: any })[Symbol.asyncIterator]();
     yield { type: 'watching', fromRevision: first };
     let next = batches.next();
-    // Somebody always hears of its failure, also while the consumer is slow.
+    // Avoids an unhandled rejection while the consumer is slow.
     next.catch(() => {});
     while (!signal.aborted) {
       const tick = new AbortController();

@@ -128,7 +128,12 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
   const { group, clock, author, appendTimeoutMs = APPEND_TIMEOUT_MS } = options;
   const { compare = [], operations = [] } = guarded;
   const deadlineMs = clock.monotonicMs() + appendTimeoutMs;
+  const enrolAndRetry = async (): Promise<Audited> => {
+    await author.enrol?.();
+    return append({ ...options, author: { ...author, enrol: undefined } }, act, guarded);
+  };
   let head = await group.get(HEAD_KEY, { timeoutMs: appendTimeoutMs });
+  if (head === undefined && author.enrol) return enrolAndRetry();
   for (;;) {
     const entry = nextEntry(head, act, author, clock);
     const transaction: Transaction = {
@@ -159,6 +164,7 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
       return { succeeded: true, entry, revision: standing!.modRevision, results: [] };
     }
     if (foundAt(results, 1)?.value !== author.key.publicKey || foundAt(results, 4) !== undefined) {
+      if (author.enrol) return enrolAndRetry();
       throw new LatticeError('COORDINATION_REJECTED', `${author.name} is not an audit log author with that key.`);
     }
     const headNow = foundAt(results, 0);

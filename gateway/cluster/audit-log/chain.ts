@@ -25,6 +25,8 @@ import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
 export interface AuditAuthor {
   name: string;
   key: SigningKey;
+  /** Enrols this author. An append calls it if the log does not know the author yet, as just after a site's first start. */
+  enrol?: (() => Promise<void>) | undefined;
 }
 
 const headSchema = z.object({ sequence: z.number().int().positive(), hash: z.string() });

@@ -2,6 +2,7 @@ import { hkdfSync } from 'node:crypto';
 import { type SigningKey, type SiteKeyRing, signingKeyOfSeed } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type AuditLogOptions, addAuditAuthor, auditedTransaction, beginAuditLog } from './append.ts';
+import type { AuditAuthor } from './chain.ts';
 import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';
 
 /** The author that initialises the log and enrols other authors. */
@@ -38,6 +39,15 @@ export async function enrolAuthor(
   }
   if ((await group.get(authorKey(ROOT_AUTHOR)))?.value !== options.author.key.publicKey) await beginAuditLog(options);
   await addAuditAuthor(options, name, key.publicKey);
+}
+
+/** The author, able to enrol itself with the site's keys. */
+export function selfEnrolling(
+  log: Omit<AuditLogOptions, 'author'>,
+  keys: SiteKeyRing,
+  author: AuditAuthor,
+): AuditAuthor {
+  return { ...author, enrol: () => replaceAuditRoot(log, keys).then(() => enrolAuthor(log, keys.siteKey, author)) };
 }
 
 /**

@@ -1,5 +1,6 @@
-import { askGateways } from '../../../cli/clients/ask-gateways.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertRuleRequest } from '../../../core/protocol/index.ts';
 import { type Figure, median, rounded } from '../figures.ts';
 
@@ -16,7 +17,7 @@ export async function addRules(endpoints: Endpoints, count: number, devices: rea
       when: at % 100 === 99 ? 'silent' : `${condition} ${condition.endsWith('>') ? 100 + at : -at}`,
       device: [name, name, `${name.slice(0, -1)}*`, '*'][at % 4],
     };
-    await askGateways(endpoints, '/alerts/rules', rule);
+    await callGateways(endpoints, ALERTS.add, { body: rule });
   }
 }
 

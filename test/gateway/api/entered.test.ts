@@ -14,12 +14,13 @@ const authors = new Map<string, AuditAuthor>();
 let site: HttpSite;
 beforeAll(async () => {
   site = await HttpSite.start(3, undefined, async ({ name }) => {
-    const author = { name, key: createSigningKey() };
+    // Nobody is enrolled and the log does not exist yet, as just after a site's first start.
+    const enrol = () =>
+      enrolAuthor({ group: site.raft.member(name).coordinator, clock: systemClock }, SITE_KEY, author);
+    const author: AuditAuthor = { name, key: createSigningKey(), enrol };
     authors.set(name, author);
     return { author };
   });
-  const group = site.raft.member('gateway-1').coordinator;
-  for (const author of authors.values()) await enrolAuthor({ group, clock: systemClock }, SITE_KEY, author);
 });
 afterAll(() => site?.stop());
 
@@ -38,9 +39,9 @@ async function transfer(name: string, headers: Record<string, string> = {}): Pro
 
 async function acts(): Promise<unknown[]> {
   const entries: unknown[] = [];
-  for await (const line of auditLogLines(site.raft.member('gateway-1').coordinator, 5)) {
+  for await (const line of auditLogLines(site.raft.member('gateway-1').coordinator)) {
     const { author, act, details } = JSON.parse(line);
-    entries.push([author, act, details]);
+    if (author !== 'site') entries.push([author, act, details]);
   }
   return entries;
 }

@@ -49,7 +49,13 @@ beforeEach(async () => {
       return { ...status, devices: statusesAsked, uptimeS: statusesAsked, shards: Array(statusesAsked).fill(1) };
     },
     health: () => ({ id: status.id, brokerUp: status.brokerUp, storeUp: status.storeUp, ...health }),
-    gaps: { gaps: async () => [], acknowledgeGaps: async (ids) => [...ids] },
+    delivery: {
+      letters: { list: async () => [], size: 0 },
+      replayLetters: async () => ({ stored: 0, refused: [], withoutStore: 0 }),
+      discardLetters: async () => 0,
+      gaps: async () => [],
+      acknowledgeGaps: async (ids) => [...ids],
+    },
     devices: () => [{ site: 'home', device: 'd', availability: 'online', meta: undefined, lastSeenMs: 9, metrics: {} }],
     timestampOf: () => 7,
     device: () => undefined,

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../core/time/index.ts';
-import { coordinationRoutes } from '../../../gateway/api/coordination/index.ts';
+import { coordinationRoutes } from '../../../gateway/api/coordination/routes.ts';
 import type { Agreement } from '../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../support/eventually.ts';
 
@@ -24,9 +24,11 @@ it('keeps no place for those who went before their watch began', async () => {
     waiting++;
     return checked.promise;
   });
-  await app.register(coordinationRoutes({ agreement: { coordinator } as unknown as Agreement, clock: systemClock }));
+  await app.register(coordinationRoutes({ agreement: { coordinator } as unknown as Agreement, clock: systemClock }), {
+    prefix: '/v1/coordination',
+  });
   await app.listen({ host: '127.0.0.1', port: 0 });
-  const url = `http://127.0.0.1:${(app.server.address() as AddressInfo).port}/watch?key=a`;
+  const url = `http://127.0.0.1:${(app.server.address() as AddressInfo).port}/v1/coordination/watch?key=a`;
 
   const gone = Array.from({ length: WATCHES }, () => get(url, { agent: false }).on('error', () => {}));
   await eventually(() => expect(waiting).toBe(WATCHES));

@@ -1,6 +1,5 @@
-import { tryParseJson } from '../../../../../core/bytes/index.ts';
-import { ERROR_CODES, type ErrorCode, errnoOf, LatticeError, messageOf } from '../../../../../core/errors/index.ts';
-import { errorSchema } from './wire.ts';
+import { fetchFaultOf, LatticeError } from '../../../../../core/errors/index.ts';
+import { errorOf, neverSent } from '../../../../../core/gateway-client/index.ts';
 
 /**
  * Why an attempt came to nothing. `undone`: nothing was changed, and another gateway may do better. `unknown`: it may have been
@@ -11,23 +10,10 @@ export interface Fault {
   error: LatticeError;
 }
 
-/** The connection was never made. */
-const NEVER_SENT: ReadonlySet<string | undefined> = new Set([
-  'ECONNREFUSED',
-  'EHOSTUNREACH',
-  'ENETUNREACH',
-  'ENOTFOUND',
-  'EAI_AGAIN',
-  'UND_ERR_CONNECT_TIMEOUT',
-]);
-
-/** What fetch rejected with. */
+/** Classifies a rejection of `fetch`. */
 export function transportFault(thrown: unknown, base: string): Fault {
-  const cause = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown;
-  // Several addresses of a host were tried: all of them failed, so one of the reasons will do.
-  const first = cause instanceof AggregateError ? cause.errors[0] : cause;
-  const detail = `${base}: ${messageOf(first) || (errnoOf(first) ?? 'no response')}.`;
-  if (NEVER_SENT.has(errnoOf(first))) {
+  const detail = `${base}: ${fetchFaultOf(thrown)}.`;
+  if (neverSent(thrown)) {
     return { outcome: 'undone', error: new LatticeError('COORDINATION_UNAVAILABLE', detail, { cause: thrown }) };
   }
   return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail, { cause: thrown }) };
@@ -49,13 +35,4 @@ export function answerFault(status: number, text: string, base: string): Fault {
   }
   if (error.code === 'COORDINATION_UNAVAILABLE') return { outcome: 'undone', error };
   return { outcome: error.code === 'COORDINATION_TIMEOUT' ? 'unknown' : 'refused', error };
-}
-
-/** The error that a gateway describes; undefined when it describes none. */
-export function errorOf(described: unknown): LatticeError | undefined {
-  const json = typeof described === 'string' ? tryParseJson(described) : described;
-  const { data } = errorSchema.safeParse(json);
-  if (data === undefined || !Object.hasOwn(ERROR_CODES, data.code)) return undefined;
-  const code = data.code as ErrorCode;
-  return new LatticeError(code, data.detail ?? ERROR_CODES[code].what);
 }

@@ -1,8 +1,8 @@
 import { LatticeError } from '../../../../../core/errors/index.ts';
+import { errorOf } from '../../../../../core/gateway-client/index.ts';
 import { backoffMs, delay } from '../../../../../core/time/index.ts';
 import type { KeyRange, WatchBatch } from '../../types.ts';
 import { type GatewaysCaller, RETRY_BACKOFF } from './caller.ts';
-import { errorOf } from './faults.ts';
 import { HEARTBEAT_MS, rangeQuery, type WatchLine, watchLineSchema } from './wire.ts';
 
 /** Fail over when a gateway has been silent this long. */

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { errorSchema } from '../../../../../core/gateway-client/index.ts';
 import { agreementStatusSchema } from '../../../../../core/protocol/index.ts';
 import type { KeyRange, KeyValue, WatchEvent } from '../../types.ts';
 
@@ -54,9 +55,6 @@ export const statusAnswerSchema = agreementStatusSchema.extend({ compactedRevisi
 export type StatusAnswer = z.infer<typeof statusAnswerSchema>;
 
 export const membersAnswerSchema = z.object({ members: agreementStatusSchema.shape.members });
-
-/** An error body: a code from core/errors, its meaning, and the details of this case. */
-export const errorSchema = z.object({ code: z.string(), what: z.string().optional(), detail: z.string().optional() });
 
 const eventSchema: z.ZodType<WatchEvent> = z.discriminatedUnion('type', [
   z.object({ type: z.literal('put'), keyValue: keyValueSchema, previous: keyValueSchema.exactOptional() }),

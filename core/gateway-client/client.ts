@@ -1,0 +1,61 @@
+import { LatticeError } from '../errors/index.ts';
+import { tryGateways } from './failover.ts';
+import type { Input, Operation, Output, PathParams } from './operation.ts';
+import { gatewayRequest } from './request.ts';
+import { readResponse } from './responses.ts';
+
+/** Longer than a change across sites may take. */
+const TIMEOUT_MS = 30_000;
+
+/** A login, and the gateways that it is for. */
+export interface Account {
+  username: string;
+  password: string;
+  gateways: readonly Gateway[];
+}
+type Gateway = { id?: string; http: string };
+
+export interface Call<Op extends Operation> {
+  params?: PathParams<Op, string | number>;
+  query?: Input<Op, 'query'>;
+  body?: Input<Op, 'body'>;
+  /** The only gateway to ask. */
+  at?: Gateway;
+  timeoutMs?: number;
+  signal?: AbortSignal;
+}
+
+/** Calls an operation at the first gateway that responds, and checks the response. Rejects as tryGateways does. */
+export async function callGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}) {
+  const found = await findAtGateways(account, op, call);
+  if (found !== undefined) return found as Output<Op, 'response'>;
+  throw new LatticeError('UNREACHABLE', `${op.name} is not available at this gateway.`);
+}
+
+/** The same, but resolves with undefined if the gateway responds with NOT_FOUND. */
+export async function findAtGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}) {
+  const { data } = await tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, async (gateway) => {
+    const body = await readResponse(await send(account, gateway, op, call));
+    if (body === undefined || op.response === undefined) return { data: body };
+    const parsed = op.response.safeParse(body);
+    if (parsed.success) return { data: parsed.data };
+    throw new LatticeError('UNREACHABLE', `${gateway.id ?? gateway.http} sent an invalid response.`);
+  });
+  return data as Output<Op, 'response'> | undefined;
+}
+
+/** The same for a response that is read as a stream. */
+export function openAtGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}): Promise<Response> {
+  return tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, async (gateway) => {
+    const response = await send(account, gateway, op, call);
+    return response.ok ? response : readResponse(response).then(() => undefined);
+  });
+}
+
+function send(account: Account, { http }: Gateway, op: Operation, call: Call<Operation>): Promise<Response> {
+  const { params = {}, query = {}, body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
+  const path = op.path.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(params, name)));
+  const url = new URL(http.replace(/\/$/, '') + path);
+  for (const [name, value] of Object.entries(query)) if (value !== undefined) url.searchParams.set(name, String(value));
+  return gatewayRequest(url, { account, method: op.method, body, timeoutMs, signal });
+}

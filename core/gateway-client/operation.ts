@@ -1,0 +1,65 @@
+import type { z } from 'zod';
+
+type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
+
+interface Details {
+  /**
+   * The lowest role that may call it; by default `reader` for GET, otherwise `operator`. `device` adds devices to the readers.
+   * `admin` is an operator, at a gateway whose `admin` settings accept the caller.
+   */
+  access?: 'public' | 'device' | 'reader' | 'operator' | 'admin';
+  /** The console may forward it for a user. Never set it where site keys, backups, user accounts or membership are involved. */
+  console?: true;
+  /** The audit event. The CLI enters it under the user's key, and the gateway does for the console. */
+  audit?: string;
+  /** The handler enters the event instead, for every caller. */
+  isSelfAudited?: true;
+  /** Repeating it does no harm, so a client may retry it after a lost response. Every GET is. */
+  isIdempotent?: boolean;
+  params?: z.ZodType;
+  query?: z.ZodType;
+  /** Only described; the handler reads them. */
+  headers?: z.ZodType;
+  body?: z.ZodType;
+  /** In bytes. Default: 64 KiB. */
+  bodyLimit?: number;
+  response?: z.ZodType;
+  /** The media type of a response that is not JSON. */
+  responseType?: string;
+  /** On success. Default: 200. */
+  status?: number;
+  /** How long a client waits for one gateway. Default: 30 s. */
+  timeoutMs?: number;
+}
+
+/** One route of the gateway's API. Its handler, the CLI, the console's allow-list and the reference all follow from it. */
+export interface Operation extends Details {
+  access: NonNullable<Details['access']>;
+  isIdempotent: boolean;
+  name: string;
+  method: Method;
+  path: string;
+  summary: string;
+}
+
+type ParamNames<Name> = Name extends `${string}:${infer Rest}`
+  ? Rest extends `${infer Param}/${string}`
+    ? Param | ParamNames<Rest>
+    : Rest
+  : never;
+export type PathParams<Op extends Operation, Value = string> = Record<ParamNames<Op['name']>, Value>;
+export type Input<Op, Key extends string> = Op extends Record<Key, z.ZodType> ? z.input<Op[Key]> : never;
+export type Output<Op, Key extends string, Else = unknown> =
+  Op extends Record<Key, z.ZodType> ? z.output<Op[Key]> : Else;
+
+/** `name` is a method and a path, such as `POST /jobs/:name/run`. */
+export function operation<Name extends `${Method} /${string}`, const Given extends Details = Record<never, never>>(
+  name: Name,
+  summary: string,
+  details?: Given & Record<Exclude<keyof Given, keyof Details>, never>,
+): Operation & { name: Name } & Given {
+  const [method, path] = name.split(' ') as [Method, string];
+  const isRead = method === 'GET';
+  const access = isRead ? 'reader' : 'operator';
+  return { name, method, path, summary, access, isIdempotent: isRead, ...(details as Given) };
+}

@@ -1,0 +1,50 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import * as rules from '../protocol/alert-rules.ts';
+
+const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
+const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
+
+export const ALERTS = {
+  view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
+    console: true,
+    response: rules.alertsViewSchema,
+  }),
+  rules: operation('GET /alerts/rules', 'List alert rules.', {
+    console: true,
+    response: z.array(rules.alertRuleSchema),
+  }),
+  add: operation('POST /alerts/rules', 'Add or replace an alert rule.', {
+    ...change,
+    audit: 'alert.add',
+    body: rules.alertRuleRequestSchema,
+  }),
+  remove: operation('DELETE /alerts/rules/:name', 'Remove an alert rule.', {
+    ...ofRule,
+    audit: 'alert.remove',
+    response: z.object({}),
+  }),
+  silence: operation('POST /alerts/rules/:name/silence', "Pause a rule's notifications.", {
+    ...ofRule,
+    audit: 'alert.silence',
+    body: rules.alertSilenceRequestSchema,
+  }),
+  unsilence: operation('DELETE /alerts/rules/:name/silence', "End a rule's silences.", {
+    ...ofRule,
+    audit: 'alert.unsilence',
+  }),
+  test: operation('POST /alerts/rules/:name/test', 'Send a test notification.', {
+    ...ofRule,
+    audit: 'alert.test',
+    response: rules.alertTestResultSchema,
+  }),
+  history: operation('GET /alerts/history', 'Recent firings and recoveries, newest first.', {
+    console: true,
+    query: z.strictObject({
+      rule: z.string().optional(),
+      device: z.string().max(64).optional(),
+      limit: z.coerce.number().int().min(1).max(rules.ALERT_HISTORY_MAX).default(100),
+    }),
+    response: z.array(rules.alertEventSchema),
+  }),
+};

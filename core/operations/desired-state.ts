@@ -1,0 +1,39 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import { requestSchema, SHADOW_BYTES_MAX, shadowDocumentSchema } from '../protocol/shadow/document.ts';
+import { meshName, ofDevice } from './devices.ts';
+
+/** Devices in one change, of all sites together. */
+const DEVICES_MAX = 60;
+const setting = z.string().min(1).max(128);
+const settings = z
+  .record(setting, z.json())
+  .refine((all) => Object.keys(all).length > 0, 'must contain at least one setting');
+const changes = z
+  .array(z.strictObject({ site: meshName, device: meshName, settings }))
+  .min(1)
+  .max(DEVICES_MAX);
+const ofShadow = { ...ofDevice, response: shadowDocumentSchema };
+const change = { ...ofShadow, audit: 'fleet.desired.set', isSelfAudited: true, bodyLimit: SHADOW_BYTES_MAX } as const;
+
+export const SHADOWS = {
+  get: operation('GET /devices/:site/:device/shadow', 'Get a device shadow.', ofShadow),
+  update: operation('POST /devices/:site/:device/shadow', 'Update `state.desired`.', {
+    ...change,
+    body: requestSchema,
+  }),
+  settle: operation('POST /devices/:site/:device/shadow/settle', 'Resolve a conflict.', {
+    ...change,
+    body: z.strictObject({ setting, value: z.json() }),
+  }),
+};
+
+export const FLEET = {
+  change: operation(
+    'POST /v1/fleet/changes',
+    'Change desired settings atomically across devices and sites. `null` deletes a setting.',
+    { audit: change.audit, isSelfAudited: true, body: z.strictObject({ changes }) },
+  ),
+  desired: operation('GET /v1/fleet/desired/:site/:device', 'Get committed desired settings.', ofDevice),
+  status: operation('GET /v1/fleet/status', 'Status of the sites and their transactions.', { console: true }),
+};

@@ -1,0 +1,51 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import {
+  clockStatusSchema,
+  gatewayStatusSchema,
+  SHARD_WEIGHT_MAX,
+  shardsViewSchema,
+  timeTargetSchema,
+} from '../protocol/index.ts';
+
+/** Commands ask every gateway for its state, and should not wait long for one that is down. */
+export const QUICK_READ = { console: true, timeoutMs: 3_000 } as const;
+const weight = z.strictObject({ weight: z.number().min(0).max(SHARD_WEIGHT_MAX) });
+
+export const GATEWAY = {
+  health: operation(
+    'GET /health',
+    'Liveness. `ok` is false while the broker or the store is unreachable. With `problems`, such as a full disk, the status code is also 503.',
+    { access: 'public' },
+  ),
+  status: operation('GET /status', 'Delivery accounting, buffer, stores and cluster status.', {
+    ...QUICK_READ,
+    response: gatewayStatusSchema,
+  }),
+  metrics: operation('GET /metrics', 'Prometheus metrics.', { responseType: 'text/plain' }),
+  query: operation('GET /query', 'Query fleet statistics, such as `p95(temperature) by site last 10m`.', {
+    console: true,
+    query: z.object({ q: z.string() }),
+  }),
+  time: operation('GET /time', 'Clock synchronization status.', { ...QUICK_READ, response: clockStatusSchema }),
+  setTime: operation('POST /time/set', 'Step mesh time. Time master only.', {
+    audit: 'time.set',
+    body: timeTargetSchema,
+    response: clockStatusSchema,
+    timeoutMs: 10_000,
+  }),
+  shards: operation('GET /shards', 'Get the shard map.', { ...QUICK_READ, response: shardsViewSchema }),
+  setWeight: operation('POST /shards/weights/:gateway', "Set a gateway's share of the shards.", {
+    console: true,
+    audit: 'fleet.shards.weight',
+    body: weight,
+    response: weight.extend({ gateway: z.string() }),
+  }),
+  jobs: operation('GET /jobs', 'List scheduled jobs with their last and next runs.', { console: true }),
+  runJob: operation('POST /jobs/:name/run', 'Start a job without waiting for it. Leader only.', {
+    console: true,
+    audit: 'job.run',
+    status: 202,
+    response: z.object({ startedAtMs: z.number() }),
+  }),
+};

@@ -1,0 +1,21 @@
+import type { Operation } from '../gateway-client/index.ts';
+import { ALERTS } from './alerts.ts';
+import { DELIVERY } from './delivery.ts';
+import { FLEET, SHADOWS } from './desired-state.ts';
+import { DEVICES } from './devices.ts';
+import { GATEWAY } from './gateway.ts';
+import { SITE } from './site.ts';
+import { ARTIFACTS, ROLLOUTS } from './updates.ts';
+
+// Commands import the file of their area instead, so that they do not build every schema.
+const AREAS = [GATEWAY, DEVICES, SHADOWS, FLEET, DELIVERY, ALERTS, ARTIFACTS, ROLLOUTS, SITE];
+export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
+
+/** Whether the console may forward a request. Gateways check again, so a compromised console gains nothing. */
+export function isForConsole(method: string, path: string): boolean {
+  const given = path.replace(/\/$/, '').split('/');
+  const matches = (segments: string[]): boolean =>
+    segments.length === given.length &&
+    segments.every((each, at) => (each[0] === ':' ? given[at] : each === given[at]));
+  return OPERATIONS.some((op) => op.console && op.method === method && matches(op.path.split('/')));
+}

@@ -1,0 +1,80 @@
+import { z } from 'zod';
+import * as artifacts from '../device/artifacts/manifest.ts';
+import { operation } from '../gateway-client/index.ts';
+
+const { artifactNameSchema: name, releaseSchema } = artifacts;
+const version = z.union([z.literal('newest'), z.coerce.number().int().min(1).max(artifacts.ARTIFACT_VERSION_MAX)]);
+const slow = { isIdempotent: true, timeoutMs: 60_000 };
+const ofChunk = { ...slow, params: z.object({ chunk: artifacts.hashSchema }) };
+const ofRelease = { ...slow, params: z.object({ name, version }) };
+/** Room for the hashes of the largest release's chunks. */
+const withHashes = { ...slow, bodyLimit: 256 * 1024 };
+
+export const ARTIFACTS = {
+  list: operation('GET /artifacts', 'List OTA releases.', {
+    ...slow,
+    console: true,
+    response: z.array(artifacts.manifestSchema.extend({ publicKey: z.string(), atMs: z.number() })),
+  }),
+  release: operation(
+    'GET /artifacts/releases/:name/:version',
+    'Get a signed release. `version` is a number or `newest`.',
+    { ...ofRelease, access: 'device', response: releaseSchema },
+  ),
+  chunk: operation('GET /artifacts/chunks/:chunk', 'Download a chunk by its hash.', {
+    ...ofChunk,
+    access: 'device',
+    responseType: 'application/octet-stream',
+  }),
+  lacking: operation('POST /artifacts/lacking', 'Find the chunks that need uploading.', {
+    ...withHashes,
+    body: z.strictObject({ chunks: releaseSchema.shape.chunks }),
+    response: z.object({ chunks: z.array(z.string()) }),
+  }),
+  upload: operation('PUT /artifacts/chunks/:chunk', 'Upload a chunk.', {
+    ...ofChunk,
+    body: z.instanceof(Uint8Array),
+    response: z.object({ copies: z.int() }),
+  }),
+  publish: operation('POST /artifacts/releases', 'Publish a release after its chunks.', {
+    ...withHashes,
+    audit: 'artifact.put',
+    body: releaseSchema,
+  }),
+  check: operation('POST /artifacts/releases/:name/:version/check', 'Verify every replica of a release.', ofRelease),
+  remove: operation('POST /artifacts/releases/:name/:version/remove', 'Delete a release that no rollout needs.', {
+    ...ofRelease,
+    isIdempotent: false,
+    audit: 'artifact.remove',
+    response: z.object({ name: z.string(), version: z.int() }),
+  }),
+};
+
+const pattern = z
+  .string()
+  .max(129)
+  .regex(/^[\w.*-]+\/[\w.*-]+$/, 'SITE/DEVICE')
+  .refine((text) => text.split('*').length <= 5, 'must contain at most 4 wildcards (*)');
+const device = z.string().regex(/^[\w.-]{1,64}\/[\w.-]{1,64}$/, 'SITE/DEVICE');
+const wave = z.strictObject({ share: z.number().gt(0).max(1).exactOptional(), count: z.int().min(1).exactOptional() });
+
+export const ROLLOUTS = {
+  list: operation('GET /rollouts', 'List OTA rollouts.', { console: true }),
+  start: operation('POST /rollouts', 'Start a staged rollout.', {
+    audit: 'rollout.start',
+    body: z.strictObject({
+      name,
+      version: artifacts.artifactVersionSchema.exactOptional(),
+      devices: z.array(pattern).min(1).max(1_000),
+      first: z.array(device).max(1_000).default([]),
+      waves: z.array(wave).max(20),
+      failingMax: z.number().min(0).max(1),
+      patienceMs: z.int().min(1_000).max(604_800_000),
+    }),
+  }),
+  halt: operation('POST /rollouts/:id/halt', 'Halt a rollout.', { console: true, audit: 'rollout.halt' }),
+  resume: operation('POST /rollouts/:id/resume', 'Resume a halted rollout.', {
+    console: true,
+    audit: 'rollout.resume',
+  }),
+};

@@ -1,0 +1,125 @@
+import { createPublicKey } from 'node:crypto';
+import { z } from 'zod';
+import { accountRecordSchema, accountSchema } from '../../core/auth/index.ts';
+import { hashSchema, manifestSchema, releaseSchema } from '../../core/device/artifacts/manifest.ts';
+import { operation } from '../../core/gateway-client/index.ts';
+import { isMeshName } from '../../core/protocol/index.ts';
+
+const GRACE_MS_MAX = 365 * 86_400_000;
+const access = 'admin';
+/** Room for a release's chunk hashes, or an account's ACL. */
+const bodyLimit = 1024 * 1024;
+const device = z.string().refine(isMeshName, 'must be a device name');
+
+/** A site's keys without their secrets. */
+const keySummary = z.object({
+  keyId: z.string(),
+  keyState: z.string(),
+  previous: z.array(
+    z.object({
+      keyId: z.string(),
+      replacedAt: z.string(),
+      graceUntil: z.string().optional(),
+      isInGrace: z.boolean(),
+      /** Verifies an audit log that was exported while this key was current. */
+      auditRoot: z.string(),
+    }),
+  ),
+});
+export type KeySummary = z.infer<typeof keySummary>;
+
+/** The operations that use the site key. They are not in core/operations, since the console must never forward them. */
+export const ADMIN = {
+  publicKeys: operation('GET /v1/admin/keys', 'The public keys of artifacts and the audit log.', {
+    response: z.object({ artifacts: z.string(), auditRoot: z.string(), keyState: z.string().optional() }),
+  }),
+  keyStatus: operation(
+    'GET /v1/admin/key',
+    "The ids of the site's keys, and the key behind each device's last login.",
+    { access, response: keySummary.extend({ logins: z.array(z.tuple([z.string(), z.string()])) }) },
+  ),
+  rotateKey: operation('POST /v1/admin/key/rotate', 'Replace the site key. The parts then restart.', {
+    access,
+    audit: 'key.rotate',
+    body: z.strictObject({ graceMs: z.int().min(0).max(GRACE_MS_MAX) }),
+    response: keySummary,
+  }),
+  endGrace: operation('POST /v1/admin/key/end-grace', 'Refuse the device passwords of all previous site keys.', {
+    access,
+    audit: 'key.end-grace',
+    response: keySummary,
+  }),
+  enrol: operation('POST /v1/admin/authors', "Enroll the user's audit log key.", {
+    body: z.strictObject({ publicKey: hashSchema }),
+    response: z.object({ name: z.string() }),
+  }),
+  devicePassword: operation('POST /v1/admin/device-passwords', "Derive a device's password.", {
+    access,
+    body: z.strictObject({ device, issue: z.int().min(0).optional() }),
+    response: z.object({ password: z.string() }),
+  }),
+  deviceCertificate: operation(
+    'POST /v1/admin/device-certificates',
+    "Sign a device's client certificate with the site CA.",
+    {
+      access,
+      body: z.strictObject({
+        device,
+        issue: z.int().min(0).max(999_999_999_999),
+        publicKey: z.string().max(1_024).refine(isP256, 'must be an ECDSA P-256 public key, as PEM'),
+        validDays: z.int().min(1).max(36_500),
+      }),
+      response: z.object({ cert: z.string() }),
+    },
+  ),
+  sign: operation('POST /v1/admin/signatures', "Sign a release with the site's key.", {
+    access,
+    bodyLimit,
+    body: z.strictObject({
+      manifest: manifestSchema.omit({ root: true, chunkBytes: true }),
+      chunks: releaseSchema.shape.chunks,
+    }),
+    response: releaseSchema,
+  }),
+  accounts: operation('GET /v1/admin/accounts', 'All account records.', {
+    access,
+    response: z.object({
+      configured: z.array(accountSchema),
+      records: z.array(z.tuple([z.string(), accountRecordSchema])),
+      lockOuts: z.array(z.tuple([z.string(), z.number()])),
+    }),
+  }),
+  writeAccount: operation('POST /v1/admin/accounts', 'Write an account record to the brokers.', {
+    access,
+    bodyLimit,
+    body: z.strictObject({ name: z.string().min(1).max(256), record: accountRecordSchema }),
+  }),
+  builtInUser: operation('POST /v1/admin/built-in-users', "Update `operator` or `reader` in this node's data folder.", {
+    access,
+    isIdempotent: true,
+    timeoutMs: 3_000,
+    body: z.strictObject({
+      username: z.string(),
+      change: z.union([
+        z.strictObject({ password: z.string(), passwordHash: z.string().startsWith('scrypt$'), updatedMs: z.int() }),
+        z.strictObject({ isRemoved: z.literal(true) }),
+      ]),
+    }),
+  }),
+  snapshot: operation('POST /v1/admin/snapshot', 'A backup without the readings. It contains the site key.', {
+    access,
+    audit: 'site.backup',
+    isSelfAudited: true,
+    isIdempotent: true,
+    timeoutMs: Number.POSITIVE_INFINITY,
+    responseType: 'application/x-ndjson',
+  }),
+};
+
+function isP256(pem: string): boolean {
+  try {
+    return createPublicKey(pem).asymmetricKeyDetails?.namedCurve === 'prime256v1';
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,52 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { GATEWAY } from '../../core/operations/gateway.ts';
+import type { ClockStatus, ShardsView, TimeTarget } from '../../core/protocol/index.ts';
+import type { JobsView } from '../jobs/scheduler/index.ts';
+import { notFound } from './errors.ts';
+import type { Route } from './router.ts';
+
+export interface TimeService {
+  status(): ClockStatus;
+  /** Steps mesh time, possibly backwards. Rejects with TIME_NO_REFERENCE, or TIME_NOT_MASTER, whose detail names the master. */
+  set(to: TimeTarget): Promise<ClockStatus>;
+}
+
+export interface ShardsApi {
+  view(): ShardsView;
+  /** Asks the leader to set the weight. Rejects as the coordinator does. */
+  setWeight(gateway: string, weight: number): Promise<void>;
+}
+
+export interface JobsApi {
+  view(): Promise<JobsView>;
+  /** Throws JOB_UNKNOWN, JOB_RUNNING, or JOBS_ELSEWHERE if this gateway is not the leader. */
+  runNow(name: string): { startedAtMs: number };
+}
+
+/** Each is undefined on a gateway that does not run it. */
+export interface ClusterApi {
+  time?: TimeService | undefined;
+  shards?: ShardsApi | undefined;
+  jobs?: JobsApi | undefined;
+}
+
+/** The work that a site's gateways share: mesh time, shards and jobs. */
+export function clusterRoutes(route: Route, { time, shards, jobs }: ClusterApi): void {
+  const noTime = 'Clock synchronization is not running on this gateway.';
+  route(GATEWAY.time, (_input, _request, reply) => time?.status() ?? notFound(reply, noTime));
+  route(GATEWAY.setTime, ({ body }, _request, reply) => time?.set(body.to) ?? notFound(reply, noTime));
+  const noShards = 'This gateway uses static shard assignment.';
+  route(GATEWAY.shards, (_input, _request, reply) => shards?.view() ?? notFound(reply, noShards));
+  if (shards !== undefined) {
+    route(GATEWAY.setWeight, async ({ params: { gateway }, body: { weight } }) => {
+      if (!shards.view().members.includes(gateway)) {
+        throw new LatticeError('COORDINATION_REJECTED', `${gateway} is not one of the gateways that share the shards.`);
+      }
+      await shards.setWeight(gateway, weight);
+      return { gateway, weight };
+    });
+  }
+  if (jobs === undefined) return;
+  route(GATEWAY.jobs, () => jobs.view());
+  route(GATEWAY.runJob, ({ params }) => jobs.runNow(params.name));
+}

@@ -1,2 +1,0 @@
-export { answerErrors, checked } from './responses.ts';
-export { coordinationRoutes } from './routes.ts';

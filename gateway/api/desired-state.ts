@@ -1,0 +1,56 @@
+import type { FastifyInstance } from 'fastify';
+import { z } from 'zod';
+import { codeOf, type ErrorCode, LatticeError } from '../../core/errors/index.ts';
+import { FLEET, SHADOWS } from '../../core/operations/desired-state.ts';
+import { parseShadowRequest } from '../../core/protocol/index.ts';
+import type { Sites } from '../devices/multi-site/index.ts';
+import { type Shadows, shadowStatusOf } from '../devices/shadows/index.ts';
+import { notFound, sendErrorWith } from './errors.ts';
+import { router } from './router.ts';
+
+export type Fleet = Pick<Sites, 'rollOut' | 'desired' | 'status'>;
+export type ShadowsApi = Pick<Shadows, 'get' | 'desire' | 'settle'>;
+
+const FLEET_STATUSES: Partial<Record<ErrorCode, number>> = {
+  COORDINATION_REJECTED: 400,
+  TRANSACTION_ABORTED: 409,
+  COORDINATION_UNAVAILABLE: 503,
+  TRANSACTION_IN_DOUBT: 503,
+  COORDINATION_TIMEOUT: 504,
+};
+
+export function fleetRoutes(app: FastifyInstance, fleet: Fleet): void {
+  const errorHandler = sendErrorWith('COORDINATION_REJECTED', (error) => FLEET_STATUSES[codeOf(error)] ?? 500);
+  const route = router(app, { errorHandler });
+  route(FLEET.change, ({ body, user }) => fleet.rollOut(body.changes, user));
+  route(FLEET.desired, async ({ params: { site, device } }, _request, reply) => {
+    return (await fleet.desired(site, device)) ?? notFound(reply, `${site}/${device} has no desired configuration.`);
+  });
+  route(FLEET.status, () => fleet.status());
+}
+
+export function shadowRoutes(app: FastifyInstance, shadows: ShadowsApi): void {
+  const plugin = async (scope: FastifyInstance): Promise<void> => {
+    const route = router(scope, {
+      invalid: (error) => new LatticeError('SHADOW_INVALID', z.prettifyError(error)),
+      errorHandler: sendErrorWith('SHADOW_INVALID', shadowStatusOf),
+      nestingCode: 'SHADOW_INVALID',
+    });
+    route(SHADOWS.get, ({ params: { site, device } }) => {
+      const found = shadows.get(site, device);
+      if (found !== undefined) return found;
+      throw new LatticeError('SHADOW_UNKNOWN', `${site}/${device} has no shadow.`);
+    });
+    route(SHADOWS.update, async ({ params, user }, { body }) => {
+      // This also checks the limits that the schema cannot express.
+      const asked = parseShadowRequest(body);
+      const document = await shadows.desire(params.site, params.device, asked, user);
+      return asked.clientToken === undefined ? document : { ...document, clientToken: asked.clientToken };
+    });
+    route(SHADOWS.settle, ({ params, body, user }) =>
+      shadows.settle(params.site, params.device, body.setting, body.value, user),
+    );
+  };
+  // Under a prefix, Fastify also accepts the path with a trailing slash.
+  void app.register(plugin, { prefix: SHADOWS.get.path });
+}

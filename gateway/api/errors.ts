@@ -1,0 +1,84 @@
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+
+/** Any other error is a fault of the gateway, and gets 500. */
+const STATUSES: Partial<Record<ErrorCode, number>> = {
+  ALERT_RULE_INVALID: 400,
+  ALERT_RULE_UNKNOWN: 404,
+  ALERT_RULE_EXISTS: 409,
+  ARTIFACT_INVALID: 400,
+  ARTIFACT_UNTRUSTED: 400,
+  DEVICE_ARGUMENTS_INVALID: 400,
+  DEVICE_METHOD_UNKNOWN: 400,
+  COORDINATION_REJECTED: 400,
+  QUERY_INVALID: 400,
+  USAGE: 400,
+  OPERATOR_REQUIRED: 403,
+  REFUSED_FOR_SAFETY: 403,
+  KEY_RESERVED: 403,
+  TOPIC_FORBIDDEN: 403,
+  TRACE_LIMIT: 429,
+  ACCOUNT_NOT_FOUND: 404,
+  DEVICE_UNKNOWN: 404,
+  ARTIFACT_UNKNOWN: 404,
+  LEASE_NOT_FOUND: 404,
+  ROLLOUT_UNKNOWN: 404,
+  JOB_UNKNOWN: 404,
+  ACCOUNT_EXISTS: 409,
+  DEVICE_OFFLINE: 409,
+  ARTIFACT_OUTDATED: 409,
+  JOB_RUNNING: 409,
+  ROLLOUT_BUSY: 409,
+  JOBS_ELSEWHERE: 409,
+  MEMBER_CHANGE_REFUSED: 409,
+  LEDGER_INVALID: 409,
+  TIME_NOT_MASTER: 409,
+  TIME_NO_REFERENCE: 409,
+  REVISION_COMPACTED: 410,
+  REVISION_IN_FUTURE: 416,
+  CONFIG_INVALID: 501,
+  DEVICE_CALL_FAILED: 502,
+  DEVICE_CALL_LATE: 504,
+  COORDINATION_UNAVAILABLE: 503,
+  RAFT_PROPOSAL_DROPPED: 503,
+  UNREACHABLE: 503,
+  COORDINATION_TIMEOUT: 504,
+  ARTIFACT_STORE_FULL: 507,
+};
+
+export type ErrorHandler = (error: Error & { statusCode?: number }, request: unknown, reply: FastifyReply) => unknown;
+
+export function describeError(error: unknown): { code: ErrorCode; what: string; detail: string } {
+  const code = codeOf(error);
+  return { code, what: ERROR_CODES[code].what, detail: messageOf(error) };
+}
+
+export const sendError: ErrorHandler = (error, _request, reply) => {
+  // Fastify itself rejects a body that is too large or is not JSON.
+  const isRefusal = (error.statusCode ?? 500) < 500;
+  const described = describeError(isRefusal ? new LatticeError('COORDINATION_REJECTED', error.message) : error);
+  return reply.code(STATUSES[described.code] ?? 500).send(described);
+};
+
+/** For the shadow and fleet routes, which add the remedy, have their own status codes, and keep those of Fastify's refusals. */
+export function sendErrorWith(invalid: ErrorCode, statusOf: (error: unknown) => number): ErrorHandler {
+  return (error, _request, reply) => {
+    const { statusCode = 500 } = error;
+    const code = statusCode < 500 ? invalid : codeOf(error);
+    const status = statusCode < 500 ? statusCode : code === 'OPERATOR_REQUIRED' ? 403 : statusOf(error);
+    return reply.code(status).send({ code, ...ERROR_CODES[code], detail: messageOf(error) });
+  };
+}
+
+export function notFound(reply: FastifyReply, what: string): object {
+  reply.code(404);
+  return { code: 'NOT_FOUND', what };
+}
+
+/** Validates a client's input. Throws COORDINATION_REJECTED with every fault, unless `invalid` makes another error. */
+export function checked<T>(schema: z.ZodType<T>, given: unknown, invalid?: (error: z.ZodError) => LatticeError): T {
+  const { data, error } = schema.safeParse(given);
+  if (error === undefined) return data as T;
+  throw invalid?.(error) ?? new LatticeError('COORDINATION_REJECTED', z.prettifyError(error));
+}

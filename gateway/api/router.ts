@@ -1,0 +1,60 @@
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { z } from 'zod';
+import { ERROR_CODES, type ErrorCode, LatticeError } from '../../core/errors/index.ts';
+import type { Operation, Output, PathParams } from '../../core/gateway-client/index.ts';
+import { checked, type ErrorHandler, sendError } from './errors.ts';
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    operation?: Operation;
+  }
+}
+
+/** The request after validation. `user` is the caller's name. */
+interface Checked<Op extends Operation> {
+  params: Output<Op, 'params', PathParams<Op>>;
+  query: Output<Op, 'query'>;
+  body: Output<Op, 'body'>;
+  user: string;
+}
+type Handler<Op extends Operation> = (input: Checked<Op>, request: FastifyRequest, reply: FastifyReply) => unknown;
+export type Route = <Op extends Operation>(op: Op, handler: Handler<Op>) => void;
+
+interface RouterOptions {
+  /** Throws unless an operator's request may use the operations with `admin` access. Without it, none may. */
+  assertAdmin?: (request: FastifyRequest) => void;
+  /** The rest is for the areas whose errors were released in a form of their own. */
+  invalid?: (error: z.ZodError) => LatticeError;
+  errorHandler?: ErrorHandler;
+  nestingCode?: ErrorCode;
+}
+
+/** Returns a function that serves an operation: it checks the role and the request's schemas, then calls the handler. */
+export function router(app: FastifyInstance, options: RouterOptions = {}): Route {
+  const { assertAdmin = () => requireOperator({}), invalid, errorHandler = sendError, nestingCode } = options;
+  const parse = (schema: z.ZodType | undefined, given: unknown): unknown =>
+    schema === undefined ? given : checked(schema, given ?? {}, invalid);
+  return (op, handler) =>
+    app.route({
+      method: op.method,
+      url: op.path.slice(app.prefix.length) || '/',
+      config: { operation: op, isForDevices: op.access === 'device', ...(nestingCode && { nestingCode }) },
+      ...(op.bodyLimit && { bodyLimit: op.bodyLimit }),
+      errorHandler,
+      async onRequest(request) {
+        if (op.access === 'operator' || op.access === 'admin') requireOperator(request);
+        if (op.access === 'admin') assertAdmin(request);
+      },
+      async handler(request, reply) {
+        const [params, query] = [parse(op.params, request.params), parse(op.query, request.query)];
+        const input = { params, query, body: parse(op.body, request.body), user: request.identity?.username ?? '' };
+        if (op.responseType !== undefined) reply.type(op.responseType);
+        return (await handler(input as Checked<typeof op>, request, reply.code(op.status ?? 200))) ?? {};
+      },
+    });
+}
+
+/** Throws OPERATOR_REQUIRED for the accounts that may only read. */
+export function requireOperator({ identity }: Partial<Pick<FastifyRequest, 'identity'>>): void {
+  if (identity?.role !== 'operator') throw new LatticeError('OPERATOR_REQUIRED', ERROR_CODES.OPERATOR_REQUIRED.what);
+}

@@ -1,0 +1,131 @@
+import Fastify from 'fastify';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Role } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { isForConsole } from '../../../core/operations/index.ts';
+import { router } from '../../../gateway/api/router.ts';
+import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';
+
+/** Operation, role, whether the console forwards it, and audit event. A change to a line changes who may do what. */
+const RIGHTS = `
+GET /health public
+GET /status reader console
+GET /metrics reader
+GET /query reader console
+GET /time reader console
+POST /time/set operator time.set
+GET /shards reader console
+POST /shards/weights/:gateway operator console fleet.shards.weight
+GET /jobs reader console
+POST /jobs/:name/run operator console job.run
+GET /devices reader console
+GET /devices/:site/:device reader console
+POST /devices/:site/:device admin console device.add
+DELETE /devices/:site/:device admin console device.remove
+POST /devices/:site/:device/rotate admin console device.rotate
+POST /devices/:site/:device/call operator console device.call
+POST /devices/:site/:device/label operator console device.set
+GET /device-labels reader console
+POST /decode reader console
+GET /devices/:site/:device/rejections reader console
+POST /devices/:site/:device/trace reader
+GET /devices/:site/:device/shadow reader console
+POST /devices/:site/:device/shadow operator console fleet.desired.set
+POST /devices/:site/:device/shadow/settle operator console fleet.desired.set
+POST /v1/fleet/changes operator fleet.desired.set
+GET /v1/fleet/desired/:site/:device reader console
+GET /v1/fleet/status reader console
+GET /dead-letters reader console
+POST /dead-letters/replay operator console dead-letter.replay
+POST /dead-letters/discard operator console dead-letter.discard
+GET /gaps reader console
+POST /gaps/acknowledge operator console gap.ack
+GET /v1/store/count reader
+GET /v1/store/probes reader
+GET /alerts reader console
+GET /alerts/rules reader console
+POST /alerts/rules operator console alert.add
+DELETE /alerts/rules/:name operator console alert.remove
+POST /alerts/rules/:name/silence operator console alert.silence
+DELETE /alerts/rules/:name/silence operator console alert.unsilence
+POST /alerts/rules/:name/test operator console alert.test
+GET /alerts/history reader console
+GET /artifacts reader console
+GET /artifacts/releases/:name/:version device
+GET /artifacts/chunks/:chunk device
+POST /artifacts/lacking operator
+PUT /artifacts/chunks/:chunk operator
+POST /artifacts/releases operator artifact.put
+POST /artifacts/releases/:name/:version/check operator
+POST /artifacts/releases/:name/:version/remove operator artifact.remove
+GET /rollouts reader console
+POST /rollouts operator rollout.start
+POST /rollouts/:id/halt operator console rollout.halt
+POST /rollouts/:id/resume operator console rollout.resume
+GET /v1/admin/site reader console
+GET /v1/coordination/status reader console
+GET /v1/coordination/range reader console
+GET /v1/coordination/ledger reader console
+GET /v1/coordination/watch reader
+POST /v1/coordination/transaction operator
+POST /v1/coordination/compact operator
+POST /v1/coordination/leases operator
+POST /v1/coordination/leases/:id/keepalive operator
+DELETE /v1/coordination/leases/:id operator
+POST /v1/coordination/ledger operator
+POST /v1/coordination/members operator gateway.members
+POST /v1/coordination/members/transfer operator gateway.members
+GET /v1/admin/keys reader
+GET /v1/admin/key admin
+POST /v1/admin/key/rotate admin key.rotate
+POST /v1/admin/key/end-grace admin key.end-grace
+POST /v1/admin/authors operator
+POST /v1/admin/device-passwords admin
+POST /v1/admin/device-certificates admin
+POST /v1/admin/signatures admin
+GET /v1/admin/accounts admin
+POST /v1/admin/accounts admin
+POST /v1/admin/built-in-users admin
+POST /v1/admin/snapshot admin site.backup
+`;
+
+const urlOf = (path: string): string => path.replace(/:\w+/g, 'x');
+
+it('gives each operation the expected role, console access and audit event', () => {
+  const lines = GATEWAY_OPERATIONS.map(({ name, method, path, access, audit }) =>
+    [name, access, isForConsole(method, urlOf(path)) && 'console', audit].filter(Boolean).join(' '),
+  );
+  expect(lines.sort()).toEqual(RIGHTS.trim().split('\n').sort());
+});
+
+it.each([
+  'HEAD /status',
+  'PUT /devices/a/b',
+  'POST /devices//b',
+  'POST /devices/a/b/c/d',
+  'GET /status/x',
+  'GET //status',
+  'GET ',
+])('does not let the console forward %s', (request) =>
+  expect(isForConsole(...(request.split(' ') as [string, string]))).toBe(false),
+);
+
+it('refuses a caller without the role before it looks at the request', async () => {
+  const app = Fastify();
+  onTestFinished(() => app.close());
+  app.addHook('onRequest', async (request) => {
+    request.identity = { username: 'anna', role: request.headers['role'] as Role };
+  });
+  const route = router(app, {
+    assertAdmin() {
+      throw new LatticeError('REFUSED_FOR_SAFETY', 'Not local.');
+    },
+  });
+  for (const op of GATEWAY_OPERATIONS) route(op, () => ({}));
+  for (const { name, method, path, access } of GATEWAY_OPERATIONS) {
+    const statusOf = async (role: Role) =>
+      (await app.inject({ method, url: urlOf(path), headers: { role } })).statusCode;
+    const refused = [(await statusOf('reader')) === 403, (await statusOf('operator')) === 403];
+    expect(refused, name).toEqual([access === 'operator' || access === 'admin', access === 'admin']);
+  }
+});
