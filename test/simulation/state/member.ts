@@ -95,7 +95,7 @@ export class StateMember implements Program<Wire> {
     this.state = new State({
       replica: saved?.replica ?? this.#newReplica(),
       stampMs: () => this.#hlc.now(),
-      believedMsMax: () => this.#hlc.believedMsMax,
+      acceptedMsMax: () => this.#hlc.believedMsMax,
     });
     if (saved !== undefined) this.state.restore(saved);
     this.#firstRecord = disk.firstRecord;
@@ -114,7 +114,7 @@ export class StateMember implements Program<Wire> {
       {
         state: this.state,
         random: machine.random.fork('sync'),
-        believes: (stampMs, peer) => this.#hlc.receive(stampMs, peer),
+        acceptsTimestamp: (stampMs, peer) => this.#hlc.receive(stampMs, peer),
         isAgreed: () => false,
         newReplica: () => this.#newReplica(),
       },

@@ -44,7 +44,7 @@ export function joinBuckets(entries: Entries, { to, buckets, news }: BucketsDelt
 }
 
 /** Inserts the sender's entries that our vector covers but that are missing here. Drops nothing. */
-export function mendBuckets(entries: Entries, buckets: readonly Bucket[]): void {
+export function repairBuckets(entries: Entries, buckets: readonly Bucket[]): void {
   const own = new Set<string>();
   inBuckets(entries, buckets, (doc, leaf) => {
     for (const entry of siblingsOf(doc.leaf(leaf))) own.add(dotName(entry));

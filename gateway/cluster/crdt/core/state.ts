@@ -1,4 +1,4 @@
-import { type Bucket, type BucketsDelta, bucketsOf, joinBuckets, mendBuckets } from './buckets.ts';
+import { type Bucket, type BucketsDelta, bucketsOf, joinBuckets, repairBuckets } from './buckets.ts';
 import { type Delta, type DeltaEntry, deltaEntry } from './delta.ts';
 import type { Doc } from './doc.ts';
 import { type ChangeListener, Entries } from './entries.ts';
@@ -31,20 +31,20 @@ export interface StateOptions {
   /** Returns a hybrid logical clock timestamp above all that the node has issued or received. */
   stampMs: () => number;
   /** The greatest timestamp that peers would accept now. Default: no limit. */
-  believedMsMax?: () => number;
+  acceptedMsMax?: () => number;
 }
 
 export class State {
   /** Deltas suffice for a peer that covers all of the floor or none of it. */
   #floor = NO_FLOOR;
   readonly #stampMs: () => number;
-  readonly #believedMsMax: () => number;
+  readonly #acceptedMsMax: () => number;
   readonly #entries = new Entries();
   #own: History;
 
-  constructor({ replica, stampMs, believedMsMax = () => Number.POSITIVE_INFINITY }: StateOptions) {
+  constructor({ replica, stampMs, acceptedMsMax = () => Number.POSITIVE_INFINITY }: StateOptions) {
     this.#stampMs = stampMs;
-    this.#believedMsMax = believedMsMax;
+    this.#acceptedMsMax = acceptedMsMax;
     this.#own = this.#entries.history(replica);
   }
 
@@ -230,8 +230,8 @@ export class State {
   }
 
   /** Inserts missing entries from a peer that has the same version but different content. */
-  mendBuckets(buckets: readonly Bucket[]): void {
-    mendBuckets(this.#entries, buckets);
+  repairBuckets(buckets: readonly Bucket[]): void {
+    repairBuckets(this.#entries, buckets);
   }
 
   /** Drops the tombstones covered by `stable`, which every replica has seen. Returns their number. */
@@ -300,7 +300,7 @@ export class State {
     let stampMs = this.#stampMs();
     let epoch = 0;
     const riseAbove = (rank: Rank): void => {
-      const isAccepted = rank.stampMs < stampMs || rank.stampMs < this.#believedMsMax();
+      const isAccepted = rank.stampMs < stampMs || rank.stampMs < this.#acceptedMsMax();
       epoch = Math.max(epoch, isAccepted ? rank.epoch : rank.epoch + 1);
       if (isAccepted && rank.stampMs >= stampMs) stampMs = rank.stampMs + STAMP_TICK_MS;
     };

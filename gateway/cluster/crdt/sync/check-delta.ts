@@ -6,7 +6,7 @@ export const INTRODUCTIONS = 'replica';
 
 export interface DeltaChecks {
   state: Pick<State, 'counterOf' | 'doc'>;
-  believes: (stampMs: number, peer: string) => boolean;
+  acceptsTimestamp: (stampMs: number, peer: string) => boolean;
   isAgreed: (replica: ReplicaId) => boolean;
 }
 
@@ -28,5 +28,5 @@ export function checkDelta(
     if (!isNews || introduced.has(replica) || checks.isAgreed(replica)) continue;
     if (checks.state.doc(INTRODUCTIONS, replica) === undefined) return 'unknownReplica';
   }
-  return checks.believes(stampMs, peer) ? undefined : 'futureStamp';
+  return checks.acceptsTimestamp(stampMs, peer) ? undefined : 'futureStamp';
 }

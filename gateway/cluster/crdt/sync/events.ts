@@ -33,7 +33,7 @@ export interface SyncDeps {
   state: State;
   random: Random;
   /** Feeds a delta's greatest timestamp to the hybrid logical clock; false if it is too far in the future. */
-  believes: (stampMs: number, peer: string) => boolean;
+  acceptsTimestamp: (stampMs: number, peer: string) => boolean;
   /** Whether the replica belongs to a known gateway, and so may write. */
   isAgreed: (replica: ReplicaId) => boolean;
   /** Generates a new replica id. */

@@ -58,14 +58,14 @@ export class Journal {
   }
 
   /** Makes the next flush write the whole state. */
-  beginAnew(): void {
+  requireFullWrite(): void {
     this.#logged = NOTHING;
     this.#isOvertaken = true;
   }
 
   /** Call after a rename. Pending writes and messages under the old id no longer count. */
   renamed(): void {
-    this.beginAnew();
+    this.requireFullWrite();
     const known = this.#state.vector();
     this.#durable = meetVectors([this.#durable, known]);
     if (this.#flushing !== undefined) this.#flushing = meetVectors([this.#flushing, known]);

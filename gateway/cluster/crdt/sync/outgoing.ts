@@ -7,9 +7,9 @@ export interface PeerState {
   /** The peer's version, from what it reported and what we have sent. */
   told: VersionVector;
   /** Whether the peer has reported its version. Nothing is pushed before then, since it might know more than this replica. */
-  hasSpoken: boolean;
+  hasReported: boolean;
   /** The peer has requested the writes that it lacks. */
-  isOwed: boolean;
+  isReplyDue: boolean;
   /** When we last requested missing writes from the peer. */
   askedMs: number;
 }
@@ -43,7 +43,7 @@ export class Outgoing {
     const pushes: Sending[] = [];
     const own = new Set([state.replica, ...this.#relayed(to)]);
     for (const [name, peer] of peers) {
-      if (!peer.hasSpoken || peer.isOwed || !state.canSyncByDelta(peer.told)) continue;
+      if (!peer.hasReported || peer.isReplyDue || !state.canSyncByDelta(peer.told)) continue;
       const isNew = [...own].some((replica) => (to.get(replica) ?? 0) > (peer.told.get(replica) ?? 0));
       if (!isNew) continue;
       const delta = state.since(peer.told, isSite(name) ? undefined : own);
@@ -62,8 +62,8 @@ export class Outgoing {
     const { state, peers } = this.#options;
     const replies: Sending[] = [];
     for (const [name, peer] of peers) {
-      if (!peer.isOwed) continue;
-      peer.isOwed = false;
+      if (!peer.isReplyDue) continue;
+      peer.isReplyDue = false;
       if (state.canSyncByDelta(peer.told)) {
         const delta = state.since(peer.told);
         peer.told = joinVectors(peer.told, to);

@@ -34,25 +34,25 @@ export class OwnWrites {
     if (hasHeardAll || nowMs - this.#startedMs >= this.#options.silenceMsMax) this.#isListening = false;
   }
 
-  get mayBeTold(): boolean {
+  get maySend(): boolean {
     const { state } = this.#options;
     return !this.#isListening || state.counterOf(state.replica) <= this.#sentCounter;
   }
 
-  noteTold(): void {
+  noteSent(): void {
     const { state } = this.#options;
     this.#sentCounter = state.counterOf(state.replica);
   }
 
   /** The vector without our writes that must still be withheld. */
-  tellable(vector: VersionVector): VersionVector {
+  sendable(vector: VersionVector): VersionVector {
     const { replica } = this.#options.state;
     if (!this.#isListening || (vector.get(replica) ?? 0) <= this.#sentCounter) return vector;
     return new Map(vector).set(replica, this.#sentCounter);
   }
 
   /** Switches to a new replica id if a peer knows more of our writes than we have sent. Returns both ids, or undefined. */
-  renameIfForgetful(known: VersionVector): { from: ReplicaId; to: ReplicaId } | undefined {
+  renameIfWritesLost(known: VersionVector): { from: ReplicaId; to: ReplicaId } | undefined {
     const { state, newReplica } = this.#options;
     const from = state.replica;
     if ((known.get(from) ?? 0) <= this.#sentCounter) return undefined;

@@ -96,7 +96,7 @@ export class SyncNode {
   /** Whether this replica has all that the reachable gateways of its site have reported. */
   get isUpToDate(): boolean {
     const known = this.#deps.state.vector();
-    return [...this.#peers].every(([name, peer]) => isSite(name) || (peer.hasSpoken && dominates(known, peer.told)));
+    return [...this.#peers].every(([name, peer]) => isSite(name) || (peer.hasReported && dominates(known, peer.told)));
   }
 
   /** The reachable gateways of the site that have not confirmed these writes. */
@@ -145,7 +145,12 @@ export class SyncNode {
     for (const name of this.#peers.keys()) if (!up.has(name)) this.#peers.delete(name);
     for (const name of peers) {
       if (this.#peers.has(name)) continue;
-      this.#peers.set(name, { told: new Map(), hasSpoken: false, isOwed: false, askedMs: Number.NEGATIVE_INFINITY });
+      this.#peers.set(name, {
+        told: new Map(),
+        hasReported: false,
+        isReplyDue: false,
+        askedMs: Number.NEGATIVE_INFINITY,
+      });
       this.#ask(name, nowMs, effects);
     }
     for (const site of this.#siteReports.keys()) if (!up.has(site)) this.#siteReports.delete(site);
@@ -178,7 +183,7 @@ export class SyncNode {
   ): void {
     const { state } = this.#deps;
     const { vector, wantsReply, groups, reports } = message;
-    this.#noticeAmnesia(vector, effects);
+    this.#detectLostWrites(vector, effects);
     const known = state.vector();
     peer.told = vector;
     this.#noteHeard(from, peer);
@@ -188,9 +193,9 @@ export class SyncNode {
       this.stability.note(report, known);
       if (isSite(from)) this.#siteReports.set(from, report);
     }
-    if (wantsReply && !dominates(vector, known)) peer.isOwed = true;
+    if (wantsReply && !dominates(vector, known)) peer.isReplyDue = true;
     if (!dominates(known, vector)) this.#ask(from, nowMs, effects);
-    else if (wantsReply && !peer.isOwed) this.#sendDigest(from, false, effects);
+    else if (wantsReply && !peer.isReplyDue) this.#sendDigest(from, false, effects);
     // During a join, the sums reflect an intermediate state.
     const isQuiet = this.isWhole && sameVector(known, this.durable);
     if (isQuiet && groups !== undefined && sameVector(known, vector) && !groups.equals(state.digest.groups())) {
@@ -200,7 +205,7 @@ export class SyncNode {
   }
 
   #noteHeard(from: string, peer: PeerState): void {
-    peer.hasSpoken = true;
+    peer.hasReported = true;
     this.#heard.add(from);
   }
 
@@ -210,7 +215,7 @@ export class SyncNode {
       effects.push({ type: 'refused', peer: from, reason });
       return;
     }
-    this.#noticeAmnesia(delta.to, effects);
+    this.#detectLostWrites(delta.to, effects);
     this.#goOn(this.#incoming.take({ from, delta, atMs: nowMs }), effects);
   }
 
@@ -240,10 +245,10 @@ export class SyncNode {
     }
     const delta = this.#journal.begin();
     if (this.#largeDifference === 'joining') this.#largeDifference = 'flushing';
-    if (this.#ownWrites.mayBeTold) {
+    if (this.#ownWrites.maySend) {
       const to = this.#deps.state.vector();
       const sendings = [...this.#outgoing.pushes(to), ...this.#outgoing.replies(to)];
-      if (sendings.length > 0) this.#ownWrites.noteTold();
+      if (sendings.length > 0) this.#ownWrites.noteSent();
       this.#journal.send(sendings);
     }
     if (delta === undefined) this.#persisted(effects);
@@ -264,7 +269,7 @@ export class SyncNode {
   #tick(nowMs: number, effects: SyncEffect[]): void {
     const { gapTimeoutMs, pullIntervalMs } = this.#config;
     for (const from of this.#incoming.giveUp(nowMs - gapTimeoutMs)) this.#ask(from, nowMs, effects);
-    for (const [name, { hasSpoken }] of this.#peers) if (!hasSpoken) this.#ask(name, nowMs, effects);
+    for (const [name, { hasReported }] of this.#peers) if (!hasReported) this.#ask(name, nowMs, effects);
     if (nowMs < this.#nextPullMs) return;
     this.#nextPullMs = nowMs + pullIntervalMs * (0.5 + this.#deps.random.next() / 2);
     const names = [...this.#peers.keys()];
@@ -282,9 +287,9 @@ export class SyncNode {
   #sendDigest(to: string, wantsReply: boolean, effects: SyncEffect[]): void {
     const peer = this.#peers.get(to);
     // While a large delta is not yet durable, our digest would make the peer send it again.
-    if (peer === undefined || (peer.hasSpoken && this.#largeDifference !== 'none')) return;
+    if (peer === undefined || (peer.hasReported && this.#largeDifference !== 'none')) return;
     const { state } = this.#deps;
-    const vector = this.#ownWrites.tellable(this.durable);
+    const vector = this.#ownWrites.sendable(this.durable);
     const isQuiet = this.isWhole && sameVector(vector, state.vector());
     const message: SyncMessage = {
       type: 'digest',
@@ -300,7 +305,7 @@ export class SyncNode {
   /** A gateway of our site gets our durable version. A remote site gets the version that is durable on all our gateways. */
   #reports(to: string): Report[] {
     const { name, site } = this.#config;
-    const durable = this.#ownWrites.tellable(this.durable);
+    const durable = this.#ownWrites.sendable(this.durable);
     if (isSite(to)) return [{ of: siteName(site), vector: this.stability.stableOfSite(durable), at: durable }];
     return [{ of: name, vector: durable, at: durable }, ...this.#siteReports.values()];
   }
@@ -314,13 +319,13 @@ export class SyncNode {
         effects.push({ type: 'refused', peer: from, reason });
         return;
       }
-      this.#noticeAmnesia(message.at, effects);
+      this.#detectLostWrites(message.at, effects);
       // Drop it; the repair is requested again later.
       if (!this.isWhole || (message.cause === 'missed' && !this.#repair.isStillTrue(from, message))) return;
       const { state } = this.#deps;
       const { cause, vector, at, floor, buckets } = message;
-      this.#journal.beginAnew();
-      if (cause === 'diverged') state.mendBuckets(buckets);
+      this.#journal.requireFullWrite();
+      if (cause === 'diverged') state.repairBuckets(buckets);
       else {
         state.joinBuckets({ from: vector, to: at, floor, buckets, news });
         this.#noteJoined(from, at);
@@ -333,8 +338,8 @@ export class SyncNode {
   }
 
   /** Renames this replica if a peer knows more of its writes than it does, which means that its disk was rolled back. */
-  #noticeAmnesia(vector: VersionVector, effects: SyncEffect[]): void {
-    const renamed = this.#ownWrites.renameIfForgetful(vector);
+  #detectLostWrites(vector: VersionVector, effects: SyncEffect[]): void {
+    const renamed = this.#ownWrites.renameIfWritesLost(vector);
     if (renamed === undefined) return;
     this.#journal.renamed();
     effects.push({ type: 'renamed', ...renamed });

@@ -12,7 +12,7 @@ import {
 import { replicaNamed } from '../replicas.ts';
 
 export interface Options {
-  believes?: (stampMs: number, peer: string) => boolean;
+  acceptsTimestamp?: (stampMs: number, peer: string) => boolean;
   isAgreed?: (replica: string) => boolean;
   state?: State;
 }
@@ -30,11 +30,11 @@ export class Nodes {
   nowMs = 0;
   readonly #clock = { ms: 1_000 };
 
-  add(name: string, { believes = () => true, isAgreed = () => true, state }: Options = {}): State {
+  add(name: string, { acceptsTimestamp = () => true, isAgreed = () => true, state }: Options = {}): State {
     const own = state ?? replicaNamed(name, this.#clock);
     const node = new SyncNode(
       { ...SYNC_DEFAULTS, site: 'site', name },
-      { state: own, random: seededRandom(name), believes, isAgreed, newReplica: () => `site/${name}~2` },
+      { state: own, random: seededRandom(name), acceptsTimestamp, isAgreed, newReplica: () => `site/${name}~2` },
       own.vector(),
     );
     this.nodes.set(name, node);

@@ -257,7 +257,7 @@ test('a stamp too far ahead is refused with all that came with it; when the cloc
   const mesh = new Nodes();
   let isRight = false;
   const a = mesh.add('a');
-  const b = mesh.add('b', { believes: (stampMs) => isRight || stampMs < 1_002 });
+  const b = mesh.add('b', { acceptsTimestamp: (stampMs) => isRight || stampMs < 1_002 });
   mesh.connect();
   write(a, '~fine', 1);
   for (let n = 0; n < 5; n++) write(a, '=x', n);
