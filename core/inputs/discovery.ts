@@ -62,7 +62,8 @@ export function createDiscovery(config: InputsConfig): Discovery | undefined {
       const owner = ownerOf(stateTopic);
       if (owner === undefined || isAvailability(owner)) return UNANNOUNCED.test(stateTopic);
       if (owner.input !== 'esphome') return true;
-      scopeOf('esphome', owner.key).declared.set(owner.captures['path'] as string, unit && [unit, deviceClass]);
+      const declaration = owner.key === route.key ? [unit, deviceClass] : [unit, deviceClass, true];
+      scopeOf('esphome', owner.key).declared.set(owner.captures['path'] as string, unit && declaration);
       // ESPHome has no templates.
       return steps?.length === 1 && steps[0]?.[0] === 'value';
     });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { volatileStore } from '../../../core/inputs/declarations.ts';
 import {
   createInputRouter,
   createInputs,
@@ -6,6 +7,7 @@ import {
   explainMessage,
   inputsSchema,
 } from '../../../core/inputs/index.ts';
+import { decodeMessage } from '../../../core/protocol/index.ts';
 import { decoder, summary } from './support.ts';
 
 function account(config: Parameters<typeof decoder>[0] = {}) {
@@ -89,6 +91,21 @@ test('leaves alone what a rule reads or ignores, and a decoder that is off', () 
     return summary(send(topic, 1));
   });
   expect(stored).toEqual([['r', { v: 1 }]]);
+});
+
+test('continues the field that 0.2.0 stored for an ESPHome sensor with a custom prefix', () => {
+  const store = Object.assign(volatileStore(), { hasField: (_: string, name: string) => name === 'outside' });
+  const inputs = createInputs(inputsSchema.parse({}), store);
+  const send = (topic: string, text: string) =>
+    decodeMessage(
+      { topic, payload: Buffer.from(text), receivedMs: 1, account: '' },
+      { site: 'home', timeZone: 'UTC', inputs },
+    );
+  send(
+    'homeassistant/sensor/n/outside/config',
+    '{"stat_t":"p/sensor/outside/state","dev_cla":"temperature","unit_of_meas":"°F"}',
+  );
+  expect(summary(send('p/sensor/outside/state', '50'))).toEqual([['p', { outside: 10 }]]);
 });
 
 test('explains a discovery message', () => {

@@ -6,7 +6,7 @@ import { type Field, leavesOf, reportOf } from '../../fields.ts';
 
 /* https://esphome.io/components/mqtt.html */
 
-type Declared = [unit: string, deviceClass: string];
+type Declared = [unit: string, deviceClass: string, hasOwnPrefix?: true];
 
 const METRIC_OF_CLASS = new Map([
   ['atmospheric_pressure', 'pressure'],
@@ -32,7 +32,7 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   const report = { device, ...confirmDevice(message) };
   if (typeof value === 'object' && value !== null) return reportOf(report, leavesOf(value, source));
   const quantity = unit && quantityOf(unit);
-  const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared) : { source };
+  const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared, unit?.[2]) : { source };
   return reportOf(report, [{ ...named, label: source, ...converted(value, unit?.[0], quantity) }]);
 }
 
@@ -52,10 +52,16 @@ function quantityOf([unit, deviceClass]: Declared): string | undefined {
 }
 
 /** The first sensor to claim a metric keeps it. */
-function sensorField(id: string, quantity: string | undefined, declared: Declarations): Omit<Field, 'value'> {
+function sensorField(
+  id: string,
+  quantity: string | undefined,
+  declared: Declarations,
+  hasOwnPrefix = false,
+): Omit<Field, 'value'> {
   const name = metricOf(id) === undefined ? quantity : id;
   if (name === undefined) return { source: id };
-  const source = name === id ? `sensor.${id}` : `${id}.${name}`;
+  // 0.2.0 knew no quantities under a custom topic prefix, and stored each sensor under its id.
+  const source = name === id ? `sensor.${id}` : hasOwnPrefix ? id : `${id}.${name}`;
   // 0.2.0 kept the claims here.
   const owner = declared.latest(`owner/${name}`) ?? id;
   return owner === id && (name === id || !SECONDARY.test(id)) ? { source, name, id: source } : { source };

@@ -14,6 +14,7 @@ export interface Reader {
   states?: string[] | undefined;
   /** Undefined for the device's availability. */
   field?: string | undefined;
+  label?: string | undefined;
   unit?: string | undefined;
   /** The metric that the field may be named after, if it is the device's main sensor of that kind. */
   quantity?: string | undefined;
@@ -25,8 +26,7 @@ export interface Reader {
 
 export interface Entity {
   topic: string;
-  /** Survives a move to another discovery topic. */
-  identity: string;
+  node: string | undefined;
   deviceClass: string;
   state: Reader;
   availability: [topic: string, Reader][];
@@ -39,7 +39,7 @@ const ABBREVIATIONS = new Map(Object.entries({
   cmps: 'components', cns: 'connections', dev: 'device', dev_cla: 'device_class', ent_cat: 'entity_category', ids: 'identifiers',
   mdl: 'model', mf: 'manufacturer', ops: 'options', p: 'platform', pl_avail: 'payload_available', pl_not_avail: 'payload_not_available',
   pl_off: 'payload_off', pl_on: 'payload_on', stat_cla: 'state_class', stat_off: 'state_off', stat_on: 'state_on',
-  stat_t: 'state_topic', sw: 'sw_version', t: 'topic', uniq_id: 'unique_id', unit_of_meas: 'unit_of_measurement', val_tpl: 'value_template',
+  stat_t: 'state_topic', sw: 'sw_version', t: 'topic', unit_of_meas: 'unit_of_measurement', val_tpl: 'value_template',
 }));
 const PLATFORMS = ['sensor', 'binary_sensor', 'switch', 'number', 'select'];
 /** Other device classes have the name of our metric, or no metric. */
@@ -81,9 +81,8 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
     const availability = availabilityOf(config, name).filter(
       ([other]) => other !== topic && !(node && object !== node && other.includes(`/${object}/`)),
     );
-    const identity = asText(config['unique_id']) ?? `${path}/${object}`;
     const deviceClass = asText(config['device_class']) ?? '';
-    return { topic, identity, deviceClass, state: stateOf(config, name, object, deviceClass), availability, meta };
+    return { topic, node, deviceClass, state: stateOf(config, name, object, deviceClass), availability, meta };
   });
 }
 
@@ -113,7 +112,7 @@ function availabilityOf(config: JsonObject, device: string): Entity['availabilit
 
 function stateOf(config: JsonObject, device: string, object: string, deviceClass: string): Reader {
   const { platform, state_class: stateClass } = config;
-  const reader = { device, steps: stepsOf(config['value_template']) };
+  const reader = { device, label: asText(config['name']), steps: stepsOf(config['value_template']) };
   const id = platform === 'sensor' ? object : `${platform}.${object}`;
   const marked = config['entity_category'] === 'diagnostic' ? 'diagnostic' : undefined;
   if (platform === 'binary_sensor' || platform === 'switch') {

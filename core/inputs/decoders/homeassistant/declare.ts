@@ -7,10 +7,11 @@ import { entitiesOf, type Reader } from './config.ts';
  *   N/TOPIC                    the Nth reader of a topic, or false for a free slot
  *   config/PATH                the topics that a discovery message has readers on
  *   meta/DEVICE                the device's name and model
- *   quantity/QUANTITY/DEVICE   the device's only sensor of that quantity, or false if it has several
+ *   quantity/QUANTITY/DEVICE   the device's first field of that quantity, and whether it is the only one
+ *   node/FIELD/DEVICE          the first node to use that field, since object ids are unique only within a node
  */
 
-export type Slot = Reader & { config: string; identity?: string };
+export type Slot = Reader & { config: string };
 
 export function slotsOf(topic: string, declared: Declarations): (Slot | false)[] {
   const slots: (Slot | false)[] = [];
@@ -34,14 +35,18 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
     const others = (readers.get(topic) ?? []).filter((other) => other.field || other.device !== slot.device);
     readers.set(topic, [...others, slot]);
   };
-  for (const { topic, identity, deviceClass, state, availability, meta } of entities) {
+  for (const { topic, node = '', deviceClass, state, availability, meta } of entities) {
     if (isTaken(topic, state, deviceClass)) continue;
-    add(topic, { ...state, identity });
+    const owner = `node/${state.field}/${state.device}`;
+    if (declared.get(owner) === undefined) declared.set(owner, node);
+    const field = state.field && (declared.get(owner) === node ? state.field : `${node}.${state.field}`);
+    add(topic, { ...state, field });
     for (const [other, reader] of availability) if (reader.steps !== null) add(other, reader);
     if (meta !== undefined)
       declared.set(`meta/${state.device}`, { ...declared.get<object>(`meta/${state.device}`), ...meta });
     const sole = `quantity/${state.quantity}/${state.device}`;
-    if (state.quantity) declared.set(sole, (declared.get(sole) ?? identity) === identity && identity);
+    const [first, isSole] = declared.get<[string, boolean]>(sole) ?? [field, true];
+    if (state.quantity) declared.set(sole, [first, isSole && first === field]);
   }
   for (const topic of new Set([...(declared.get<string[]>(`config/${path}`) ?? []), ...readers.keys()])) {
     const slots = slotsOf(topic, declared);

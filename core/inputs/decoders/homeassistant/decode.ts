@@ -1,4 +1,4 @@
-import { fieldName, parsePayload, parseValue, payloadText } from '../../../protocol/index.ts';
+import { fieldName, metricOf, parsePayload, parseValue, payloadText } from '../../../protocol/index.ts';
 import type { Report, RoutedMessage } from '../../decoder.ts';
 import { type Field, reportOf } from '../../fields.ts';
 import { stateText } from './config.ts';
@@ -17,7 +17,7 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
     const fields: Field[] = [];
     const report: Report = { device };
     for (const slot of readers) {
-      const { steps, field, unit, quantity, role, identity } = slot;
+      const { steps, field, unit, quantity, role, label } = slot;
       const raw = steps === null ? null : extract(steps, text, json);
       if (raw === undefined) continue;
       const value = raw === null ? null : typedValue(raw, slot);
@@ -25,10 +25,14 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
         if (typeof value === 'boolean') report.availability = availabilityOf(message, slot, value);
         continue;
       }
-      const isMain = quantity !== undefined && declared.get(`quantity/${quantity}/${device}`) === identity;
-      const name = isMain ? quantity : field;
-      const isText = slot.type === 'text' || undefined;
-      fields.push({ source: field, name, value: value ?? null, unit, role, isText });
+      const [first, isSole] = (quantity && declared.get<[string, boolean]>(`quantity/${quantity}/${device}`)) || [];
+      const name = first === field && isSole ? (quantity as string) : field;
+      // The device remembers the names of these, so that a sensor that is added later takes none of them.
+      const id = first === field || (/^\w+$/.test(field) && metricOf(field)) ? field : undefined;
+      // Only binary sensors and switches are on or off; a sensor's `off` is one of its states.
+      const isText =
+        slot.type === 'text' || (typeof value === 'string' && typeof parseValue(value) === 'boolean') || undefined;
+      fields.push({ source: field, name, id, label, value: value ?? null, unit, role, isText });
       if (steps !== null && value !== undefined) continue;
       const reason =
         steps === null

@@ -37,7 +37,7 @@ function apply(value: unknown, operation: string, operand: Literal): unknown {
   }
   if (parseValue(value) === null) return null;
   const [x, y] = [Number(value), Number(operand)];
-  return Number.isNaN(x + y) ? Number.NaN : NUMERIC[operation]?.(x, y);
+  return Number.isNaN(x + y) || Math.abs(x) > Number.MAX_SAFE_INTEGER ? Number.NaN : NUMERIC[operation]?.(x, y);
 }
 
 /** Hides the rounding error of arithmetic, as in 3 * 0.1. */
