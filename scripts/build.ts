@@ -1,8 +1,9 @@
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build, type Plugin } from 'rolldown';
 import { fingerprint, MANIFEST } from '../bin/launcher/entry.js';
 import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
+import { motesFile } from '../device-sim/replay/motes.ts';
 import { bundleShim } from '../firmware-shim/flash/shim-bundle.ts';
 import packageJson from '../package.json' with { type: 'json' };
 
@@ -11,10 +12,15 @@ import packageJson from '../package.json' with { type: 'json' };
  * a thousand modules in each process. Data files stay beside their sources and are listed under "files" in package.json.
  */
 const NOT_SOURCE = ['node_modules', 'dist', 'test', 'docs'];
-/** Dependencies that read their own files, load native code, or are required on first use. The others are bundled. */
-const EXTERNAL = ['etcd3', 'js-fatfs', 'light-my-request', 'rolldown', /^@stdlib\//, 'bufferutil', 'utf-8-validate'];
-/** These name their location only in comments, or for features that Lattice does not use: log transports, forked tasks. */
-const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron)\//;
+/**
+ * Only `dependencies` are installed with the package: they read their own files, or are required on first use. All other libraries
+ * are bundled. The bundler itself is needed only when running from source.
+ */
+const EXTERNAL = [...Object.keys(packageJson.dependencies), 'rolldown', 'bufferutil', 'utf-8-validate'].map(
+  (name) => new RegExp(`^${name}(/|$)`),
+);
+/** These name their location only in comments, or for features that Lattice does not use: log transports, forked tasks, gRPC servers. */
+const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron|@grpc\/grpc-js)\//;
 
 process.chdir(join(import.meta.dirname, '..'));
 const folders = [...new Set(globSync('*/**/*.ts', { exclude: NOT_SOURCE }).map((file) => file.split('/')[0]))];
@@ -30,7 +36,7 @@ const { output } = await build({
   input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])),
   platform: 'node',
   external: EXTERNAL,
-  plugins: [sourceUrls(), lazyHttp(), withoutJsonSchemas(), oneByteSource(), checkRelocatable()],
+  plugins: [sourceUrls(), etcdProtos(), lazyHttp(), withoutJsonSchemas(), oneByteSource(), checkRelocatable()],
   onLog(_level, { code, message }) {
     if (code === 'UNRESOLVED_IMPORT') throw new Error(message);
   },
@@ -44,22 +50,30 @@ const { output } = await build({
   },
 });
 writeFileSync('dist/shim.mjs', await bundleShim());
+cpSync('node_modules/etcd3/proto', 'dist/etcd-proto', { recursive: true });
+cpSync(motesFile(), 'dist/motes.csv');
 writeFileSync('dist/console-assets.json', JSON.stringify([...loadAssets()]));
 const page = await bundleScript();
 writeFileSync('dist/console.js', page.code);
 writeFileSync(
   'dist/THIRD-PARTY-LICENSES',
-  licenses([...page.moduleIds, ...output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))]),
+  licenses([
+    motesFile(),
+    ...page.moduleIds,
+    ...output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : [])),
+  ]),
 );
 writeFileSync(MANIFEST, JSON.stringify(fingerprints));
+
+function urlOf(path: string): string {
+  return `new URL(${JSON.stringify(path)}, import.meta.resolve('${packageJson.name}/package.json'))`;
+}
 
 /**
  * Keeps `import.meta.url` pointing at the source file's place in the package, so that data files are found. A module named by
  * `new URL('worker.ts', import.meta.url)` is built as an entry, and the URL points at the result.
  */
 function sourceUrls(): Plugin {
-  const urlOf = (path: string): string =>
-    `new URL(${JSON.stringify(path)}, import.meta.resolve('${packageJson.name}/package.json'))`;
   return {
     name: 'source-urls',
     transform: {
@@ -74,6 +88,18 @@ function sourceUrls(): Plugin {
           })
           .replaceAll('import.meta.url', `${urlOf(relative('.', id))}.href`);
       },
+    },
+  };
+}
+
+/** etcd's client becomes a chunk that only `--etcd` loads. It then reads its protocol files from dist/. */
+function etcdProtos(): Plugin {
+  const path = `require('node:url').fileURLToPath(${urlOf('dist/etcd-proto/rpc.proto')})`;
+  return {
+    name: 'etcd-protos',
+    transform: {
+      filter: { id: /\/etcd3\/lib\/connection-pool\.js$/ },
+      handler: (code) => code.replace(/`\$\{__dirname\}[^`]*`/, path),
     },
   };
 }
@@ -127,7 +153,7 @@ function checkRelocatable(): Plugin {
         code: /__dirname|import\.meta\.(url|dirname)/,
       },
       handler(_code, id) {
-        this.error(`${id} depends on its own location. Add its package to EXTERNAL in scripts/build.ts.`);
+        this.error(`${id} depends on its own location. Move its package to "dependencies".`);
       },
     },
   };

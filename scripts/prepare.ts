@@ -13,8 +13,11 @@ if (gitUrl !== undefined && process.env['npm_config_global'] === 'true') {
 }
 
 // Before Node.js 20.19 (and 22.12), npm silently skips rolldown's native binding, which the build and the tests need.
+// With --omit=dev, it skips all of the build's dependencies.
 if (spawnSync(process.execPath, ['--import=rolldown', '--eval=0']).status !== 0) {
   process.stderr.write(`Installing the build's dependencies with Node.js ${process.versions.node} …\n`);
-  execFileSync('npm', ['ci', '--ignore-scripts', '--global=false', '--prefix=.'], { stdio: ['ignore', 2, 2] });
+  execFileSync('npm', ['ci', '--ignore-scripts', '--include=dev', '--global=false', '--prefix=.'], {
+    stdio: ['ignore', 2, 2],
+  });
 }
 await import('./build.ts');

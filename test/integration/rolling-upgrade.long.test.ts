@@ -18,9 +18,9 @@ const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
 /** Unpacks the release from this repository's history. It shares the installed packages if it needs the same versions. */
 function checkOut(folder: string): string {
   execFileSync('sh', ['-c', `git archive ${COMMIT} | tar -x --exclude=test -C "$0"`, folder], { cwd: ROOT });
-  const dependencies = (root: string) => JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).dependencies;
-  const installed = dependencies(ROOT);
-  if (Object.entries(dependencies(folder)).every(([name, version]) => installed[name] === version)) {
+  const manifest = (root: string) => JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const installed = { ...manifest(ROOT).dependencies, ...manifest(ROOT).devDependencies };
+  if (Object.entries(manifest(folder).dependencies).every(([name, version]) => installed[name] === version)) {
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   } else execFileSync('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: folder });
   return join(folder, 'lattice.ts');

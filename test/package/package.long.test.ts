@@ -58,6 +58,13 @@ test('ships the data files and licenses, and neither tests nor TypeScript', () =
   expect(readFileSync(join(installed, 'dist/THIRD-PARTY-LICENSES'), 'utf8')).toMatch(/^aedes \S+ \(MIT\)/m);
 });
 
+test('installs few packages, and no bundler', () => {
+  const packages = globSync('{*,@*/*}/package.json', { cwd: join(project, 'node_modules') }).map(dirname);
+  expect(packages).toContain('lattice-mesh');
+  expect(packages).not.toContain('rolldown');
+  expect(packages.length).toBeLessThan(30);
+});
+
 test('every part exports the same names as its source', async () => {
   const files = globSync(['*/index.ts', 'core/*/index.ts'], { cwd: ROOT });
   expect(files).toContain('broker/index.ts');
