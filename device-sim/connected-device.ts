@@ -6,8 +6,9 @@ import {
   type Link,
   SHADOW_HEARD,
 } from '../core/device/link/index.ts';
-import { type DeviceTls, isTlsUrl } from '../core/device/tls/index.ts';
+import type { DeviceTls } from '../core/device/tls/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
+import { isTlsUrl } from '../core/net/index.ts';
 import type { Random } from '../core/random/index.ts';
 import type { Clock } from '../core/time/index.ts';
 import { answerCalls } from './answer-calls.ts';

@@ -1,9 +1,10 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { DeviceLink, SHADOW_HEARD, ShadowClient } from '../core/device/link/index.ts';
-import { isTlsUrl, readDeviceTls } from '../core/device/tls/index.ts';
+import { readDeviceTls } from '../core/device/tls/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
+import { isTlsUrl } from '../core/net/index.ts';
 import type { DeviceMeta, ShadowState } from '../core/protocol/index.ts';
 import { type Random, systemRandom } from '../core/random/index.ts';
 import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';

@@ -7,7 +7,7 @@ import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { damageProblems, makePrivateDirectory } from '../core/files/index.ts';
 import { createInputs } from '../core/inputs/index.ts';
-import { hostPort } from '../core/net/index.ts';
+import { hostPort, tlsUrl } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import {
   FEED_REQUEST_TOPIC,
@@ -24,7 +24,7 @@ import {
   sumAccounts,
 } from '../core/protocol/index.ts';
 import { delay, repeat, type TimeDoubt, type Timer } from '../core/time/index.ts';
-import { secureApp, tlsUrl, trustConfigured } from '../core/tls/index.ts';
+import { secureApp, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
 import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
 import { adminRoutes, createApi, decodeRoutes, deviceRoutes, storeRoutes } from './api/index.ts';

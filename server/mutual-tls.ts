@@ -1,5 +1,5 @@
+import type { TlsFiles } from '../core/files/index.ts';
 import { hostPort } from '../core/net/index.ts';
-import type { TlsFiles } from '../core/net/links/index.ts';
 import { credentialFile, type NodeState, ownRecord } from './folder.ts';
 import { activeNodes, type NodeRecord, partId, portsOf } from './roster.ts';
 

@@ -1,6 +1,5 @@
-import { hostPort, isWildcard } from '../../core/net/index.ts';
+import { hostPort, isWildcard, tlsUrl } from '../../core/net/index.ts';
 import { BROKER_URLS_MAX } from '../../core/protocol/index.ts';
-import { tlsUrl } from '../../core/tls/index.ts';
 
 export interface Listening {
   host: string;

@@ -49,6 +49,7 @@ export {
   removeMirrored,
   writeMirrored,
 } from './mirrored-file.ts';
+export { certificatesIn, readPem, type TlsFiles } from './pem.ts';
 export {
   isRefusedData,
   readProtectedFile,

@@ -1,6 +1,5 @@
 import { z } from 'zod';
-import { bracketed, hostOf, isLoopback, isWildcard } from '../net/index.ts';
-import { tlsUrl } from '../tls/index.ts';
+import { bracketed, hostOf, isLoopback, isWildcard, tlsUrl } from '../net/index.ts';
 import { type Endpoints, endpointsSchema } from './endpoints.ts';
 
 const { brokers, gateways, store, stores } = endpointsSchema.shape;

@@ -1,2 +1,3 @@
 export { bracketed, hostOf, hostPort, isLoopback, isWildcard, parseHost, withHost } from './hosts.ts';
 export { type InterfaceAddress, interfaceAddresses, reachableHosts } from './interfaces.ts';
+export { isTlsUrl, portOf, tlsUrl } from './tls-urls.ts';

@@ -3,9 +3,10 @@ import { statSync } from 'node:fs';
 import { Socket } from 'node:net';
 import tls, { type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
+import { readPem } from '../files/index.ts';
 import type { TlsConfig } from './config.ts';
 import { coversHost, serverFile } from './site-certificates.ts';
-import { readCas, readPem } from './trust.ts';
+import { readCas } from './trust.ts';
 
 /** A TLS connection starts with a handshake record (RFC 8446, 5.1). Neither an MQTT CONNECT nor an HTTP method starts with this byte. */
 const HANDSHAKE_RECORD = 0x16;

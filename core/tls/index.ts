@@ -3,4 +3,4 @@ export { fingerprintOf, generateKeys, issueCertificate } from './certificates.ts
 export { type TlsConfig, type TlsSettings, tlsSchema, tlsSettingsSchema } from './config.ts';
 export { acceptTls, secureApp } from './http.ts';
 export { readSiteAuthority, renewServerCertificate, siteCaFile } from './site-certificates.ts';
-export { brokerUrlFor, readCas, readPem, tlsUrl, trustCa, trustConfigured } from './trust.ts';
+export { brokerUrlFor, readCas, trustCa, trustConfigured } from './trust.ts';

@@ -1,7 +1,7 @@
 import tls from 'node:tls';
 import { LatticeError, messageOf } from '../errors/index.ts';
-import { readMirrored } from '../files/index.ts';
-import { hostOf, isLoopback } from '../net/index.ts';
+import { readPem } from '../files/index.ts';
+import { hostOf, isLoopback, tlsUrl } from '../net/index.ts';
 import type { TlsConfig } from './config.ts';
 import { siteCaFile } from './site-certificates.ts';
 
@@ -33,24 +33,8 @@ export function trustConfigured(config: TlsConfig | undefined): void {
   if (config?.required || config?.toBrokers || config?.caFile) trustCa(readCas(config));
 }
 
-/** The same address with TLS: every port of a site accepts both. */
-export function tlsUrl(url: string): string {
-  return url.replace(/^(mqtt|ws|http):/, '$1s:');
-}
-
 /** The URL at which a process connects to a broker. Broker lists name the plaintext URLs, which small devices need. */
 export function brokerUrlFor(config: TlsConfig | undefined, url: string): string {
   const policy = config?.toBrokers ?? (config?.required ? 'always' : 'never');
   return policy === 'always' || (policy === 'remote' && !isLoopback(hostOf(url))) ? tlsUrl(url) : url;
-}
-
-/** Throws CERTIFICATE_INVALID. */
-export function readPem(file: string): string {
-  try {
-    const text = readMirrored(file).toString();
-    if (!text.includes('-----BEGIN ')) throw new Error('it is not in PEM format');
-    return text;
-  } catch (cause) {
-    throw new LatticeError('CERTIFICATE_INVALID', `Cannot read ${file}: ${messageOf(cause)}.`, { cause });
-  }
 }

@@ -1,7 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { portOf } from '../../core/device/tls/index.ts';
-import { hostOf } from '../../core/net/index.ts';
+import { hostOf, portOf } from '../../core/net/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';

@@ -1,6 +1,6 @@
-import { isTlsUrl, portOf, tlsUrlOf } from '../../core/device/tls/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { isTlsUrl, portOf, tlsUrl } from '../../core/net/index.ts';
 
 export interface CardTlsInput {
   brokers: readonly string[];
@@ -35,7 +35,7 @@ export function cardTls(
     );
     return { brokers, ca };
   }
-  const secured = brokers.map(tlsUrlOf);
+  const secured = brokers.map(tlsUrl);
   if (ca !== undefined) return { brokers: secured, ca };
   if (mesh?.ca !== undefined && brokers.some((url) => !isTlsUrl(url) || isDirect(url))) {
     return { brokers: secured, ca: mesh.ca };

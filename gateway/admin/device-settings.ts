@@ -1,7 +1,6 @@
-import { tlsUrlOf } from '../../core/device/tls/index.ts';
 import type { Convention } from '../../core/inputs/index.ts';
 import { deviceBrokerUrls, type SiteDescription } from '../../core/local-mesh/index.ts';
-import { hostOf } from '../../core/net/index.ts';
+import { hostOf, tlsUrl } from '../../core/net/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { kindSetup } from './device-kinds.ts';
 
@@ -26,7 +25,7 @@ export function deviceSettings(
       host,
       port,
       topic,
-      ...(ca !== undefined && { tlsUrl: tlsUrlOf(url), tlsUrls: urls.map(tlsUrlOf), ca }),
+      ...(ca !== undefined && { tlsUrl: tlsUrl(url), tlsUrls: urls.map(tlsUrl), ca }),
     },
     setup: kind && kindSetup(kind, { host, port, username: device, password, isTls: tlsRequired }),
     publishCommand: (login = `${tlsRequired ? '--cafile ca.crt ' : ''}-u ${device} -P ${password}`): string =>

@@ -2,9 +2,9 @@ import { X509Certificate } from 'node:crypto';
 import { constants, existsSync, readFileSync } from 'node:fs';
 import { access, mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { deviceOfCertificate, type TlsFiles } from '../../../core/device/tls/index.ts';
+import { deviceOfCertificate } from '../../../core/device/tls/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
+import { type TlsFiles, writeFileAtomic } from '../../../core/files/index.ts';
 
 export type CertificateFiles = Record<keyof TlsFiles, string>;
 

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { certificatesIn, readPem } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, withHost } from '../../../core/net/index.ts';
-import { readPem } from '../../../core/tls/index.ts';
 import { DATA_SOURCES, INTERVAL_MIN, type Language } from '../../../dashboards/grafana/data-source.ts';
 import { baseUrl } from './api.ts';
 
@@ -65,10 +65,6 @@ export function accessTo(endpoints: Endpoints, url: string, storeCa: string | un
   const isAlias = isEmbedded && !storeUrlsOf(endpoints).some((known) => hostOf(known) === hostOf(url));
   return { url, ca, serverName: isAlias && ca !== undefined ? 'localhost' : undefined };
 }
-
-/** Leaves out a private key in the same file. */
-const certificatesIn = (pem: string): string[] =>
-  (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map((each) => `${each}\n`);
 
 export const shortHash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 8);
 

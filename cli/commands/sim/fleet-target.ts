@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import { type TlsFiles, tlsUrlOf } from '../../../core/device/tls/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { TlsFiles } from '../../../core/files/index.ts';
 import { loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
-import { hostPort } from '../../../core/net/index.ts';
+import { hostPort, tlsUrl } from '../../../core/net/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { meshOf } from '../../clients/mqtt.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
@@ -37,7 +37,7 @@ export async function fleetTarget(options: TargetOptions): Promise<FleetTarget> 
   const mesh = others.every(Boolean) ? first : undefined;
   const isAutomatic = mesh?.ca !== undefined && (mesh.tlsRequired || isContext(data));
   const isTls = tls || isAutomatic || (caFile ?? certFile) !== undefined;
-  return { ...target, brokers: isTls ? target.brokers.map(tlsUrlOf) : target.brokers, ca: mesh?.ca };
+  return { ...target, brokers: isTls ? target.brokers.map(tlsUrl) : target.brokers, ca: mesh?.ca };
 }
 
 async function brokersAndLogin(options: TargetOptions): Promise<FleetTarget> {

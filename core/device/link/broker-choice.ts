@@ -1,6 +1,6 @@
+import { isTlsUrl, tlsUrl } from '../../net/index.ts';
 import type { BrokerEntry, BrokerList } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
-import { isTlsUrl, tlsUrlOf } from '../tls/index.ts';
 import { seenFrom } from './broker-routes.ts';
 
 export interface BrokerChoiceOptions {
@@ -71,7 +71,7 @@ export class BrokerChoice {
     const isTlsOnly = this.#configured.every(isTlsUrl);
     const secured = (entry: BrokerEntry): BrokerEntry => ({
       ...entry,
-      urls: [...new Set([...entry.urls.filter(isTlsUrl), ...entry.urls.map(tlsUrlOf)])],
+      urls: [...new Set([...entry.urls.filter(isTlsUrl), ...entry.urls.map(tlsUrl)])],
     });
     this.#list = seenFrom(url, isTlsOnly ? list.map(secured) : list);
     const self = list.find(({ isSelf }) => isSelf);

@@ -1,8 +1,8 @@
 import { createConnection, isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect, type IClientOptions, MqttClient } from 'mqtt';
-import { hostOf } from '../../net/index.ts';
-import { type DeviceTls, portOf, tlsOptions } from '../tls/index.ts';
+import { hostOf, portOf } from '../../net/index.ts';
+import { type DeviceTls, tlsOptions } from '../tls/index.ts';
 
 export interface BrokerTransport {
   tls?: DeviceTls | undefined;

@@ -1,6 +1,5 @@
-import { hostOf, withHost } from '../../net/index.ts';
+import { hostOf, portOf, withHost } from '../../net/index.ts';
 import type { BrokerList } from '../../protocol/index.ts';
-import { portOf } from '../tls/index.ts';
 
 /**
  * The broker list for a client that is connected at `url`. A client may reach a machine by another host than the advertised

@@ -1,6 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { LatticeError, messageOf } from '../../errors/index.ts';
+import type { TlsFiles } from '../../files/index.ts';
 
 /** A device's TLS settings, as PEM. */
 export interface DeviceTls {
@@ -9,12 +10,6 @@ export interface DeviceTls {
   /** The client certificate and its private key. */
   cert?: string | undefined;
   key?: string | undefined;
-}
-
-export interface TlsFiles {
-  caFile?: string | undefined;
-  certFile?: string | undefined;
-  keyFile?: string | undefined;
 }
 
 /** Parses each file, because Node ignores a CA that is not PEM. Throws CONFIG_UNREADABLE and CONFIG_INVALID. */

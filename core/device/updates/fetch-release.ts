@@ -1,7 +1,8 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { gatewayRequest } from '../../gateway-client/index.ts';
+import { tlsUrl } from '../../net/index.ts';
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
-import { type DeviceTls, siteCasIn, tlsUrlOf } from '../tls/index.ts';
+import { type DeviceTls, siteCasIn } from '../tls/index.ts';
 import { type Get, httpsClient } from './https-client.ts';
 import type { SlotWriter } from './store.ts';
 import type { WantedRelease } from './wanted-release.ts';
@@ -33,7 +34,7 @@ export async function fetchRelease(options: FetchReleaseOptions): Promise<Manife
   if (tls?.ca === undefined || siteCasIn(tls.ca).length === 0)
     return download({ ...options, request: gatewayRequest }, wanted.from);
   const client = httpsClient(tls);
-  return download({ ...options, request: client.get }, wanted.from.map(tlsUrlOf)).finally(client.close);
+  return download({ ...options, request: client.get }, wanted.from.map(tlsUrl)).finally(client.close);
 }
 
 async function download(options: Download, from: readonly string[]): Promise<Manifest> {

@@ -1,6 +1,5 @@
-import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import type { IOptions } from 'etcd3';
+import { readDeviceTls } from '../../../../../core/device/tls/index.ts';
 import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import type { Clock } from '../../../../../core/time/index.ts';
 import type { EtcdDriverConfig } from './config.ts';
@@ -21,24 +20,12 @@ export async function credentialsOf(
   const callOptions = (): { deadline: number } => ({ deadline: clock.wallMs() + LOGIN_TIMEOUT_MS });
   const login = username === undefined ? {} : { auth: { username, password, callOptions } };
   if (caFile === undefined) return login;
-  const rootCertificate = await readPem('caFile', caFile, (pem) => new X509Certificate(pem));
-  if (certFile === undefined || keyFile === undefined) return { ...login, credentials: { rootCertificate } };
-  const certChain = await readPem('certFile', certFile, (pem) => new X509Certificate(pem));
-  const privateKey = await readPem('keyFile', keyFile, (pem) => {
-    if (!new X509Certificate(certChain).checkPrivateKey(createPrivateKey(pem))) {
-      throw new Error('it is not the key of certFile');
-    }
-  });
-  return { ...login, credentials: { rootCertificate, certChain, privateKey } };
-}
-
-async function readPem(key: string, path: string, check: (pem: Buffer) => unknown): Promise<Buffer> {
   try {
-    const pem = await readFile(path);
-    check(pem);
-    return pem;
+    const { ca = '', cert, key } = readDeviceTls(certFile && keyFile ? { caFile, certFile, keyFile } : { caFile });
+    const client = cert && key && { certChain: Buffer.from(cert), privateKey: Buffer.from(key) };
+    return { ...login, credentials: { rootCertificate: Buffer.from(ca), ...client } };
   } catch (cause) {
-    throw new LatticeError('CONFIG_INVALID', `agreement.${key}: cannot use ${path}: ${messageOf(cause)}.`, { cause });
+    throw new LatticeError('CONFIG_INVALID', `agreement: ${messageOf(cause)}`, { cause });
   }
 }
 

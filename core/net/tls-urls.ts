@@ -17,7 +17,7 @@ export function portOf(url: string): number | undefined {
 }
 
 /** The TLS URL of the same port: a site's listeners accept both TLS and plaintext. */
-export function tlsUrlOf(url: string): string {
+export function tlsUrl(url: string): string {
   if (!/^(mqtt|ws|http):/i.test(url) || !URL.canParse(url)) return url;
   const { protocol, hostname, pathname, search } = new URL(url);
   return `${protocol.replace(':', 's:')}//${hostname}:${portOf(url)}${pathname === '/' ? '' : pathname}${search}`;
