@@ -48,7 +48,8 @@ import { addUserCommands } from './commands/user/command.ts';
 
 const HELP = `
 Examples:
-  $ lattice up                  start a mesh on this machine
+  $ lattice serve               run this machine as a node
+  $ lattice up                  try a demo mesh on this machine
   $ lattice device add kitchen  create MQTT credentials for a device
   $ lattice sub                 stream readings
   $ lattice status              check health and delivery

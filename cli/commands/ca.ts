@@ -26,10 +26,7 @@ Examples:
 async function exportCa({ data, json }: { data: string; json: boolean }): Promise<number> {
   const { ca } = (await import('../../core/local-mesh/index.ts')).loadEndpoints(resolve(data));
   if (ca === undefined) {
-    throw new LatticeError(
-      'USAGE',
-      'This site has no CA. `lattice up` and `lattice serve` create one when they start.',
-    );
+    throw new LatticeError('USAGE', 'This site has no CA. It creates one at its next start.');
   }
   const root = new X509Certificate(ca);
   process.stdout.write(

@@ -23,7 +23,7 @@ export const ERROR_CODES = {
   UNREACHABLE: {
     what: 'The connection failed or was closed.',
     remedy:
-      'Check the address and the --data folder. Start a local mesh with `lattice up` or `lattice serve`; reach a remote one with `lattice login`.',
+      'Check the address and the --data folder. Start a local site with `lattice serve`; reach a remote one with `lattice login`.',
   },
   PORT_TAKEN: {
     what: 'A required port is already in use.',
@@ -146,7 +146,7 @@ export const ERROR_CODES = {
   AUTH_REQUIRED: { what: 'The client sent no username or password.', remedy: 'Connect with a username and password.' },
   AUTH_FAILED: {
     what: 'The username or password is incorrect.',
-    remedy: "Check the credentials; `lattice up` prints the operator's.",
+    remedy: "Check the credentials; the operator's are printed when the site starts.",
   },
   AUTH_THROTTLED: {
     what: 'Logins from this address are rate-limited after repeated failures.',

@@ -24,7 +24,7 @@ const fieldsSchema = z.strictObject({
   accessToken: z
     .string()
     .min(16)
-    .describe('Token in the login link that `lattice up` prints. It grants the operator role.'),
+    .describe('Token in the login link that is printed at startup. It grants the operator role.'),
   brokers: z
     .array(
       z.strictObject({

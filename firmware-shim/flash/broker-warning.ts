@@ -1,7 +1,6 @@
 import { isIP, isIPv4 } from 'node:net';
-import { isTlsUrl, portOf } from '../../core/device/tls/index.ts';
 import type { Endpoints, Machine } from '../../core/local-mesh/index.ts';
-import { hostOf, isLoopback, isWildcard } from '../../core/net/index.ts';
+import { hostOf, isLoopback, isTlsUrl, isWildcard, portOf } from '../../core/net/index.ts';
 
 /** Why a device would not reach the mesh at this broker URL; undefined if no reason is known. Opens no connection. */
 export async function brokerWarning(
@@ -11,7 +10,7 @@ export async function brokerWarning(
 ): Promise<string | undefined> {
   const host = hostOf(url);
   if (isLoopback(host) || isWildcard(host)) {
-    return `on the device, ${url} is the device itself. Use the address that \`lattice up --listen 0.0.0.0\` prints.`;
+    return `on the device, ${url} is the device itself. Start the site with --listen 0.0.0.0, and use the address that it prints.`;
   }
   if (mesh === undefined) return undefined;
   const warning = (reason: string): string => `the mesh does not listen at ${url}: ${reason}.`;

@@ -16,7 +16,9 @@ export function warningsOf(rule: Rule, sources: WarningSources): string[] {
   const { devices, detector, reports } = sources;
   if (!isAboutDevices(condition)) {
     const nodes = [...nodeLevels(rule, sources, 0).keys()];
-    return nodes.some((node) => matches(pattern, node)) ? [] : [`No node matches ${pattern}. Nodes: ${listed(nodes)}.`];
+    return nodes.some((node) => matches(pattern, node))
+      ? []
+      : [`No broker or gateway matches ${pattern}. Names: ${listed(nodes)}.`];
   }
   if (condition.kind === 'anomaly' && detector === undefined)
     return ['Anomaly detection is disabled (anomalies.enabled).'];

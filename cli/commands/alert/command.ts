@@ -54,10 +54,14 @@ Examples:
       'how long it must hold (default: 5m for silent, 30s for node down and store unreachable, else 0)',
       durationOf,
     )
-    .option('--device <pattern>', 'device or node name, or * pattern (default: all)', (text, before?: string) => {
-      if (before !== undefined) throw new InvalidArgumentError('A rule has one pattern; add a rule for each.');
-      return text;
-    })
+    .option(
+      '--device <pattern>',
+      'device, broker or gateway name, or * pattern (default: all)',
+      (text, before?: string) => {
+        if (before !== undefined) throw new InvalidArgumentError('A rule has one pattern; add a rule for each.');
+        return text;
+      },
+    )
     .option(
       '--hysteresis <amount>',
       'how far back past the threshold a value must go to recover (default: depends on the metric)',

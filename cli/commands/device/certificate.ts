@@ -43,10 +43,7 @@ export async function requestCertificate(
   }
   const { ca } = endpoints;
   if (ca === undefined) {
-    throw new LatticeError(
-      'USAGE',
-      'This mesh has no site CA. `lattice up` and `lattice serve` create one when they start.',
-    );
+    throw new LatticeError('USAGE', 'This mesh has no site CA. It creates one at its next start.');
   }
   const files = out === '-' ? undefined : await prepareCertificateFiles(out ?? '.', device);
   // The private key never leaves this machine.

@@ -26,7 +26,7 @@ reading does not. Exits with 0 if every message was stored, and with 1 if one st
 Examples:
   $ lattice trace kitchen
   $ lattice trace plug --count 3 --timeout 10m
-  $ lattice trace zigbee.lamp       a node behind the account "zigbee"
+  $ lattice trace zigbee.lamp       a device behind the account "zigbee"
   $ lattice trace kitchen --json    one JSON object per line`,
     )
     .action(run(async (options, device) => (await import('./trace.ts')).trace({ ...options, device })));

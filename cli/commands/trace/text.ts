@@ -26,7 +26,7 @@ export function messageText({ topic, account, receivedMs, hops, outcome }: Trace
     unknown: `Not followed beyond ${at('unknown')}; \`lattice status\` shows whether readings were lost.`,
     waiting: `Still waiting at ${at('waiting')}.`,
   }[outcome];
-  const body = `${table(['MESH TIME', 'HOP', 'NODE', 'RESULT'], rows)}\n${escapeField(verdict)}`;
+  const body = `${table(['MESH TIME', 'HOP', 'COMPONENT', 'RESULT'], rows)}\n${escapeField(verdict)}`;
   return `\n${escapeField(title)}\n${indented(body)}`;
 }
 
@@ -72,5 +72,5 @@ export function rejectionsText(title: string, rejections: readonly Rejection[], 
       ...[ago(atMs, nowMs), String(count), node, address],
       `${code}: ${oneLine(reason, 200)}`,
     ]);
-  return [title, indented(table(['LAST', 'COUNT', 'NODE', 'CLIENT', 'REASON'], rows))];
+  return [title, indented(table(['LAST', 'COUNT', 'COMPONENT', 'CLIENT', 'REASON'], rows))];
 }

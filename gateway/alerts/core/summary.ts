@@ -17,7 +17,7 @@ export function notificationOf(
   const devices = members.map(([device]) => device).sort();
   const [device, alert] = members[0] as [string, Alert];
   const value = isGroup ? undefined : state === 'firing' ? alert.value : alert.end?.value;
-  const subject = isGroup ? `${members.length} ${isAboutDevices(rule.condition) ? 'devices' : 'nodes'}` : device;
+  const subject = isGroup ? `${members.length} ${isAboutDevices(rule.condition) ? 'devices' : 'components'}` : device;
   const text = isGroup ? groupText(rule, transition, devices) : singleText(rule, transition, device, alert);
   return {
     id,
@@ -68,7 +68,7 @@ function singleText({ condition, when }: Described, { state, atMs }: Transition,
 function groupText({ condition, when }: Described, { state, remaining }: Transition, devices: string[]): string {
   const more = devices.length - NAMED_MAX.summary;
   const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
-  const subject = `${devices.length} ${isAboutDevices(condition) ? 'device' : 'node'}${devices.length === 1 ? '' : 's'}`;
+  const subject = `${devices.length} ${isAboutDevices(condition) ? 'device' : 'component'}${devices.length === 1 ? '' : 's'}`;
   if (state === 'resolved')
     return `${subject} recovered: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
   return condition.kind === 'silent' ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;

@@ -372,7 +372,7 @@ describe('rules', () => {
     [{ when: 'silent', device: 'frezer*' }, 'No device that has reported matches frezer*.'],
     [{ when: 'mode > 1' }, 'The latest values of mode are text or unavailable.'],
     [{ when: 'anomaly mode' }, 'The anomaly detector does not monitor mode; see anomalies.metrics.'],
-    [{ when: 'node down', device: 'x' }, 'No node matches x. Nodes: gateway-1, gateway-2, broker-1.'],
+    [{ when: 'node down', device: 'x' }, 'No broker or gateway matches x. Names: gateway-1, gateway-2, broker-1.'],
     [{ when: WARM }, undefined],
   ])('warn about %j', async (rule, warning) => {
     site.send('freezer', { temperature: -20, mode: 'eco' });

@@ -64,7 +64,7 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
               </>
             ),
           },
-          { label: 'Device or node', cell: ({ device }) => device },
+          { label: 'Device or component', cell: ({ device }) => device },
           { label: 'Condition', cell: ({ rule }) => <code>{conditions.get(rule)}</code> },
           {
             label: 'Value',

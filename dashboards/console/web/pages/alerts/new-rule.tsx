@@ -11,7 +11,7 @@ const KINDS: Record<Example, [label: string, hint: string]> = {
   'temperature > -15': ['A threshold is crossed', 'A metric, a comparison (>, >=, <, <=, ==, !=) and a value.'],
   silent: ['A device goes silent', 'No readings arrive for the duration below.'],
   anomaly: ['A value is anomalous', 'For one metric, write: anomaly co2'],
-  'node down': ['A node is down', 'A broker or gateway stops reporting.'],
+  'node down': ['A node is down', 'Its broker or gateway stops reporting.'],
   'disk filling': ['A disk is filling', 'For another limit, write: disk > 80%'],
   'readings dropped': ['Readings are dropped', 'A broker or gateway drops readings.'],
   'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],

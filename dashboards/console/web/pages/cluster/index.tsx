@@ -12,7 +12,7 @@ import { Rollouts } from './rollouts.tsx';
 import { Shards } from './shards.tsx';
 
 const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: Overview }>[] }[] = [
-  { path: '/cluster', label: 'Nodes', parts: [Nodes, Clocks, Shards] },
+  { path: '/cluster', label: 'Components', parts: [Nodes, Clocks, Shards] },
   { path: '/cluster/rollouts', label: 'Rollouts', parts: [Rollouts] },
   { path: '/cluster/dead-letters', label: 'Dead letters', parts: [Losses, DeadLetters] },
   { path: '/cluster/audit-log', label: 'Audit log', parts: [AuditLog] },

@@ -19,12 +19,12 @@ export function Nodes({ overview }: { overview: Overview }) {
   const leader = consensus?.leader === undefined ? 'No leader' : `Leader ${consensus.leader}`;
   return (
     <Card
-      title="Nodes"
+      title="Components"
       id="nodes"
       hint={consensus && (consensus.driver === 'etcd' ? `${leader}, on etcd` : `${leader}, term ${consensus.term}`)}
     >
       <Table
-        label="Nodes"
+        label="Components"
         rows={rowsOf(overview, consensus)}
         rowKey={({ role, id }) => `${role.split(',')[0]} ${id}`}
         columns={[

@@ -8,8 +8,8 @@ export function Tiles({ overview: { devices, readingsPerS, brokers, gateways, st
   const alerts = error === undefined ? data : undefined;
   const firing = firingOf(alerts).length;
   const rules = alerts?.rules.length;
-  const nodes = [...brokers, ...gateways, store];
-  const nodesUp = nodes.filter(({ state }) => state === 'up').length;
+  const components = [...brokers, ...gateways, store];
+  const upCount = components.filter(({ state }) => state === 'up').length;
   return (
     <div class="tiles">
       <Tile
@@ -35,10 +35,10 @@ export function Tiles({ overview: { devices, readingsPerS, brokers, gateways, st
       />
       <Tile
         href="/cluster"
-        label="Nodes up"
-        value={count(nodesUp)}
-        note={`of ${nodes.length}`}
-        tone={nodesUp < nodes.length ? 'bad' : 'idle'}
+        label="Components up"
+        value={count(upCount)}
+        note={`of ${components.length}`}
+        tone={upCount < components.length ? 'bad' : 'idle'}
       />
     </div>
   );
