@@ -4,6 +4,7 @@ import type { Random } from '../core/random/index.ts';
 import { VERSION } from '../core/version.ts';
 import type { ClockFault } from './clock/index.ts';
 import { DIALECTS, type Dialect } from './dialects.ts';
+import type { Episode } from './episodes.ts';
 import type { Fault } from './faults/index.ts';
 import {
   type CsvReplayFleet,
@@ -16,7 +17,6 @@ import { buildGenerator, type Generator } from './generators/generator.ts';
 import { type Recording, readRecording, replayTimes, replayValues } from './replay/csv.ts';
 import { labelledSpells, loadMotes, MOTE_INTERVAL_MS, type MoteRecording, replay } from './replay/motes.ts';
 import type { Scenario } from './scenario.ts';
-import type { Spell } from './spells.ts';
 
 /** One device, ready to run: on the network or in virtual time. */
 export interface DevicePlan {
@@ -39,7 +39,7 @@ export interface DevicePlan {
   /** What goes wrong on purpose; nothing when left out. */
   faults?: { list: readonly Fault[]; random: Random } | undefined;
   /** What really happened beside a sensor whose readings are replayed. Stateful. */
-  events?: Iterator<Spell, undefined> | undefined;
+  events?: Iterator<Episode, undefined> | undefined;
   /** Stateful: one run each. */
   generator: Generator;
 }

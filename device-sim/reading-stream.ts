@@ -1,8 +1,8 @@
 import { encodeReading, type MetricValue } from '../core/protocol/index.ts';
 import type { Stamp } from './clock/index.ts';
+import { type Episode, EpisodeTrack } from './episodes.ts';
 import { DeviceFaults, type FaultNote } from './faults/index.ts';
 import type { DevicePlan } from './plan.ts';
-import { type Spell, SpellTrack } from './spells.ts';
 
 /** A reading as it leaves the device. */
 export interface MadeReading {
@@ -19,9 +19,9 @@ export class ReadingStream {
   readonly #plan: DevicePlan;
   readonly #boot: string;
   readonly #faults: DeviceFaults | undefined;
-  readonly #events: SpellTrack | undefined;
+  readonly #events: EpisodeTrack | undefined;
   readonly #noteFault: (note: FaultNote) => void;
-  #event: Spell | undefined;
+  #event: Episode | undefined;
   #seq = 0;
   #values: Readonly<Record<string, MetricValue>> = {};
   /** Readings that were due so far, those among them that a fault left out. */
@@ -38,7 +38,7 @@ export class ReadingStream {
     this.#boot = boot;
     this.#noteFault = noteFault;
     if (plan.faults !== undefined) this.#faults = new DeviceFaults(plan.faults.list, plan.faults.random, noteFault);
-    if (plan.events !== undefined) this.#events = new SpellTrack(plan.events);
+    if (plan.events !== undefined) this.#events = new EpisodeTrack(plan.events);
     this.#nextDueMs = plan.firstDueMs;
     this.#pace = { intervalMs: plan.intervalMs, first: 1, firstMs: plan.firstDueMs };
   }

@@ -1,6 +1,6 @@
 import type { MetricValue } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { type Spell, SpellTrack, spells } from '../spells.ts';
+import { type Episode, EpisodeTrack, episodes } from '../episodes.ts';
 import type { Fault } from './schema.ts';
 
 /** How a reading leaves the device. */
@@ -14,18 +14,18 @@ export type Delivery =
   /** Neither is any other. */
   | 'dead';
 
-/** What was wrong, for the truth; told once for each spell, with its first reading. */
-export interface FaultNote extends Spell {
+/** What was wrong, for the truth; told once for each episode, with its first reading. */
+export interface FaultNote extends Episode {
   kind: string;
   metric?: string | undefined;
 }
 
 interface Track {
   fault: Fault;
-  spells: SpellTrack;
+  episodes: EpisodeTrack;
   random: Random;
-  /** The spell that was told, and what belongs to it: the value that is stuck, the sign of a spike, the charge at its start. */
-  spell: Spell | undefined;
+  /** The episode that was told, and what belongs to it: the value that is stuck, the sign of a spike, the charge at its start. */
+  episode: Episode | undefined;
   held: MetricValue | undefined;
 }
 
@@ -45,7 +45,9 @@ export class DeviceFaults {
     this.#tracks = faults.flatMap((fault, index) => {
       const own = random.fork(`fault/${index}`);
       if (own.next() >= fault.share) return [];
-      return [{ fault, spells: new SpellTrack(spells(fault, own)), random: own, spell: undefined, held: undefined }];
+      return [
+        { fault, episodes: new EpisodeTrack(episodes(fault, own)), random: own, episode: undefined, held: undefined },
+      ];
     });
   }
 
@@ -54,33 +56,33 @@ export class DeviceFaults {
     if (this.#isDead) return 'dead';
     let delivery: Delivery = 'once';
     for (const track of this.#tracks) {
-      const spell = track.spells.at(elapsedMs);
+      const episode = track.episodes.at(elapsedMs);
       // An empty battery is not charged again.
-      if (track.fault.kind === 'battery-death' && track.spell !== undefined && spell !== track.spell) {
+      if (track.fault.kind === 'battery-death' && track.episode !== undefined && episode !== track.episode) {
         this.#isDead = true;
         return 'dead';
       }
-      if (spell === undefined) continue;
-      if (spell !== track.spell) this.#begin(track, spell, metrics);
-      const its = this.#applyOne(track, spell, elapsedMs, metrics);
+      if (episode === undefined) continue;
+      if (episode !== track.episode) this.#begin(track, episode, metrics);
+      const its = this.#applyOne(track, episode, elapsedMs, metrics);
       if (delivery !== 'never' && its !== 'once') delivery = its;
     }
     this.#wasLate = delivery === 'late';
     return delivery;
   }
 
-  #begin(track: Track, spell: Spell, metrics: Record<string, MetricValue>): void {
+  #begin(track: Track, episode: Episode, metrics: Record<string, MetricValue>): void {
     const { fault, random } = track;
-    track.spell = spell;
+    track.episode = episode;
     if (fault.kind === 'stuck') track.held = metrics[fault.metric];
     if (fault.kind === 'spike') track.held = random.next() < 0.5 ? -fault.size : fault.size;
     if (fault.kind === 'battery-death') track.held = metrics['battery'];
     const metric = 'metric' in fault ? fault.metric : undefined;
-    const toMs = fault.kind === 'battery-death' ? Number.POSITIVE_INFINITY : spell.toMs;
-    this.#note({ kind: fault.kind, metric, fromMs: spell.fromMs, toMs });
+    const toMs = fault.kind === 'battery-death' ? Number.POSITIVE_INFINITY : episode.toMs;
+    this.#note({ kind: fault.kind, metric, fromMs: episode.fromMs, toMs });
   }
 
-  #applyOne(track: Track, spell: Spell, elapsedMs: number, metrics: Record<string, MetricValue>): Delivery {
+  #applyOne(track: Track, episode: Episode, elapsedMs: number, metrics: Record<string, MetricValue>): Delivery {
     const { fault, held } = track;
     switch (fault.kind) {
       case 'stuck':
@@ -90,10 +92,10 @@ export class DeviceFaults {
         add(metrics, fault.metric, held as number);
         return 'once';
       case 'drift':
-        add(metrics, fault.metric, (fault.perHour * (elapsedMs - spell.fromMs)) / MS_PER_HOUR);
+        add(metrics, fault.metric, (fault.perHour * (elapsedMs - episode.fromMs)) / MS_PER_HOUR);
         return 'once';
       case 'battery-death': {
-        const left = (spell.toMs - elapsedMs) / (spell.toMs - spell.fromMs);
+        const left = (episode.toMs - elapsedMs) / (episode.toMs - episode.fromMs);
         if (typeof held === 'number') metrics['battery'] = Math.round(held * left * 10) / 10;
         return 'once';
       }

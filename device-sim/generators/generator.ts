@@ -1,6 +1,6 @@
 import type { MetricValue } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { SpellTrack, spells } from '../spells.ts';
+import { EpisodeTrack, episodes } from '../episodes.ts';
 import type { CoupledShape, MetricShape, MetricShapes } from './metrics.ts';
 import { autoregressive, autoregressiveAt } from './noise.ts';
 import { batteryPercent, diurnal, hoursOf, randomWalk } from './shapes.ts';
@@ -64,7 +64,7 @@ function sourceOf(input: GeneratorInput, name: string, shape: Exclude<MetricShap
     case 'walk':
       return randomWalk(own, shape, intervalMs);
     case 'events': {
-      const events = new SpellTrack(spells(shape, shape.ofRoom ? room.fork(name) : own));
+      const events = new EpisodeTrack(episodes(shape, shape.ofRoom ? room.fork(name) : own));
       return (elapsedMs) => (events.at(elapsedMs) === undefined ? shape.rest : shape.active);
     }
     case 'battery': {

@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { prebuilt } from '../../core/prebuilt.ts';
 import type { MetricValue } from '../../core/protocol/index.ts';
+import type { Episode } from '../episodes.ts';
 import { MOTE_COUNT } from '../fleet-shape.ts';
-import type { Spell } from '../spells.ts';
 
 /**
  * The recorded readings of four real TelosB motes, two indoors and two outdoors, a reading every 5 s for some six hours,
@@ -71,7 +71,7 @@ export function replay(recording: MoteRecording, withLabel: boolean): () => Reco
 export function* labelledSpells(
   { label }: Pick<MoteRecording, 'label'>,
   { firstDueMs, intervalMs }: { firstDueMs: number; intervalMs: number },
-): Generator<Spell, undefined> {
+): Generator<Episode, undefined> {
   if (!label.includes(1)) return;
   // From half an interval before the first reading that is labelled to half of one after the last.
   const startOf = (row: number): number => firstDueMs + (row - 0.5) * intervalMs;

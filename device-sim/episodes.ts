@@ -1,22 +1,22 @@
 import type { Random } from '../core/random/index.ts';
 
 /** A time in which something is so: a fault, or an event. In ms after the fleet's start: from fromMs until just before toMs. */
-export interface Spell {
+export interface Episode {
   fromMs: number;
   toMs: number;
 }
 
-/** The spells of one kind on one device, in order, without end or with one. */
-export type Spells = Iterator<Spell, undefined>;
+/** The episodes of one kind on one device, in order, without end or with one. */
+export type Episodes = Iterator<Episode, undefined>;
 
-export interface SpellTimes {
+export interface EpisodeTimes {
   everyS?: number | undefined;
   atS?: number | undefined;
   durationS: number;
 }
 
 /** By chance every so often, with times between that are exponentially distributed; or once. */
-export function* spells({ everyS, atS, durationS }: SpellTimes, random: Random): Generator<Spell, undefined> {
+export function* episodes({ everyS, atS, durationS }: EpisodeTimes, random: Random): Generator<Episode, undefined> {
   const durationMs = durationS * 1_000;
   if (atS !== undefined) yield { fromMs: atS * 1_000, toMs: atS * 1_000 + durationMs };
   if (everyS === undefined) return;
@@ -27,19 +27,19 @@ export function* spells({ everyS, atS, durationS }: SpellTimes, random: Random):
   }
 }
 
-/** Walks along spells as time passes, which must not go back. */
-export class SpellTrack {
-  readonly #spells: Spells;
-  #next: Spell | undefined;
+/** Walks along episodes as time passes, which must not go back. */
+export class EpisodeTrack {
+  readonly #episodes: Episodes;
+  #next: Episode | undefined;
 
-  constructor(all: Spells) {
-    this.#spells = all;
+  constructor(all: Episodes) {
+    this.#episodes = all;
     this.#next = all.next().value;
   }
 
-  /** The spell that holds now; undefined between them. The same object as long as it is the same spell. */
-  at(elapsedMs: number): Spell | undefined {
-    while (this.#next !== undefined && this.#next.toMs <= elapsedMs) this.#next = this.#spells.next().value;
+  /** The episode that holds now; undefined between them. The same object as long as it is the same episode. */
+  at(elapsedMs: number): Episode | undefined {
+    while (this.#next !== undefined && this.#next.toMs <= elapsedMs) this.#next = this.#episodes.next().value;
     return this.#next !== undefined && this.#next.fromMs <= elapsedMs ? this.#next : undefined;
   }
 }
