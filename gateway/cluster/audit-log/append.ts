@@ -35,45 +35,45 @@ import {
 import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
 
 export interface AuditLogOptions {
-  /** The site's group, which holds the ledger. */
+  /** The site's replicated KV store, which holds the audit log. */
   group: Pick<Coordinator, 'transaction' | 'get'>;
   clock: Clock;
   author: AuditAuthor;
-  /** Until appending is given up, in ms; also by how long others are first. Default 15,000. */
+  /** Time limit for an append, including retries after conflicts. Default: 15,000. */
   appendTimeoutMs?: number;
 }
 
-/** What is to be changed together with the entry, when the comparisons hold. */
+/** Operations to commit atomically with the entry, if the comparisons hold. */
 export interface Guarded {
   compare?: Compare[];
   operations?: Operation[];
 }
 
-/** The results are those of the operations; none when the answer was lost and the entry was found to stand all the same. */
+/** `results` are the operations' results. They are empty if the response was lost and the entry was later found committed. */
 export type Audited =
   | { succeeded: true; entry: AuditEntry; revision: number; results: OperationResult[] }
-  /** A comparison did not hold: nothing was changed and nothing entered. */
+  /** A comparison failed: nothing was changed or logged. */
   | { succeeded: false };
 
 const APPEND_TIMEOUT_MS = 15_000;
 const REQUEST_TIMEOUT_MS = 2_000;
-/** How often it is looked whether a change over several sites holds the head no more. */
+/** Retry interval while a cross-site transaction has locked the head. */
 const HELD_RETRY_MS = 100;
 
 /**
- * Enters an act in the ledger and carries its operations out, in one transaction of the group: neither is ever there without
- * the other. It is conditional on the head, so that two who append at once never fork the chain: the later tries again.
+ * Appends an audit event and applies its operations in one atomic transaction. The transaction is conditional on the head, so
+ * concurrent appends cannot fork the chain: the loser retries.
  *
- * Rejects with COORDINATION_REJECTED (the act is malformed, there is no ledger yet, or the author is not in it or was
- * revoked), COORDINATION_TIMEOUT (it may have been entered) and as the group does.
+ * Rejects with COORDINATION_REJECTED (malformed event, uninitialised log, or unknown or revoked author), COORDINATION_TIMEOUT
+ * (the entry may have been written) or the coordinator's errors.
  */
 export async function auditedTransaction(options: AuditLogOptions, act: Act, guarded: Guarded = {}): Promise<Audited> {
   return append(options, checkedAct(act), guarded);
 }
 
 /**
- * Begins the ledger of a site: the author's key becomes its root, the key that whoever verifies it has to trust. Where it has
- * been begun with this key, that first entry. Rejects with LEDGER_INVALID when it was begun with another.
+ * Initialises a site's audit log with the author's key as its root of trust. Returns the existing first entry if the log already
+ * has this root, and rejects with LEDGER_INVALID if it has another.
  */
 export async function beginAuditLog(options: AuditLogOptions): Promise<AuditEntry> {
   const { group, author, clock } = options;
@@ -95,7 +95,7 @@ export async function beginAuditLog(options: AuditLogOptions): Promise<AuditEntr
   throw new LatticeError('LEDGER_INVALID', 'The audit log of this site was initialized with a different root key.');
 }
 
-/** Introduces an author, or gives one a new key. */
+/** Enrols an author, or replaces an author's key. */
 export async function addAuditAuthor(options: AuditLogOptions, author: string, publicKey: string): Promise<Audited> {
   const details = authorDetails(author, publicKey);
   const put: Operation = { op: 'put', key: authorKey(author), value: publicKey };
@@ -103,9 +103,9 @@ export async function addAuditAuthor(options: AuditLogOptions, author: string, p
 }
 
 /**
- * From here on entries by the author are refused, and bad where they turn up; those before stay good. That key is never taken again, and
- * with another one the author may be introduced anew. Does not succeed for somebody who is no author, and rejects with
- * COORDINATION_REJECTED for the ledger's root.
+ * Revokes an author: later entries are rejected and fail verification, while earlier ones stay valid. The key is never accepted
+ * again, but the author can be re-enrolled with another. Returns `succeeded: false` for an unknown author, and rejects with
+ * COORDINATION_REJECTED for the root.
  */
 export async function revokeAuditAuthor(options: AuditLogOptions, author: string): Promise<Audited> {
   const key = authorKey(author);
@@ -140,7 +140,7 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
       compare: [
         headComparison(head),
         authorComparison(author),
-        // Somebody may have the key under two names, and have lost it under the other.
+        // The same key may be enrolled under two names and revoked under the other.
         notRevoked(author.key.publicKey),
         ...unlocked([HEAD_KEY]),
         ...compare,
@@ -158,7 +158,7 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
     const { succeeded, results, revision } = result;
     const ownResults = results.slice(chainPuts(entry).length);
     if (succeeded) return { succeeded, entry, revision, results: ownResults };
-    // A request whose answer was lost may have been carried out: then it is our entry that stands there.
+    // A request whose response was lost may have committed, in which case the stored entry is ours.
     const standing = foundAt(results, 2);
     if (mayBeDone && entryIn(standing)?.hash === entry.hash) {
       return { succeeded: true, entry, revision: standing!.modRevision, results: [] };
@@ -178,7 +178,7 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
   }
 }
 
-/** Asks again while answers are lost, which is safe: the head that it depends on is there once. */
+/** Retries when a response is lost. This is safe because the transaction is conditional on the head, so it commits at most once. */
 async function untilAnswered(
   group: AuditLogOptions['group'],
   transaction: Transaction,

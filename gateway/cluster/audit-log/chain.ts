@@ -18,8 +18,8 @@ import {
 import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
 
 /*
- * The chain as the group keeps it: an entry per key, and a head that says which is the newest. An entry is written together
- * with the head, on the condition that the head is the one that it follows and that its author is one.
+ * The hash chain in the KV store: one key per entry, and a head that points to the newest. An entry and the head are written
+ * together, conditional on the previous head and on the author being enrolled.
  */
 
 export interface AuditAuthor {
@@ -33,7 +33,7 @@ const headSchema = z.object({ sequence: z.number().int().positive(), hash: z.str
 
 const DETAILS_BYTES_MAX = 64 * 1024;
 
-/** The act as it is entered. Throws COORDINATION_REJECTED when it is malformed, too large, or about the ledger's authors. */
+/** Validates an audit event. Throws COORDINATION_REJECTED if it is malformed, too large, or reserved for managing authors. */
 export function checkedAct(act: Act): Act {
   const parsed = actSchema.safeParse(act);
   if (!parsed.success)
@@ -52,7 +52,10 @@ export function checkedAct(act: Act): Act {
   return parsed.data;
 }
 
-/** The entry that follows the head. Throws COORDINATION_REJECTED when there is no ledger, LEDGER_INVALID when the head is damaged. */
+/**
+ * Builds the entry that follows the head. Throws COORDINATION_REJECTED if the log is uninitialised, LEDGER_INVALID if the head is
+ * corrupt.
+ */
 export function nextEntry(head: KeyValue | undefined, act: Act, author: AuditAuthor, clock: Clock): AuditEntry {
   if (head === undefined) {
     throw new LatticeError('COORDINATION_REJECTED', 'The audit log of this site is not initialized.');

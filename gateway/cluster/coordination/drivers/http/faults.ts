@@ -2,8 +2,8 @@ import { fetchFaultOf, LatticeError } from '../../../../../core/errors/index.ts'
 import { errorOf, neverSent } from '../../../../../core/gateway-client/index.ts';
 
 /**
- * Why an attempt came to nothing. `undone`: nothing was changed, and another gateway may do better. `unknown`: it may have been
- * carried out. `refused`: asking again, here or elsewhere, will not help.
+ * A failed attempt. `undone`: nothing changed, so try another gateway. `unknown`: it may have been applied. `refused`: no retry
+ * can help.
  */
 export interface Fault {
   outcome: 'undone' | 'unknown' | 'refused';
@@ -19,16 +19,16 @@ export function transportFault(thrown: unknown, base: string): Fault {
   return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail, { cause: thrown }) };
 }
 
-/** An answer that is no success. */
+/** Classifies an error response. */
 export function answerFault(status: number, text: string, base: string): Fault {
-  // Node's answer to an address that is longer than it takes: a key beyond every bound.
+  // Node returns 431 for an overlong URL, which here means an oversized key.
   if (status === 431) {
     return { outcome: 'refused', error: new LatticeError('COORDINATION_REJECTED', 'The key is too large.') };
   }
   const error = errorOf(text);
   if (error === undefined) {
     const detail = `${base} returned HTTP ${status} in an unknown format.`;
-    // A server that is closing, or a proxy, has not handed the request over.
+    // A closing server or a proxy did not pass the request on.
     if (status === 503) return { outcome: 'undone', error: new LatticeError('COORDINATION_UNAVAILABLE', detail) };
     if (status > 500) return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail) };
     return { outcome: 'refused', error: new LatticeError('UNREACHABLE', detail) };
