@@ -60,8 +60,8 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
 4 refused for safety or lock held, 5 lock lost or card partly written.`;
 
 /** Records an operation in the audit log. */
-const entered: Entered = async (data, act, deed) =>
-  (await import('./clients/audit-log.ts')).enteredIfHeard(data, act, deed);
+const entered: Entered = async (data, act, operation) =>
+  (await import('./clients/audit-log.ts')).auditedOrDeferred(data, act, operation);
 
 /** The command tree; implementations load on demand. `entry` is the script that `up` spawns. */
 export function createProgram(entry: string): Command {

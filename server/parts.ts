@@ -12,7 +12,7 @@ import type { ChildMessage } from '../core/process/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { LocalStore } from '../core/store-client/index.ts';
 import { systemClock as clock } from '../core/time/index.ts';
-import type { Agreement } from '../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../gateway/cluster/bootstrap/index.ts';
 import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 import { activeNodes, type Roster, removedParts } from './roster.ts';
@@ -26,7 +26,7 @@ const STAGES: Role[][] = [
 interface Part {
   stop(): Promise<void>;
   broker?: Broker;
-  agreement?: Agreement | undefined;
+  agreement?: Consensus | undefined;
 }
 
 interface StoreThreadSettings {
@@ -50,7 +50,7 @@ export class Parts {
   }
 
   /** Undefined without a gateway, and while it restarts. */
-  get agreement(): Agreement | undefined {
+  get agreement(): Consensus | undefined {
     return this.#running.get('gateway')?.agreement;
   }
 

@@ -37,17 +37,17 @@ export function callAudited<Op extends Operation & { audit: string }>(
 }
 
 /** Writes the audit entry first, so that no action goes unrecorded, and a second entry if the action fails. */
-export async function entered<T>(site: Site, act: Act, deed: (entry: number) => Promise<T>): Promise<T> {
-  return carriedOut(site, act, await enter(site, act), deed);
+export async function entered<T>(site: Site, act: Act, operation: (entry: number) => Promise<T>): Promise<T> {
+  return carriedOut(site, act, await enter(site, act), operation);
 }
 
 /**
  * The same for actions that must work while the gateways are down, such as locking out a stolen device or draining a broker.
  * The entry then waits in the data folder for enterPending.
  */
-export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Promise<T>): Promise<T> {
+export async function auditedOrDeferred<T>(data: string, act: Act, operation: () => Promise<T>): Promise<T> {
   // A mesh without gateways has no ledger.
-  if (loadEndpoints(resolve(data)).gateways.length === 0) return deed();
+  if (loadEndpoints(resolve(data)).gateways.length === 0) return operation();
   const site = openSite({ data, json: false });
   let sequence: number;
   try {
@@ -56,7 +56,7 @@ export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Prom
   } catch (error) {
     if (!UNHEARD.has(codeOf(error))) throw error;
     process.stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
-    const result = await deed();
+    const result = await operation();
     const performedMs = Math.round(systemClock.wallMs());
     const directory = join(site.dataDir, PENDING_DIRECTORY);
     await makePrivateDirectory(directory);
@@ -66,7 +66,7 @@ export async function enteredIfHeard<T>(data: string, act: Act, deed: () => Prom
     );
     return result;
   }
-  return carriedOut(site, act, sequence, deed);
+  return carriedOut(site, act, sequence, operation);
 }
 
 /** A revocation should not wait out the coordinator's retries when every gateway is down. Throws UNREACHABLE. */
@@ -99,9 +99,14 @@ async function append(site: Site, act: Act): Promise<number> {
   return standing.succeeded ? standing.entry.sequence : 0;
 }
 
-async function carriedOut<T>(site: Site, act: Act, sequence: number, deed: (entry: number) => Promise<T>): Promise<T> {
+async function carriedOut<T>(
+  site: Site,
+  act: Act,
+  sequence: number,
+  operation: (entry: number) => Promise<T>,
+): Promise<T> {
   try {
-    return await deed(sequence);
+    return await operation(sequence);
   } catch (error) {
     const details = { sequence, code: codeOf(error), reason: messageOf(error) };
     // The user needs the original error, even if it cannot be entered.

@@ -5,7 +5,7 @@ import type { AlertsStatus } from '../../core/protocol/index.ts';
 import { type Random, randomDigits } from '../../core/random/index.ts';
 import { type Clock, type ClockStep, delay, type TimeTrust } from '../../core/time/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
-import type { Agreement } from '../cluster/bootstrap/index.ts';
+import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { STEP_SPREAD_MS } from '../devices/registry/index.ts';
@@ -32,7 +32,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   site: string;
   gateway: string;
   keys: SiteKeyRing;
-  agreement: Pick<Agreement, 'coordinator' | 'onLeadership' | 'onMembers'> & {
+  agreement: Pick<Consensus, 'coordinator' | 'onLeadership' | 'onMembers'> & {
     transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
   };
   devices: Pick<FleetState['devices'], 'entries' | 'lastSeen'>;

@@ -2,11 +2,11 @@ import type { FastifyRequest } from 'fastify';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
-import type { Agreement } from '../cluster/bootstrap/index.ts';
+import type { Consensus } from '../cluster/bootstrap/index.ts';
 
 export interface AuditParts {
   /** Undefined on a gateway without consensus. */
-  agreement: Agreement | undefined;
+  agreement: Consensus | undefined;
   /** Signs this gateway's audit entries. */
   author?: AuditAuthor | undefined;
   clock: Clock;

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../core/time/index.ts';
-import type { Agreement } from '../cluster/bootstrap/index.ts';
+import type { Consensus } from '../cluster/bootstrap/index.ts';
 import { parseAddress } from '../cluster/transport/index.ts';
 import type { ProbePeer } from './probe/index.ts';
 
@@ -16,7 +16,7 @@ const POLL_INTERVAL_MS = 1_000;
 
 /** Reports the site's leader and members: immediately when this gateway gains or loses leadership, and by polling every second. */
 export class RoleWatch {
-  readonly #agreement: Agreement;
+  readonly #agreement: Consensus;
   readonly #name: string;
   readonly #clock: Clock;
   readonly #onRole: (role: Role) => void;
@@ -28,7 +28,7 @@ export class RoleWatch {
   #stops: (() => void)[] = [];
   #isStopped = false;
 
-  constructor(agreement: Agreement, name: string, clock: Clock, onRole: (role: Role) => void) {
+  constructor(agreement: Consensus, name: string, clock: Clock, onRole: (role: Role) => void) {
     this.#agreement = agreement;
     this.#name = name;
     this.#clock = clock;

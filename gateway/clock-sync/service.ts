@@ -7,7 +7,7 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { ClockStatus, TimeTarget } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock, ClockStep, TimeDoubt, Timer } from '../../core/time/index.ts';
-import type { Agreement } from '../cluster/bootstrap/index.ts';
+import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayIdentity } from '../cluster/transport/index.ts';
 import type { ClockConfig } from './config.ts';
 import { CLOCK_NODE_DEFAULTS, type ClockEffect, type ClockEvent, ClockNode, type SavedClock } from './core/index.ts';
@@ -22,7 +22,7 @@ import { readSavedClock, writeSavedClock } from './saved-clock-file.ts';
 
 export interface ClockServiceOptions {
   config: ClockConfig;
-  agreement: Agreement;
+  agreement: Consensus;
   own: GatewayIdentity;
   /** Every gateway of the site. */
   gateways: readonly string[];

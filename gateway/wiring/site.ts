@@ -4,17 +4,17 @@ import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../c
 import { fillHlcMetrics, type TimeService } from '../api/index.ts';
 import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
 import { type AuditAuthor, loadOrCreateSigningKey, selfEnrolling } from '../cluster/audit-log/index.ts';
-import { type Agreement, openAgreement } from '../cluster/bootstrap/index.ts';
+import { type Consensus, openConsensus } from '../cluster/bootstrap/index.ts';
 import { type Membership, openMembership } from '../cluster/membership/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { Artifacts, keepAddressesAnnounced, reachableUrls } from '../devices/artifacts/index.ts';
 import { openSites, type Sites } from '../devices/multi-site/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
 import type { GatewayDeps } from './deps.ts';
-import { SiteDuties, type SiteDutiesOptions } from './site-duties.ts';
+import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
 
 /** What the duties have to know of this gateway's own readings. */
-type OwnReadings = Pick<SiteDutiesOptions, 'touched' | 'missed'>;
+type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed'>;
 
 /** What a gateway shares with the others of its site: what they agree on, the time, and the duties of who leads. */
 export class SiteParts {
@@ -24,10 +24,10 @@ export class SiteParts {
   readonly meshClock: Clock;
   /** Doubts about `meshClock`, and its steps. */
   readonly timeTrust: StepLog;
-  #agreement: Agreement | undefined;
+  #agreement: Consensus | undefined;
   #author: AuditAuthor | undefined;
   #sites: Sites | undefined;
-  #duties: SiteDuties | undefined;
+  #duties: LeaderTasks | undefined;
   #time: ClockService | undefined;
   #membership: Membership | undefined;
   #artifacts: Artifacts | undefined;
@@ -56,7 +56,7 @@ export class SiteParts {
   }
 
   /** All of them are undefined in a gateway that takes no part in an agreement, and before `open`. */
-  get agreement(): Agreement | undefined {
+  get agreement(): Consensus | undefined {
     return this.#agreement;
   }
 
@@ -77,7 +77,7 @@ export class SiteParts {
     return this.#membership;
   }
 
-  get duties(): SiteDuties | undefined {
+  get duties(): LeaderTasks | undefined {
     return this.#duties;
   }
 
@@ -86,7 +86,7 @@ export class SiteParts {
   }
 
   async open(store: TimeSeriesStore, topics: TimeTopics, readings: OwnReadings): Promise<void> {
-    await this.#openAgreement(store, readings);
+    await this.#openConsensus(store, readings);
     await this.#openClock(topics);
     await this.#openArtifacts();
   }
@@ -133,11 +133,11 @@ export class SiteParts {
     return this.knowsTime ? undefined : 'unsynchronized';
   }
 
-  async #openAgreement(store: TimeSeriesStore, readings: OwnReadings): Promise<void> {
+  async #openConsensus(store: TimeSeriesStore, readings: OwnReadings): Promise<void> {
     const { agreement: config, id, site, siteKey, dataDir, members } = this.#config;
     if (config === undefined) return;
     const own = { name: id, site, siteKey, dataDir, members };
-    const agreement = await openAgreement(config, { ...this.#deps, ...own, stamps: this.stamps });
+    const agreement = await openConsensus(config, { ...this.#deps, ...own, stamps: this.stamps });
     this.#agreement = agreement;
     const key = await loadOrCreateSigningKey(join(dataDir, 'ledger.key'));
     const author = selfEnrolling({ group: agreement.coordinator, clock: this.#deps.clock }, this.#config, {
@@ -159,7 +159,7 @@ export class SiteParts {
       agreement,
     });
     const suspicions = this.#membership;
-    this.#duties = new SiteDuties({
+    this.#duties = new LeaderTasks({
       ...this.#deps,
       config: this.#config,
       agreement,

@@ -2,7 +2,7 @@ import { type LogFs, nodeLogFs } from '../../core/wal/index.ts';
 
 /** The real disk, on which what is done to a path fails as long as `failureOf` names an errno for it. */
 export class FailingDisk {
-  failureOf: (deed: 'open' | 'write' | 'lock' | 'unlock', path: string) => string | undefined = () => undefined;
+  failureOf: (operation: 'open' | 'write' | 'lock' | 'unlock', path: string) => string | undefined = () => undefined;
   readonly fs: LogFs = {
     ...nodeLogFs,
     lock: async (directory) => {
@@ -38,8 +38,8 @@ export class FailingDisk {
     this.failureOf = () => undefined;
   }
 
-  #check(deed: Parameters<FailingDisk['failureOf']>[0], path: string): void {
-    const code = this.failureOf(deed, path);
+  #check(operation: Parameters<FailingDisk['failureOf']>[0], path: string): void {
+    const code = this.failureOf(operation, path);
     if (code !== undefined) throw Object.assign(new Error(`${code}: the disk fails`), { code });
   }
 }

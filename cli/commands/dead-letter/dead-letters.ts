@@ -5,7 +5,7 @@ import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
-import { enteredIfHeard } from '../../clients/audit-log.ts';
+import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 
 const AUDITED_IDS_MAX = 100;
@@ -69,7 +69,7 @@ export async function actOnDeadLetters(
   const sum = { stored: 0, refused: [] as Outcome['refused'], withoutStore: 0, discarded: 0 };
   const details = all ? { ids: 'all' } : { ids: ids.slice(0, AUDITED_IDS_MAX), count: ids.length };
   const gateways = endpoints.gateways.filter(({ id }) => chosen.has(id));
-  const responses = await enteredIfHeard(data, { act: DELIVERY[act].audit, details }, () =>
+  const responses = await auditedOrDeferred(data, { act: DELIVERY[act].audit, details }, () =>
     askEach(gateways, (at) => callGateways(endpoints, DELIVERY[act], { at, body: { ids: chosen.get(at.id) ?? [] } })),
   );
   for (const [gateway, answer] of responses) {

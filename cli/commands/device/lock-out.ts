@@ -9,7 +9,7 @@ import { pub } from '../pub/pub.ts';
 export type Entered = <T>(
   data: string,
   act: { act: string; details: Record<string, string | number> },
-  deed: () => Promise<T>,
+  operation: () => Promise<T>,
 ) => Promise<T>;
 
 export interface DeviceOfMesh {

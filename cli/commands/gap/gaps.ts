@@ -5,7 +5,7 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import type { DeliveryGap } from '../../../core/protocol/index.ts';
-import { enteredIfHeard } from '../../clients/audit-log.ts';
+import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 import { acceptStoreDamage } from '../../clients/store-damage.ts';
 import { fullStatus, type MeshStatus } from '../status/status.ts';
@@ -62,7 +62,7 @@ export async function acknowledgeGaps(
     ...(acknowledged.includes(DAMAGE_GAP.id) && { damage: [...nodeDamage(dataDir), ...storeProblems] }),
     ...(reason === undefined ? {} : { reason }),
   };
-  await enteredIfHeard(dataDir, { act: DELIVERY.acknowledgeGaps.audit, details }, async () => {
+  await auditedOrDeferred(dataDir, { act: DELIVERY.acknowledgeGaps.audit, details }, async () => {
     const endpoints = loadEndpoints(dataDir);
     for (const at of endpoints.gateways.filter(({ id }) => mesh.gateways.some((up) => up.id === id))) {
       await callGateways(endpoints, DELIVERY.acknowledgeGaps, { at, body: { ids: all ? 'all' : ids } });

@@ -5,7 +5,7 @@ import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } f
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
-import { enteredIfHeard } from '../../clients/audit-log.ts';
+import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { printJson } from '../../clients/site.ts';
 import { keyHolders } from './holders.ts';
@@ -38,7 +38,7 @@ async function changeKeys(
   const dataDir = resolve(data);
   const endpoints = loadEndpoints(dataDir);
   const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
-  const summary = await enteredIfHeard(data, { act: op.audit, details }, async () =>
+  const summary = await auditedOrDeferred(data, { act: op.audit, details }, async () =>
     isContext(dataDir)
       ? callGateways(endpoints, op, { body: details as { graceMs: number } })
       : summarizeKeys(await updateKeys(dataDir, change), clock.wallMs()),

@@ -5,7 +5,7 @@ import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts
 import { askNodes } from '../../../server/client.ts';
 import { nodeListSchema, tokenResponseSchema } from '../../../server/messages.ts';
 import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
-import { enteredIfHeard } from '../../clients/audit-log.ts';
+import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 
 interface Options {
@@ -15,7 +15,7 @@ interface Options {
 
 /** Standard output has the token alone, for `$(lattice token create)`. */
 export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: number }): Promise<number> {
-  const created = await enteredIfHeard(data, { act: 'token.create', details: { ttlMs } }, () =>
+  const created = await auditedOrDeferred(data, { act: 'token.create', details: { ttlMs } }, () =>
     askNodes(gatewayNodes(data), '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema }),
   );
   if (json) printJson(created);
@@ -60,7 +60,7 @@ export async function removeNodes({
   names,
   force,
 }: Options & { names: string[]; force: boolean }): Promise<number> {
-  const { nodes } = await enteredIfHeard(data, { act: 'node.remove', details: { names, force } }, () =>
+  const { nodes } = await auditedOrDeferred(data, { act: 'node.remove', details: { names, force } }, () =>
     askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: nodeListSchema }),
   );
   if (json) printJson({ removed: names, nodes });

@@ -7,14 +7,14 @@ import { AdvertisedAddresses } from './advertised-addresses.ts';
 import type { EtcdConsensusConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
-import type { Agreement, ConsensusOptions } from './types.ts';
+import type { Consensus, ConsensusOptions } from './types.ts';
 
 const ELECTION = 'site-leader';
 const RETRY_MS = 1_000;
 const STATUS_TIMEOUT_MS = 1_000;
 
 /** Consensus through an etcd cluster, which the site's gateways use for leader election and discovery. */
-export class EtcdConsensus implements Agreement {
+export class EtcdConsensus implements Consensus {
   readonly driver = 'etcd';
   readonly coordinator: Coordinator;
   readonly transport: TcpTransport;

@@ -3,10 +3,10 @@ import type { ConsensusConfig } from './config.ts';
 import { EtcdConsensus } from './etcd-consensus.ts';
 import { seedEtcd } from './etcd-seed.ts';
 import { RaftConsensus } from './raft-consensus.ts';
-import type { Agreement, ConsensusOptions } from './types.ts';
+import type { Consensus, ConsensusOptions } from './types.ts';
 
 /** Starts consensus with the configured driver. */
-export async function openAgreement(config: ConsensusConfig, options: ConsensusOptions): Promise<Agreement> {
+export async function openConsensus(config: ConsensusConfig, options: ConsensusOptions): Promise<Consensus> {
   if (config.driver === 'raft') {
     const agreement = new RaftConsensus(config, options);
     await agreement.start();

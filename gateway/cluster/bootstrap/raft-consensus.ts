@@ -12,12 +12,12 @@ import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
 import { DISKS_PREFIX, salvageConsensus } from './salvage.ts';
 import { readSeed, removeSeed } from './seed.ts';
-import type { Agreement, ConsensusOptions } from './types.ts';
+import type { Consensus, ConsensusOptions } from './types.ts';
 
 const RETRY_MS = 1_000;
 
 /** Consensus through a Raft group among the site's gateways, over a dedicated transport. */
-export class RaftConsensus implements Agreement {
+export class RaftConsensus implements Consensus {
   readonly driver = 'raft';
   readonly coordinator: RaftCoordinator;
   readonly #options: ConsensusOptions;

@@ -22,7 +22,7 @@ export interface ConsensusOptions {
 }
 
 /** This gateway's part in the site's consensus: KV store, leadership and membership. */
-export interface Agreement {
+export interface Consensus {
   readonly driver: 'raft' | 'etcd';
   readonly coordinator: Coordinator;
   /** The connections to other gateways, also used for RPC. */

@@ -5,7 +5,7 @@ import { recordDamage } from '../../../core/files/index.ts';
 import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../core/time/index.ts';
-import type { Agreement } from '../../cluster/bootstrap/index.ts';
+import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
 import type { LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
@@ -26,7 +26,7 @@ export interface FleetStateOptions {
   name: string;
   dataDir: string;
   /** Undefined where it agrees with nobody: then the state is its own. */
-  agreement: Agreement | undefined;
+  agreement: Consensus | undefined;
   /** No other gateway has a copy of the state. */
   isAlone?: boolean;
   /** The other sites, and how they are reached. */

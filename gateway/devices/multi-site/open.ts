@@ -2,14 +2,14 @@ import type { Logger } from 'pino';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
-import type { Agreement, ConsensusConfig } from '../../cluster/bootstrap/index.ts';
+import type { Consensus, ConsensusConfig } from '../../cluster/bootstrap/index.ts';
 import { parseAddress } from '../../cluster/transport/index.ts';
 import { Sites } from './sites.ts';
 
 /** Takes part in changes over several sites, as the configuration names them; through etcd it is this site alone. */
 export function openSites(
   config: ConsensusConfig,
-  agreement: Agreement,
+  agreement: Consensus,
   deps: { site: string; author: AuditAuthor; clock: Clock; random: Random; log: Logger },
 ): Sites {
   const { decision, others } =

@@ -35,7 +35,7 @@ export interface SitesOptions {
   group: Coordinator;
   /** In whose name this gateway stands in the ledger. */
   author: AuditAuthor;
-  /** See Agreement. */
+  /** See Consensus. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   decision: 'two-phase' | 'paxos';
   /** The others, and how to reach them. */

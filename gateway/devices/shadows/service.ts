@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
-import type { Agreement } from '../../cluster/bootstrap/index.ts';
+import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { Fleet } from '../desired-config/index.ts';
 import { DeltaPublisher } from './delta-publisher.ts';
@@ -15,7 +15,7 @@ export interface ShadowServiceOptions {
   /** Those that this one shares its state with. */
   otherSites: readonly string[];
   shared: SharedState;
-  agreement: Pick<Agreement, 'coordinator' | 'onLeadership'>;
+  agreement: Pick<Consensus, 'coordinator' | 'onLeadership'>;
   author: AuditAuthor;
   /** Whether this gateway answers the device. */
   isOwner: (site: string, device: string) => boolean;

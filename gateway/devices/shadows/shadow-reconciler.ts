@@ -17,7 +17,7 @@ export interface ShadowReconcilerOptions {
   records: ShadowRecords;
   fleet: Pick<Fleet, 'change' | 'watchDesired'>;
   author: AuditAuthor;
-  /** See Agreement. */
+  /** See Consensus. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   clock: Clock;
   log: Logger;

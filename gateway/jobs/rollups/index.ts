@@ -2,5 +2,5 @@ export { spansSchema } from './book.ts';
 export { retentionConfigSchema } from './config.ts';
 export { recomputeRollups } from './recompute.ts';
 export { TouchReporter } from './reporter.ts';
-export { StoreUpkeep } from './store-upkeep.ts';
+export { StoreMaintenance } from './store-maintenance.ts';
 export { TouchedMinutes } from './touched.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { Agreement } from '../../cluster/bootstrap/index.ts';
+import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
 import type { FeedClient } from '../feed/index.ts';
 import { type Findings, findingsSchema, mergeRejections, mergeTrace } from './findings.ts';
@@ -27,7 +27,7 @@ export interface SiteInspectorOptions {
   watch: PipelineWatch;
   feed: Pick<FeedClient, 'request'>;
   /** Without it, other gateways cannot be asked. */
-  agreement: Pick<Agreement, 'transport' | 'onMembers'> | undefined;
+  agreement: Pick<Consensus, 'transport' | 'onMembers'> | undefined;
   /** The owner of each shard. */
   owners: () => string[];
   lastSeenMs: (site: string, device: string) => number | undefined;

@@ -1,13 +1,13 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { AgreementStatus } from '../../../core/protocol/index.ts';
-import type { Agreement } from '../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 
 type LeadershipListener = (fencingToken: number | undefined) => void;
 
 /** Members that agree on what they are told from outside: who they are never changes, and who leads is set. */
-export class StaticConsensus implements Agreement {
+export class StaticConsensus implements Consensus {
   readonly driver = 'raft';
   readonly transport: Transport;
   /** Not asked for: it is said where probes are answered. */

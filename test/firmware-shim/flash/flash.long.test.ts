@@ -62,7 +62,7 @@ function options(more: Partial<FlashOptions> = {}): FlashOptions {
     dryRun: false,
     yes: false,
     json: false,
-    lockOut: (device, issuedSince) => lockOut(device, issuedSince, (_data, _act, deed) => deed()),
+    lockOut: (device, issuedSince) => lockOut(device, issuedSince, (_data, _act, operation) => operation()),
     ...more,
   };
 }

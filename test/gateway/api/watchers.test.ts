@@ -4,7 +4,7 @@ import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../core/time/index.ts';
 import { coordinationRoutes } from '../../../gateway/api/coordination/routes.ts';
-import type { Agreement } from '../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../support/eventually.ts';
 
 /** As many as a gateway serves at once. */
@@ -24,7 +24,7 @@ it('keeps no place for those who went before their watch began', async () => {
     waiting++;
     return checked.promise;
   });
-  await app.register(coordinationRoutes({ agreement: { coordinator } as unknown as Agreement, clock: systemClock }), {
+  await app.register(coordinationRoutes({ agreement: { coordinator } as unknown as Consensus, clock: systemClock }), {
     prefix: '/v1/coordination',
   });
   await app.listen({ host: '127.0.0.1', port: 0 });

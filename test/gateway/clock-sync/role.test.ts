@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { type Role, RoleWatch } from '../../../gateway/clock-sync/role.ts';
-import type { Agreement } from '../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 
 it('ends to lead when it loses what the gateways agree by, and goes on to know the others', async () => {
   let tell: (token: number | undefined) => void = () => {};
@@ -17,7 +17,7 @@ it('ends to lead when it loses what the gateways agree by, and goes on to know t
       listener(['a', 'b']);
       return () => {};
     },
-  } as unknown as Agreement;
+  } as unknown as Consensus;
   const roles: Role[] = [];
   const watch = new RoleWatch(agreement, 'a', new VirtualClock(), (role) => roles.push(role));
   watch.start();

@@ -6,7 +6,7 @@ import type { AgreementStatus } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { ClockService, clockConfigSchema, type TimeTopics } from '../../../gateway/clock-sync/index.ts';
-import type { Agreement } from '../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { MemoryNetwork } from '../../support/memory-transport.ts';
 
@@ -22,7 +22,7 @@ class FakeConsensus {
   readonly #name: string;
   #listener: (token: number | undefined) => void = () => {};
 
-  constructor(site: ClockSite, name: string, transport: Agreement['transport'], isByMqtt: boolean) {
+  constructor(site: ClockSite, name: string, transport: Consensus['transport'], isByMqtt: boolean) {
     this.#site = site;
     this.#name = name;
     this.transport = transport;
@@ -115,7 +115,7 @@ export class ClockSite {
     const agreement = new FakeConsensus(this, name, transport, isByMqtt);
     const service = new ClockService({
       config: clockConfigSchema.parse({ roundMs: 200, ...(isByMqtt ? { probe: { port: 0 } } : {}), ...time }),
-      agreement: agreement as unknown as Agreement,
+      agreement: agreement as unknown as Consensus,
       own,
       gateways: this.names,
       siteKey: SITE_KEY,

@@ -20,7 +20,7 @@ describe('a group of gateways that is simulated', () => {
     expect(total.get('elections')).toBeGreaterThan(SEEDS * 1.5);
     expect(total.get('operations')).toBeGreaterThan(SEEDS * 50);
     expect(total.get('snapshotsRestored')).toBeGreaterThan(SEEDS / 4);
-    expect(total.get('deedsFenced')).toBeGreaterThan(0);
+    expect(total.get('operationsFenced')).toBeGreaterThan(0);
     expect(total.get('undecidedHistories')).toBeLessThanOrEqual(SEEDS / 100);
   });
 

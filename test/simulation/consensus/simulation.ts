@@ -65,8 +65,8 @@ export function simulate(options: SimulationOptions): RunResult {
       elections: observer.elections,
       entriesApplied: observer.applied,
       snapshotsRestored: observer.restores,
-      deedsAdmitted: locks.admitted,
-      deedsFenced: locks.refused,
+      operationsAdmitted: locks.admitted,
+      operationsFenced: locks.refused,
       disksLost: group.disksLost,
     },
   };

@@ -17,7 +17,7 @@ export type Wire =
   | { kind: 'answer'; call: number; outcome: Outcome }
   /** An operation at the resource that the lock protects, and whether it was admitted. */
   | { kind: 'operation'; call: number; token: number }
-  | { kind: 'deedDone'; call: number; isAdmitted: boolean };
+  | { kind: 'operationDone'; call: number; isAdmitted: boolean };
 
 /** What a client asks a member for. */
 export type Ask =

@@ -50,7 +50,7 @@ export class Fence {
    * Runs the operation unless a newer token was seen. Operations run one at a time, so an old holder's never overlaps a new
    * holder's. Rejects with FENCED, the token store's error (in which case nothing ran), or the operation's error.
    */
-  async run<T>(token: number, deed: () => Promise<T>): Promise<T> {
+  async run<T>(token: number, operation: () => Promise<T>): Promise<T> {
     if (this.#waiting >= this.#waitingMax) {
       this.#refused++;
       throw new LatticeError('COORDINATION_REJECTED', `${this.#waiting} operations are already queued at the fence.`);
@@ -59,7 +59,7 @@ export class Fence {
     const done = this.#last.then(async () => {
       this.#waiting--;
       await this.#admit(token);
-      return deed();
+      return operation();
     });
     this.#last = done.catch(() => {});
     return done;

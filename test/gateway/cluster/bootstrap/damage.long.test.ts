@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { codeOf } from '../../../../core/errors/index.ts';
 import { acknowledgeDamage, damageProblems } from '../../../../core/files/index.ts';
-import type { Agreement } from '../../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { open } from './open.ts';
@@ -14,7 +14,7 @@ const ALL = { a: 'value-a', b: 'value-b', c: 'value-c' };
 
 let folder: string;
 let members: { name: string; address: string; role: 'voter' | 'learner' }[];
-const running = new Map<string, Agreement>();
+const running = new Map<string, Consensus>();
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'lattice-agreement-'));
@@ -24,7 +24,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function start(name: string): Promise<Agreement> {
+async function start(name: string): Promise<Consensus> {
   const port = Number(members.find((member) => member.name === name)?.address.split(':')[1]);
   const names = members.map((member) => member.name);
   const gateway = await open(name, { driver: 'raft', listen: { port }, members }, names, join(folder, name));
@@ -37,7 +37,7 @@ async function stop(name: string): Promise<void> {
   running.delete(name);
 }
 
-const dataOf = async ({ coordinator }: Agreement): Promise<object> => {
+const dataOf = async ({ coordinator }: Consensus): Promise<object> => {
   const { keyValues } = await eventually(() => coordinator.range({ prefix: 'app/' }));
   return Object.fromEntries(keyValues.map(({ key, value }) => [key.slice(4), value]));
 };
@@ -121,7 +121,7 @@ describe('a gateway with peers, whose log is damaged in both files', () => {
   const idOf = (name: string): number => Number(readFileSync(join(folder, name, 'consensus/member'), 'utf8'));
 
   async function expectHealed(name: string, role: string): Promise<void> {
-    const gateway = running.get(name) as Agreement;
+    const gateway = running.get(name) as Consensus;
     await eventually(() => gateway.coordinator.put('app/d', 'new'));
     for (const each of running.values()) expect(await dataOf(each)).toEqual({ ...ALL, d: 'new' });
     expect(gateway.failure).toBeUndefined();

@@ -2,7 +2,7 @@ import { pino } from 'pino';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import type { Agreement } from '../../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { membershipConfigSchema, openMembership } from '../../../../gateway/cluster/membership/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
@@ -23,7 +23,7 @@ describeWithPeers('gateways that agree through etcd', ['etcd'], () => {
     const [first = ''] = leading();
     const token = tokens.get(first) as number;
     expect(await gateways[1]?.status()).toMatchObject({ driver: 'etcd', leader: first });
-    const [old, other] = (first === 'g1' ? gateways : gateways.toReversed()) as [Agreement, Agreement];
+    const [old, other] = (first === 'g1' ? gateways : gateways.toReversed()) as [Consensus, Consensus];
     await old.stop();
     await eventually(() => expect(leading()).toEqual([first === 'g1' ? 'g2' : 'g1']));
     expect(Math.max(...[...tokens.values()].map((each) => each ?? 0))).toBeGreaterThan(token);

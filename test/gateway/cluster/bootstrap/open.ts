@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { type Agreement, consensusSchema, openAgreement } from '../../../../gateway/cluster/bootstrap/index.ts';
+import { type Consensus, consensusSchema, openConsensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 
 export const SITE_KEY = 'the key of a site, for tests';
 
@@ -14,8 +14,8 @@ export function open(
   config: object,
   members: readonly string[],
   dataDir = mkdtempSync(join(tmpdir(), `lattice-agreement-${name}-`)),
-): Promise<Agreement> {
-  return openAgreement(consensusSchema.parse(config), {
+): Promise<Consensus> {
+  return openConsensus(consensusSchema.parse(config), {
     site: 'home',
     name,
     siteKey: SITE_KEY,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { codeOf } from '../../../../core/errors/index.ts';
-import type { Agreement } from '../../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { open } from './open.ts';
@@ -14,9 +14,9 @@ type Name = (typeof NAMES)[number];
 
 let folder: string;
 let ports: Record<Name, number>;
-let gateways: Record<Name, Agreement>;
+let gateways: Record<Name, Consensus>;
 
-const openOne = (name: Name): Promise<Agreement> => {
+const openOne = (name: Name): Promise<Consensus> => {
   const members = NAMES.map((each) => ({ name: each, address: `127.0.0.1:${ports[each]}` }));
   return open(name, { driver: 'raft', listen: { port: ports[name] }, members }, NAMES, join(folder, name));
 };
@@ -25,7 +25,7 @@ beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lattice-agreement-'));
   ports = { g1: await freePort(), g2: await freePort(), g3: await freePort() };
   const [g1, g2, g3] = await Promise.all(NAMES.map(openOne));
-  gateways = { g1, g2, g3 } as Record<Name, Agreement>;
+  gateways = { g1, g2, g3 } as Record<Name, Consensus>;
   for (const gateway of Object.values(gateways)) {
     await eventually(async () => expect((await gateway.status()).leader).toBeDefined());
   }

@@ -3,7 +3,7 @@ import { Authenticator, hashPassword } from '../../../../core/auth/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type ApiOptions, createApi, type TimeService } from '../../../../gateway/api/index.ts';
-import type { Agreement } from '../../../../gateway/cluster/bootstrap/index.ts';
+import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import {
   GatewaysCaller,
   HttpCoordinator,
@@ -121,7 +121,7 @@ export class HttpSite {
   }
 }
 
-function agreementOf({ coordinator, group, transport }: SiteMember): Agreement {
+function agreementOf({ coordinator, group, transport }: SiteMember): Consensus {
   return {
     driver: 'raft',
     coordinator,

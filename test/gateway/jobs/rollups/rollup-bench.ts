@@ -3,8 +3,8 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { type Span, systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import { claimFence } from '../../../../gateway/cluster/coordination/index.ts';
 import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
-import { retentionConfigSchema, StoreUpkeep } from '../../../../gateway/jobs/rollups/index.ts';
-import type { StoreMaintenanceOptions } from '../../../../gateway/jobs/rollups/store-upkeep.ts';
+import { retentionConfigSchema, StoreMaintenance } from '../../../../gateway/jobs/rollups/index.ts';
+import type { StoreMaintenanceOptions } from '../../../../gateway/jobs/rollups/store-maintenance.ts';
 import type { Job } from '../../../../gateway/jobs/scheduler/index.ts';
 import {
   asFencedStore,
@@ -74,9 +74,9 @@ export class RollupBench {
   }
 
   /** Unless `members` are given, for a store that does not compute rollups itself. */
-  upkeep(options: Partial<StoreMaintenanceOptions> & { readingsDays?: number } = {}): StoreUpkeep {
+  upkeep(options: Partial<StoreMaintenanceOptions> & { readingsDays?: number } = {}): StoreMaintenance {
     const { coordinator, clock, store } = this;
-    return new StoreUpkeep({
+    return new StoreMaintenance({
       store,
       members: [{ query: (...query) => store.query(...query), rollUp: async () => undefined, close: async () => {} }],
       database: 'lattice',

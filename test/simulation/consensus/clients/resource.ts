@@ -19,7 +19,7 @@ export function resourceProgram(locks: LockWatch, admits: Admission): Boot<Wire,
       machine.trace(() => `${isAdmitted ? 'admits' : 'refuses'} token ${token} of ${event.from}`);
       if (isAdmitted) locks.admits(token);
       else locks.refuses();
-      machine.send(event.from, { kind: 'deedDone', call, isAdmitted });
+      machine.send(event.from, { kind: 'operationDone', call, isAdmitted });
     },
   });
 }

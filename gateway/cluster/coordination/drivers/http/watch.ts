@@ -41,7 +41,7 @@ export async function* watchHttp(
       }
     } catch (error) {
       if (signal.aborted) return;
-      if (!mayPass(error)) throw error;
+      if (!isTransientError(error)) throw error;
       caller.leave();
     }
     await delay(clock, backoffMs(failures, random, RETRY_BACKOFF), signal);
@@ -49,7 +49,7 @@ export async function* watchHttp(
 }
 
 /** Whether the error is transient. Other codes mean a bad request; errors that are not LatticeErrors come from the connection. */
-function mayPass(error: unknown): boolean {
+function isTransientError(error: unknown): boolean {
   if (!(error instanceof LatticeError)) return true;
   return error.code === 'COORDINATION_UNAVAILABLE' || error.code === 'COORDINATION_TIMEOUT';
 }

@@ -11,7 +11,7 @@ const others = (member: SiteMember): SiteMember[] => site.all.filter((each) => e
 const termOf = ({ group }: SiteMember): number => group.status?.term ?? 0;
 const pause = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
 
-const onWrite = (code: string) => (deed: string) => (deed === 'write' ? code : undefined);
+const onWrite = (code: string) => (operation: string) => (operation === 'write' ? code : undefined);
 
 test('a leader whose disk is full leaves the lead to another, and catches up when there is room', async () => {
   const disks = new Map<string, FailingDisk>();

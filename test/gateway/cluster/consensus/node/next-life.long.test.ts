@@ -107,8 +107,8 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     const [follower] = othersThan(leader) as [SiteMember];
     const outside = once(follower.group, 'outside');
     const refused = new Promise<void>((resolve) => {
-      diskOf(follower).failureOf = (deed) => {
-        if (deed === 'unlock') resolve();
+      diskOf(follower).failureOf = (operation) => {
+        if (operation === 'unlock') resolve();
         return 'EROFS';
       };
     });

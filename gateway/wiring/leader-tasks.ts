@@ -3,9 +3,9 @@ import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
 import { type AuditAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
-import type { Agreement } from '../cluster/bootstrap/index.ts';
+import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { StoreUpkeep, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
+import { StoreMaintenance, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
 import {
   auditVerifyJob,
   fillJobMetrics,
@@ -31,9 +31,9 @@ import type { GatewayDeps } from './deps.ts';
 
 const ENROL_AGAIN_MS = 1_000;
 
-export interface SiteDutiesOptions extends GatewayDeps {
+export interface LeaderTasksOptions extends GatewayDeps {
   config: GatewayConfig;
-  agreement: Agreement;
+  agreement: Consensus;
   /** In whose name this gateway stands in the ledger. */
   author: AuditAuthor;
   store: TimeSeriesStore;
@@ -50,8 +50,8 @@ export interface SiteDutiesOptions extends GatewayDeps {
 }
 
 /** What this gateway does for its site as a whole while it leads it, and in whose name. */
-export class SiteDuties {
-  readonly #options: SiteDutiesOptions;
+export class LeaderTasks {
+  readonly #options: LeaderTasksOptions;
   readonly #runner: JobRunner;
   /** Undefined where there is one store, or none that can be compared. */
   readonly #repairs: StoreRepairs | undefined;
@@ -65,7 +65,7 @@ export class SiteDuties {
   #stopListening: () => void = () => {};
   #enrolling: Promise<void> = Promise.resolve();
 
-  constructor(options: SiteDutiesOptions) {
+  constructor(options: LeaderTasksOptions) {
     const { config, agreement, author, suspicions, touched, meshClock, clock, random, log } = options;
     this.#options = options;
     const shared = {
@@ -170,7 +170,7 @@ export class SiteDuties {
     const fenced = asFencedStore(store);
     const rollupStore = this.#rollupStore;
     if (rollupStore === undefined) return [];
-    const upkeep = new StoreUpkeep({
+    const upkeep = new StoreMaintenance({
       store: rollupStore,
       members: this.#rollupMembers,
       database: config.store.database,
