@@ -100,10 +100,10 @@ export class Declarations {
     return new Declarations(this.#access, `${this.#scope}\0${device}`);
   }
 
-  get<T>(name: string): T | undefined {
+  get<T>(name: string, atMs = this.#access.receivedMs): T | undefined {
     const access = this.#access;
     const versions = this.#versions(name);
-    const version = versions.findLast(([sinceMs]) => sinceMs <= access.receivedMs);
+    const version = versions.findLast(([sinceMs]) => sinceMs <= atMs);
     if (version !== versions.at(-1)) access.isReusable = false;
     return access.noteUsed(version?.[1] as T | undefined);
   }

@@ -45,7 +45,7 @@ function expectStored(device: string, field: string, value: unknown): Promise<vo
 
 test('stores by a rule, and neither stores nor rejects unrelated traffic', async () => {
   await publish({
-    'zigbee2mqtt/bridge/state': '{"a":1}',
+    'zigbee2mqtt/bridge/logging': '{"a":1}',
     'cmnd/a/POWER': '1',
     'app/status': 'online',
     'app/events/rpc': '{"a',

@@ -136,7 +136,7 @@ describe('lattice trace, run by a reader after lattice login', () => {
     await publish(await ownerOf('plug'), logins['plug']!, 'tele/plug/SENSOR', ['{"ENERGY":{"Power":61}}'], 0);
     await publish(0, logins['plug']!, 'tele/plug/WATTS', ['61'], 0);
     for (const node of ['door', 'lamp'])
-      await publish(await ownerOf('lamp'), logins['hub']!, `zigbee2mqtt/${node}`, ['{"battery":80}'], 0);
+      await publish(await ownerOf('zigbee2mqtt'), logins['hub']!, `zigbee2mqtt/${node}`, ['{"battery":80}'], 0);
     await expect.poll(() => [...plug('end'), ...lamp('end')], WAIT).toHaveLength(2);
     expect(
       Object.fromEntries([...plug('message'), ...lamp('message')].map((each) => [each.topic, pathOf(each)])),

@@ -22,6 +22,7 @@ const DIMENSIONS: readonly (readonly Scale[])[] = [
   [['ug/m3 µg/m³ μg/m³ µg/m3', 1], ['mg/m3 mg/m³', 1e3], ['kg/m3', 1e9]],
   [['mm/h', 1], ['in/h', 25.4]],
   [['V.A VA', 1], ['kVA', 1e3]],
+  [['1', 1], ['/100', 0.01]],
   [['deg °', 1], ['rad', 180 / Math.PI]],
 ];
 

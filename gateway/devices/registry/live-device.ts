@@ -124,6 +124,13 @@ export class LiveDevice {
     this.availability ??= availability;
   }
 
+  /** As `restore`, with the last-seen time. Does nothing once this process has seen the device. */
+  resume(entry: DeviceEntry | undefined): void {
+    if (entry?.lastSeenMs === undefined || this.lastSeenMs !== undefined) return;
+    this.restore(entry);
+    this.tsMs = this.#seenMs = entry.lastSeenMs;
+  }
+
   /** Whether `update` would change a boolean. */
   isToggledBy(batch: ReadingBatch, index: number): boolean {
     const { kinds, series, metricCount } = batch.shapes[index] as Shape;

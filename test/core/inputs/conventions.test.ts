@@ -23,7 +23,7 @@ test.each(blocks.map((block) => [routeOf(block[0]![0]![0])?.input, block] as con
 });
 
 test('routes no command, bridge, configuration or unrelated topic', () => {
-  const topics = `cmnd/a/POWER stat/a/RESULT tele/a/INFO2 tasmota/discovery/AA/sensors zigbee2mqtt/bridge/devices
+  const topics = `cmnd/a/POWER stat/a/RESULT tele/a/INFO2 tasmota/discovery/AA/sensors zigbee2mqtt/bridge/info
     zigbee2mqtt/a/set zigbee2mqtt/a/b/set/state zigbee2mqtt/a/get porch/debug porch/switch/a/command homeassistant/status
     homeassistant/sensor/a/state homeassistant/sensor/lattice_home_a/b/config shellies/announce shellies/command
     shellies/s/relay/0/command shellies/s/light/0/set shellies/s/settings plug/rpc plug/command/switch:0 rtl_433/pi/states
@@ -35,7 +35,6 @@ test('routes no command, bridge, configuration or unrelated topic', () => {
 
 test.each([
   ['tele/a/SENSOR', 'stat/a/POWER'],
-  ['zigbee2mqtt/a/b', 'zigbee2mqtt/a/b/availability'],
   ['a/sensor/b/state', 'homeassistant/sensor/a/b/config'],
   ['spBv1.0/g/DDATA/a/b', 'spBv1.0/g/NDEATH/a'],
   ['homie/5/a/b/c', 'homie/5/a/$description'],

@@ -1,49 +1,39 @@
-import { isObject, type PayloadRules, parsePayload, parseValue } from '../../../protocol/index.ts';
+import { isObject, type PayloadRules, parsePayload, parseTimestamp, READING_LIMITS } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import { asObject, type JsonObject, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
-import { leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { reportOf } from '../../fields.ts';
+import { declareDevices, hubReports, noteMember } from './bridge.ts';
+import { type Properties, stateFields } from './exposes.ts';
+import { seenReports } from './last-seen.ts';
 
 /* https://www.zigbee2mqtt.io/guide/usage/mqtt_topics_and_messages.html */
 
-const QUANTITIES = quantities({
-  local_temperature: ['temperature'],
-  illuminance_lux: ['illuminance'],
-  soil_moisture: ['moisture'],
-  ac_frequency: ['frequency'],
-  power_apparent: ['apparent_power'],
-});
-const OMITTED = /^(last_seen$|update_available$|(update|device)[.-])/;
+export const ZIGBEE2MQTT_RULES: PayloadRules = { constant: /^(?:voltage|last_seen)$/, ignored: /(?!)/ };
 
-export const ZIGBEE2MQTT_RULES: PayloadRules = { constant: /^voltage$/, ignored: /^last_seen$/ };
-
-export function decodeZigbee2mqtt({ key, path, payload }: RoutedMessage): Report[] {
-  if (path === key) return stateReport(path, parseObject(payload));
+export function decodeZigbee2mqtt(message: RoutedMessage): Report[] {
+  const { path, payload, declared } = message;
+  if (path === 'bridge/devices') return declareDevices(message);
+  if (!path.includes('/')) return stateReports(message, path, parseObject(payload));
   const value = parsePayload(payload);
+  if (path === 'bridge/state') return hubReports(declared, asObject(value)['state'] ?? value);
   const device = path.slice(0, path.lastIndexOf('/'));
   const attribute = path.slice(device.length + 1);
-  if (attribute === 'availability') return availabilityReport(device, asObject(value)['state'] ?? value);
-  // A friendly name may have slashes. Bare values come from `output: attribute`.
-  if (isObject(value)) return stateReport(path, value);
-  // Home Assistant's triggers repeat a field of the state.
-  return attribute === 'action' || attribute === 'click' ? [] : stateReport(device, { [attribute]: value });
-}
-
-function stateReport(device: string, state: JsonObject): Report[] {
-  const fields = mapFields(
-    leavesOf(state).filter(({ source }) => !OMITTED.test(source)),
-    QUANTITIES,
-  );
-  for (const field of fields) {
-    if (field.source === 'voltage' && isMillivolts(state)) field.unit = 'mV';
-    // Before version 2, `illuminance` is the sensor's raw value.
-    if (field.source === 'illuminance' && 'illuminance_lux' in state) field.name = 'illuminance_raw';
+  if (attribute === 'availability') {
+    const reports = availabilityReport(device, asObject(value)['state'] ?? value);
+    return reports.map((report) => ({ ...report, ...noteMember(declared, device, report.availability === 'offline') }));
   }
-  const { manufacturerName: manufacturer, model, softwareBuildID: software } = asObject(state['device']);
-  return reportOf({ device, ...metaOf({ manufacturer, model, software }) }, fields);
+  // A friendly name may have slashes. Bare values come from `output: attribute`.
+  if (isObject(value)) return stateReports(message, path, value);
+  // Home Assistant's triggers repeat a field of the state.
+  return ['action', 'click', 'last_seen'].includes(attribute)
+    ? []
+    : stateReports(message, device, { [attribute]: value });
 }
 
-/** `voltage` is a battery's in mV or the mains' in V. */
-function isMillivolts(state: JsonObject): boolean {
-  const isBattery = 'battery' in state && !('power' in state || 'current' in state);
-  return Number(parseValue(state['voltage'])) >= (isBattery ? 500 : 1_000);
+function stateReports(message: RoutedMessage, device: string, state: JsonObject): Report[] {
+  const fields = stateFields(state, message.declared.of(device).get<Properties>('properties'));
+  const { manufacturerName: manufacturer, model, softwareBuildID: software } = asObject(state['device']);
+  const report = { device, ...noteMember(message.declared, device), ...metaOf({ manufacturer, model, software }) };
+  const seenMs = parseTimestamp(state['last_seen'], 'UTC') ?? 0;
+  return seenMs < READING_LIMITS.pastWallMs ? reportOf(report, fields) : seenReports(message, report, fields, seenMs);
 }

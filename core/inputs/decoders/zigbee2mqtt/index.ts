@@ -4,7 +4,8 @@ import { decodeZigbee2mqtt, ZIGBEE2MQTT_RULES } from './decode.ts';
 export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
   name: 'zigbee2mqtt',
   title: 'Zigbee2MQTT',
-  topics: [/^zigbee2mqtt\/(?!bridge(?:\/|$)|.*\/[sg]et(?:\/|$))(?<path>(?<key>[^/]+).*)$/],
+  // No `key`: the bridge's messages concern all devices, so a hub has one shard.
+  topics: [/^zigbee2mqtt\/(?!bridge(?!\/(?:devices|state)$)(?:\/|$)|.*\/[sg]et(?:\/|$))(?<path>[^/].*)$/],
   decode: decodeZigbee2mqtt,
   payloadRules: ZIGBEE2MQTT_RULES,
   publish: ['zigbee2mqtt/#', 'homeassistant/#'],
@@ -17,6 +18,8 @@ export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
     `  password: '${password}'`,
     'availability:',
     '  enabled: true',
+    'advanced:',
+    '  last_seen: ISO_8601',
   ],
   isHub: true,
 };

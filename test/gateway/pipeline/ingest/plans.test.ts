@@ -124,7 +124,7 @@ const PLANNED: [topic: string, form: string][] = [
   ['tele/t6/SENSOR', '{"Time":"<time>","DS18B20":{"Id":"<probe>","Temperature":#},"AM2301":{"Humidity":#}}'],
   ['tele/t3/SENSOR', '{"Time":"<time>","ENERGY":{"TotalStartTime":"<time>","Today":#,"Power":[#,#]}}'],
   ['tele/t3/STATE', '{"Time":"<time>","Uptime":"0T<seq>","UptimeSec":#,"POWER":"OFF","Wifi":{"AP":#,"Signal":#}}'],
-  ['zigbee2mqtt/z1', '{"battery":#,"contact":?,"last_seen":"<time>","voltage":3000}'],
+  ['zigbee2mqtt/z1', '{"battery":#,"contact":?,"system_mode":"off","temperature":#,"voltage":3000}'],
 ];
 /** Here a value decides more than its own field. */
 const TRICKY: typeof PLANNED = [
@@ -132,6 +132,8 @@ const TRICKY: typeof PLANNED = [
   ['tele/t1/SENSOR', '{"A":{"Temperature":#},"K":{"ProbeTemperature":#},"TempUnit":"F"}'],
   ['zigbee2mqtt/z2', '{"battery":#,"voltage":#}'],
   ['zigbee2mqtt/z2/voltage', '#'],
+  ['zigbee2mqtt/z3', '{"battery":#,"contact":?,"last_seen":"<time>"}'],
+  ['zigbee2mqtt/z4', '{"battery":#,"last_seen":<ts>}'],
   ['tele/hub/SENSOR', '{"ZbReceived":{"0x1":{"Device":"0x1","Name":#,"Power":#,"Endpoint":#}}}'],
   ['tele/t4/SENSOR', '{"Time":"<time>","Epoch":#,"A":{"Temperature":#},"Id":"<boot>"}'],
   ['stat/t5/STATUS10', '{"Time":"<time>","StatusSNS":{"A":{"Temperature":#}}}'],
@@ -229,7 +231,8 @@ describe('plans', () => {
       ({ payload }) => !/^[\d.]{16}/.test(payload),
     );
     expect(decode(messages).readings).toHaveLength(messages.length);
-    expect(calls.general).toBe(1);
+    // A Zigbee device's first message adds it to its hub's members, and a message that writes gives no plan.
+    expect(calls.general).toBe(topic.startsWith('zigbee2mqtt/') ? 2 : 1);
   });
 
   it('are not used after a removal, a change of owner or their maximum age', () => {

@@ -1,0 +1,71 @@
+import { LatticeError } from '../../../errors/index.ts';
+import { availabilityReport } from '../../availability.ts';
+import type { Declarations } from '../../declarations.ts';
+import { asObject, asText, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
+import { propertiesOf } from './exposes.ts';
+
+/** Further devices keep their availability while the hub is offline. */
+const MEMBERS_MAX = 500;
+
+/** The devices that have published, and whether each is offline by itself. The hub's list also has those that a rule ignores. */
+function membersOf(declared: Declarations): Map<string, boolean> {
+  return new Map(declared.get<[string, boolean][]>('members'));
+}
+
+/** Call with each message of a device. Returns its description the first time. */
+export function noteMember(declared: Declarations, device: string, isOffline?: boolean): Pick<Report, 'meta'> {
+  const own = declared.of(device);
+  const isMember = own.get('isMember');
+  if (isMember ? isOffline === undefined : declared.get('isFull')) return {};
+  const members = membersOf(declared).set(device, isOffline ?? false);
+  try {
+    declared.set('members', [...members]);
+    declared.set('isFull', members.size >= MEMBERS_MAX || undefined);
+    own.set('isMember', true);
+  } catch {
+    // A full store must not cost the reading.
+  }
+  return own.get('description') ?? {};
+}
+
+/** A hub that is offline cannot report its devices as offline, and does not repeat their availability when it reconnects. */
+export function hubReports(declared: Declarations, state: unknown): Report[] {
+  const availability = availabilityReport('', state)[0]?.availability;
+  if (availability === undefined || (availability === 'online' && !declared.get('isOffline'))) return [];
+  declared.set('isOffline', availability === 'offline' || undefined);
+  return [...membersOf(declared)].flatMap(([device, isOffline]) => (isOffline ? [] : { device, availability }));
+}
+
+export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
+  // Not `parsePayload`: the list has about 5 kB per device, so only the broker's packet limit applies.
+  const list: unknown = tryJson(Buffer.from(payload).toString());
+  if (!Array.isArray(list)) throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON list of devices.');
+  const [members, kept] = [membersOf(declared), new Map<string, boolean>()];
+  const reports = list.map(asObject).flatMap(({ friendly_name: name, definition, software_build_id: software }) => {
+    const device = asText(name);
+    if (device === undefined) return [];
+    const { vendor: manufacturer, model, exposes } = asObject(definition);
+    const description = metaOf({ manufacturer, model, software });
+    declared.of(device).set('properties', Object.fromEntries(propertiesOf(exposes)));
+    declared.of(device).set('description', description);
+    if (!members.has(device)) return [];
+    kept.set(device, members.get(device) as boolean);
+    return { device, ...description };
+  });
+  // These were renamed or removed.
+  for (const device of members.keys()) {
+    if (!kept.has(device))
+      for (const name of ['isMember', 'properties', 'description', 'states']) declared.of(device).set(name, undefined);
+  }
+  declared.set('members', [...kept]);
+  declared.set('isFull', kept.size >= MEMBERS_MAX || undefined);
+  return reports;
+}
+
+function tryJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
