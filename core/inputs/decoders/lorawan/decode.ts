@@ -1,29 +1,16 @@
 import { LatticeError } from '../../../errors/index.ts';
-import { isObject, parsePayload } from '../../../protocol/index.ts';
+import { isObject, metricOf, parsePayload, parseTimestamp } from '../../../protocol/index.ts';
 import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { Measurements } from './measurements.ts';
 
 /* Uplinks of LoRaWAN network servers. A codec that is set up there has turned the device's bytes into fields. */
 
-/** In lower case and without the channel: Cayenne LPP as each server names it, and common codecs. */
-const QUANTITIES = quantities({
-  temperature: ['temperature'],
-  temperaturesensor: ['temperature'],
-  tempc_sht: ['temperature'],
-  humidity: ['humidity'],
-  relative_humidity: ['humidity'],
-  humiditysensor: ['humidity'],
-  hum_sht: ['humidity'],
-  barometric_pressure: ['pressure'],
-  barometer: ['pressure'],
-  illuminancesensor: ['illuminance'],
-  co2: ['co2'],
-  batv: ['voltage'],
-});
 const STATUS = quantities({ batteryLevel: ['battery'], margin: ['margin', 'dB'] });
 
 interface Uplink {
   decoded: unknown;
+  normalized?: unknown;
   /** Base64. */
   raw: unknown;
   /** One entry for each gateway that heard it. */
@@ -32,14 +19,16 @@ interface Uplink {
 }
 
 /** https://www.thethingsindustries.com/docs/integrations/data-formats/ */
-export function decodeTtn({ key: device, payload }: RoutedMessage): Report[] {
+export function decodeTtn({ key: device, payload, receivedMs }: RoutedMessage): Report[] {
   const { uplink_message: uplink, received_at: receivedAt } = parseObject(payload);
   if (!isObject(uplink)) throw new LatticeError('READING_SCHEMA', 'The payload has no uplink_message.');
   const { brand_id: manufacturer, model_id: model } = asObject(uplink['version_ids']);
   return uplinkReport(
     { device, time: uplink['received_at'] ?? receivedAt, ...metaOf({ manufacturer, model }) },
+    receivedMs,
     {
       decoded: uplink['decoded_payload'],
+      normalized: uplink['normalized_payload'],
       raw: uplink['frm_payload'],
       receptions: uplink['rx_metadata'],
       frameCount: uplink['f_cnt'],
@@ -48,7 +37,7 @@ export function decodeTtn({ key: device, payload }: RoutedMessage): Report[] {
 }
 
 /** https://www.chirpstack.io/docs/chirpstack/integrations/events.html. Names need not be unique, so the DevEUI is the id. */
-export function decodeChirpstack({ key, path, payload }: RoutedMessage): Report[] {
+export function decodeChirpstack({ key, path, payload, receivedMs }: RoutedMessage): Report[] {
   const json = parseObject(payload);
   const { deviceName: name, deviceProfileName: model } = asObject(json['deviceInfo'] ?? json);
   const report = { device: key.toLowerCase(), time: json['time'] ?? json['publishedAt'], ...metaOf({ name, model }) };
@@ -59,12 +48,25 @@ export function decodeChirpstack({ key, path, payload }: RoutedMessage): Report[
   }
   const embedded = json['objectJSON'] || undefined;
   const decoded = json['object'] ?? (typeof embedded === 'string' ? parsePayload(Buffer.from(embedded)) : embedded);
-  return uplinkReport(report, { decoded, raw: json['data'], receptions: json['rxInfo'], frameCount: json['fCnt'] });
+  return uplinkReport(report, receivedMs, {
+    decoded,
+    raw: json['data'],
+    receptions: json['rxInfo'],
+    frameCount: json['fCnt'],
+  });
 }
 
-function uplinkReport(report: Report, { decoded, raw, receptions, frameCount }: Uplink): Report[] {
-  const fields = leavesOf(decoded ?? {}, isObject(decoded) ? '' : 'value').map(mapField);
-  const isUndecoded = fields.length === 0 && asText(raw) !== undefined;
+function uplinkReport(
+  report: Report,
+  receivedMs: number,
+  { decoded, normalized, raw, receptions, frameCount }: Uplink,
+): Report[] {
+  const uplinkMs = parseTimestamp(report.time, 'UTC') ?? receivedMs;
+  const measurements = new Measurements(uplinkMs);
+  measurements.addDecoded(withDatalog(decoded ?? {}, report.meta?.model));
+  measurements.addNormalized(normalized);
+  const { byTime, history, untimed } = measurements;
+  const isUndecoded = [...byTime.values()].flat().length === 0 && asText(raw) !== undefined;
   const [best = {}] = (Array.isArray(receptions) ? receptions.map(asObject) : [])
     .filter(({ rssi }) => typeof rssi === 'number')
     .sort((one, other) => Number(other['rssi']) - Number(one['rssi']));
@@ -75,13 +77,31 @@ function uplinkReport(report: Report, { decoded, raw, receptions, frameCount }: 
     { source: 'lora.f_cnt', name: 'f_cnt', value: frameCount ?? 0 },
     { source: 'payload', value: isUndecoded ? `base64:${raw}` : undefined },
   ];
-  const issues = isUndecoded ? [{ field: 'payload', reason: 'is not decoded: set a codec in the network server' }] : [];
-  return reportOf({ ...report, issues }, [...fields, ...link.filter(({ value }) => value !== undefined)]);
+  measurements.at().push(...link.filter(({ value }) => value !== undefined));
+  const issues = [...untimed].map((field) => ({ field, reason: 'has an invalid time, so it is stored by position' }));
+  if (isUndecoded) issues.push({ field: 'payload', reason: 'is not decoded: set a codec in the network server' });
+  // Live state takes the newest values from the last live reading, and nothing from the history that follows.
+  const rank = (timeMs: number): number => Number(history.has(timeMs));
+  return [...byTime]
+    .sort(([one], [other]) => rank(one) - rank(other) || one - other)
+    .flatMap(([time, fields]) => {
+      const entry: Report = { device: report.device, time, timing: history.has(time) ? 'history' : undefined };
+      return reportOf(time === uplinkMs ? { ...report, issues } : entry, fields.map(identified));
+    });
 }
 
-function mapField(field: Field): Field {
-  const [, quantity = field.source, channel] = /^(\w+)[._](\d{1,3})$/.exec(field.source) ?? [];
-  const isLppLight = quantity === 'luminosity' && channel !== undefined;
-  const name = isLppLight ? 'illuminance' : QUANTITIES.get(quantity.toLowerCase())?.[0];
-  return { ...field, name: name && channel ? `${name}_${channel}` : name };
+/** Uplinks differ in their fields, so each field that may compete for a name keeps the one that it first gets. */
+function identified(field: Field): Field {
+  return field.name === undefined && metricOf(field.source) === undefined ? field : { ...field, id: field.source };
+}
+
+/** Dragino's codecs write a log as text, `[21.5,22.1,40,2026-01-01 10:00:00],[…],`, in columns that depend on the model. */
+function withDatalog(decoded: unknown, model = ''): unknown {
+  const { DATALOG: log, Node_type: type } = asObject(decoded);
+  if (typeof log !== 'string' || !log.startsWith('[')) return decoded;
+  const names = /lht65/i.test(asText(type) ?? model) ? [undefined, 'TempC_SHT', 'Hum_SHT'] : [];
+  const rows = Array.from(log.matchAll(/\[([^[\]]*)\]/g), ([, row = '']) =>
+    row.split(',').map((cell, at) => [/^\d{4}-.*:/.test(cell) ? 'time' : (names[at] ?? `DATALOG.${at}`), cell]),
+  );
+  return { ...asObject(decoded), DATALOG: rows.map((row) => Object.fromEntries(row)) };
 }

@@ -1,0 +1,198 @@
+import { isObject, metricOf, PAYLOAD_LIMITS, parseTimestamp, parseValue, timeKeysOf } from '../../../protocol/index.ts';
+import { asObject, asText, type JsonObject } from '../../decoder.ts';
+import { type Field, leavesOf, quantities } from '../../fields.ts';
+
+/** In lower case and without the channel: Cayenne LPP as each server names it, and common codecs. */
+const QUANTITIES = quantities({
+  temperature: ['temperature'],
+  temperaturesensor: ['temperature'],
+  tempc_sht: ['temperature'],
+  humidity: ['humidity'],
+  relative_humidity: ['humidity'],
+  humiditysensor: ['humidity'],
+  hum_sht: ['humidity'],
+  barometric_pressure: ['pressure'],
+  barometer: ['pressure'],
+  illuminancesensor: ['illuminance'],
+  co2: ['co2'],
+  batv: ['voltage'],
+});
+/** By `measurementId`, or by key for the entries without one. */
+// biome-ignore format: a table
+const SENSECAP = quantities({
+  4097: ['temperature'], 4098: ['humidity'], 4099: ['illuminance'], 4100: ['co2'], 4101: ['pressure', 'Pa'],
+  4102: ['soil.temperature'], 4103: ['moisture'], 4104: ['wind_direction'], 4105: ['wind_speed'], 4113: ['rain_rate'],
+  4190: ['uv_index'], 4191: ['wind_gust'], 3000: ['battery'], 'Battery(%)': ['battery'], battery: ['battery'],
+});
+/** https://www.thethingsindustries.com/docs/integrations/payload-formatters/javascript/uplink/. Other paths keep their names. */
+// biome-ignore format: a table
+const NORMALIZED = quantities({
+  'air.temperature': ['temperature'], 'air.relativeHumidity': ['humidity'], 'air.pressure': ['pressure'], 'air.co2': ['co2'],
+  'air.lightIntensity': ['illuminance'], 'soil.moisture': ['moisture'], 'wind.speed': ['wind_speed'],
+  'wind.direction': ['wind_direction'], battery: ['voltage'],
+});
+/** Parts of the names that codecs give these. Default: the first three letters. */
+const STEMS = new Map([
+  ['relativeHumidity', ['hum', 'rh']],
+  ['pressure', ['pres', 'baro']],
+  ['lightIntensity', ['light', 'lu', 'lx']],
+  ['battery', ['bat', 'volt', 'vdd']],
+]);
+const VALUE_KEYS = ['measurementValue', 'value'];
+const TYPE_KEYS = ['measurementId', 'name', 'variable', 'measurement', 'label', 'type'];
+const DESCRIPTION = /^(?:measurement[A-Z]\w*|unit|channel|sensor(?:Id|_id)?|id|type)$/;
+/** `off` is one of several values here. */
+const MODE = /(?:^|\.|(?:system|control|hvac|fan|operating|operation|work|working)_?)mode$/i;
+const HISTORY = /histor|log$/i;
+/** An entry is older than this only if the device's clock is unset. */
+const AGE_MS_MAX = 10 * 366 * 86_400_000;
+const LIVE_MS = 3_600_000;
+
+/** The fields of an uplink by the time of their measurement. Those of the uplink's own time are under `uplinkMs`. */
+export class Measurements {
+  readonly byTime = new Map<number, Field[]>();
+  /** The times that do not describe the present. */
+  readonly history = new Set<number>();
+  /** The lists whose entries have a time that cannot be used. */
+  readonly untimed = new Set<string>();
+  readonly #uplinkMs: number;
+
+  constructor(uplinkMs: number) {
+    this.#uplinkMs = uplinkMs;
+  }
+
+  at(timeMs = this.#uplinkMs): Field[] {
+    if (!this.byTime.has(timeMs)) this.byTime.set(timeMs, []);
+    return this.byTime.get(timeMs) as Field[];
+  }
+
+  /** A codec's result. */
+  addDecoded(value: unknown, path = '', timeMs?: number, depth = 0): void {
+    const entries = Array.isArray(value) && depth < PAYLOAD_LIMITS.depthMax ? value.flat(2) : [];
+    if (isObject(value) && HISTORY.test(path) && timeKeyOf(value)) entries.push(value);
+    const isTyped = entries.some((entry) => typeOf(asObject(entry)) !== undefined || isSensecap(asObject(entry)));
+    if (isTyped || entries.some((entry) => timeKeyOf(asObject(entry)))) {
+      for (const [index, entry] of entries.entries()) this.#addEntry(entry, path, index, isTyped, timeMs, depth + 1);
+    } else if (isObject(value) && depth < PAYLOAD_LIMITS.depthMax) {
+      for (const [key, child] of Object.entries(value)) this.addDecoded(child, join(path, key), timeMs, depth + 1);
+    } else this.at(timeMs).push(...leavesOf(value, path || 'value', [], depth).map(mapField));
+  }
+
+  #addEntry(
+    entry: unknown,
+    list: string,
+    index: number,
+    isTyped: boolean,
+    listMs: number | undefined,
+    depth: number,
+  ): void {
+    const timeKey = timeKeyOf(asObject(entry));
+    const { [timeKey ?? '']: time, ...rest } = asObject(entry);
+    const timeMs = timeKey === undefined ? listMs : this.#timeOf(time, list);
+    const type = typeOf(rest);
+    const isMistimed = timeKey !== undefined && timeMs === undefined && HISTORY.test(list);
+    if (isMistimed) this.untimed.add(list);
+    if (isMistimed || !isObject(entry) || (timeMs === undefined && !isTyped)) {
+      this.at(listMs).push(...leavesOf(entry, join(list, String(index)), [], depth));
+    } else if (type !== undefined) this.at(timeMs).push(...typedFields(rest, type, list));
+    else if (isTyped) {
+      const { type: kind, ...values } = rest;
+      for (const { source, value } of leavesOf(values)) {
+        const name = SENSECAP.get(source)?.[0];
+        this.at(timeMs).push({ source: join(list, name ?? join(asText(kind) ?? '', source)), name, value });
+      }
+    } else if (Object.keys(rest).join() === 'value') this.addDecoded(rest['value'], list, timeMs, depth);
+    else this.addDecoded(rest, join(list.replace(/\.?[^.]*$/, ''), sensorOf(rest, list)), timeMs, depth);
+  }
+
+  /** Codecs run on the network server, whose zone is UTC. */
+  #timeOf(time: unknown, list: string): number | undefined {
+    const timeMs = parseTimestamp(time, 'UTC') ?? 0;
+    const ageMs = this.#uplinkMs - timeMs;
+    if (ageMs > AGE_MS_MAX || ageMs < -LIVE_MS) return undefined;
+    if (ageMs <= 0) return this.#uplinkMs;
+    if (ageMs > LIVE_MS || HISTORY.test(list)) this.history.add(timeMs);
+    return timeMs;
+  }
+
+  /** Call after `addDecoded`. */
+  addNormalized(list: unknown): void {
+    const entries = [list ?? []].flat().map(asObject);
+    for (const { time, ...entry } of entries) {
+      const ownMs = this.#timeOf(time, '');
+      const isOnly = entries.length === 1 && !this.byTime.has(ownMs ?? 0) && !this.history.has(ownMs ?? 0);
+      const fields = this.at(isOnly ? undefined : ownMs);
+      const place = asText(asObject(entry['air'])['location'] ?? asObject(entry['soil'])['depth']);
+      for (const { source: path, value } of leavesOf(entry)) {
+        const name = join(entries.length > 1 ? (place ?? '') : '', NORMALIZED.get(path)?.[0] ?? path);
+        merge(fields, { source: `normalized.${name}`, name, value }, path);
+      }
+    }
+  }
+}
+
+/** A normalized value is usually a copy of a codec's field. That field then takes its name, or else its unit. */
+function merge(fields: Field[], normalized: Field, path: string): void {
+  const key = path.slice(path.lastIndexOf('.') + 1);
+  const stems = STEMS.get(key) ?? [key.slice(0, 3).toLowerCase()];
+  const decoded = fields.filter(({ source }) => !source.startsWith('normalized.'));
+  const copy = decoded.find(
+    ({ source, value }) =>
+      parseValue(value) === normalized.value && stems.some((stem) => source.toLowerCase().includes(stem)),
+  );
+  const namesake = decoded.find(({ source, name = source }) => name === normalized.name);
+  // A `battery` in volts is not the metric of that name.
+  if (copy?.source === 'battery') Object.assign(copy, normalized);
+  else if (copy !== undefined && metricOf(copy.name ?? copy.source) === undefined) copy.name = normalized.name;
+  else if (copy === undefined && namesake !== undefined)
+    Object.assign(namesake, { value: normalized.value, unit: undefined });
+  else if (copy === undefined) fields.push(normalized);
+}
+
+function join(path: string, key: string): string {
+  return path === '' || key === '' ? path + key : `${path.slice(0, PAYLOAD_LIMITS.nameLengthMax)}.${key}`;
+}
+
+function timeKeyOf(entry: JsonObject): string | undefined {
+  return timeKeysOf(entry)[0] ?? Object.keys(entry).find((key) => /^(?:measure|collect|data|sample)_?time$/i.test(key));
+}
+
+function isSensecap(entry: JsonObject): boolean {
+  return 'Battery(%)' in entry || /^upload_/.test(asText(entry['type']) ?? '');
+}
+
+function typeOf(entry: JsonObject): string | undefined {
+  return VALUE_KEYS.some((key) => key in entry) ? TYPE_KEYS.find((key) => asText(entry[key])) : undefined;
+}
+
+/** What distinguishes entries of one type. The `id` of a log entry is its number. */
+function sensorOf({ channel, sensor, sensorId, sensor_id: other, id }: JsonObject, list: string): string {
+  return asText(channel ?? sensorId ?? other ?? sensor ?? (HISTORY.test(list) ? undefined : id)) ?? '';
+}
+
+function typedFields(entry: JsonObject, typeKey: string, list: string): Field[] {
+  const [id, type] = [String(entry[typeKey]), asText(entry['type']) ?? ''];
+  const isId = typeKey === 'measurementId';
+  let word = isId && type !== '' && type !== 'report_telemetry' ? type : id;
+  // Beside a name, a `type` is either a quantity or a data type.
+  if (word !== type && metricOf(type) !== undefined) word = `${word}.${type}`;
+  const plain = word.toLowerCase().replaceAll(' ', '_');
+  const [
+    quantity = plain.replace(/^\d+$/, 'measurement_$&'),
+    unit = asText(entry['unit'] ?? entry['measurementUnit']),
+  ] = (isId ? SENSECAP.get(id) : QUANTITIES.get(plain)) ?? [];
+  const name = quantity + sensorOf(entry, list).replace(/^./, '_$&');
+  const source = join(list, name);
+  const valueKey = VALUE_KEYS.find((key) => key in entry) as string;
+  const others = Object.entries(entry).filter(([key]) => key !== valueKey && key !== typeKey && !DESCRIPTION.test(key));
+  const leaves = [...leavesOf(entry[valueKey], source), ...leavesOf(Object.fromEntries(others), source)];
+  return leaves.map((leaf) => (leaf.source === source ? { ...leaf, name, unit } : leaf));
+}
+
+function mapField(field: Field): Field {
+  const [, quantity = field.source, channel] = /^(\w+)[._](\d{1,3})$/.exec(field.source) ?? [];
+  const isLppLight = quantity === 'luminosity' && channel !== undefined;
+  const name = isLppLight ? 'illuminance' : QUANTITIES.get(quantity.toLowerCase())?.[0];
+  const isText = (MODE.test(field.source) && /^o(?:n|ff)$/i.test(String(field.value))) || undefined;
+  return { ...field, name: name && channel ? `${name}_${channel}` : name, isText };
+}
