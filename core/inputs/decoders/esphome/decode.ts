@@ -12,6 +12,8 @@ const METRIC_OF_CLASS = new Map([
   ['atmospheric_pressure', 'pressure'],
   ['carbon_dioxide', 'co2'],
 ]);
+/** Here `off` is one of several values. */
+const STATES = /^(?:select|text_sensor)\/|^(?:climate|fan)\/[^/]+\/(?:(?:fan_|swing_)?mode|action|preset|speed)$/;
 /** These share a device class with the node's main measurement. */
 const SECONDARY =
   /(?:^|[_-])(?:internal|cpu|chip|dew_?point|heat_index|target|set_?point|min|max|daily|today)(?:$|[_-])/;
@@ -33,7 +35,8 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   if (typeof value === 'object' && value !== null) return reportOf(report, leavesOf(value, source));
   const quantity = unit && quantityOf(unit);
   const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared, unit?.[2]) : { source };
-  return reportOf(report, [{ ...named, label: source, ...converted(value, unit?.[0], quantity) }]);
+  const isText = (STATES.test(path) && /^(?:on|off|unknown)$/i.test(String(value))) || undefined;
+  return reportOf(report, [{ ...named, label: source, isText, ...converted(value, unit?.[0], quantity) }]);
 }
 
 function declareUnit({ key, declared }: RoutedMessage, json: unknown): void {

@@ -1,4 +1,4 @@
-import { parsePayload } from '../../../protocol/index.ts';
+import { parsePayload, parseValue } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage, tryParse } from '../../decoder.ts';
 import { leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
@@ -32,16 +32,29 @@ export function decodeHomie(message: RoutedMessage): Report[] {
     declared.set(source, asText(Buffer.from(payload).toString()));
     return [];
   }
+  if (attribute === '$format') {
+    declared.set(`${source}/isText`, listsWords(Buffer.from(payload).toString()));
+    return [];
+  }
   // Version 5 writes the empty string as one zero byte.
   const value = payload.byteLength === 1 && payload[0] === 0 ? '' : parsePayload(payload);
-  return reportOf({ device }, [{ source, value, unit: declared.get(source) }]);
+  const isText = declared.get<true>(`${source}/isText`);
+  const whole = isText && value !== '' ? Buffer.from(payload).toString() : value;
+  return reportOf({ device }, [{ source, value: whole, unit: declared.get(source), isText }]);
+}
+
+/** Whether an enum has a value that is neither a number nor on or off. */
+function listsWords(format = ''): true | undefined {
+  return (format.includes(',') && format.split(',').some((each) => typeof parseValue(each) === 'string')) || undefined;
 }
 
 function describe({ key: device, payload, declared }: RoutedMessage): Report[] {
   const { name, type, nodes } = parseObject(payload);
   for (const [nodeId, node] of Object.entries(asObject(nodes))) {
     for (const [id, property] of Object.entries(asObject(asObject(node)['properties']))) {
-      declared.set(`${nodeId}.${id}`, asText(asObject(property)['unit']));
+      const { unit, datatype, format } = asObject(property);
+      declared.set(`${nodeId}.${id}`, asText(unit));
+      declared.set(`${nodeId}.${id}/isText`, datatype === 'enum' ? listsWords(asText(format)) : undefined);
     }
   }
   return [{ device, ...metaOf({ name, model: type }) }];

@@ -6,7 +6,7 @@ export const homie: Descriptor<'homie'> = {
   title: 'Homie',
   topics: [
     /^homie\/5\/(?<key>[^/$]+)\/(?<path>\$state|\$description|[^/$]+\/[^/$]+)$/,
-    /^homie\/(?!5\/)(?<key>[^/$]+)\/(?<path>\$(?:state|online|name|stats\/(?!interval)\w+)|[^/$]+\/[^/$]+(?:\/\$unit)?)$/,
+    /^homie\/(?!5\/)(?<key>[^/$]+)\/(?<path>\$(?:state|online|name|stats\/(?!interval)\w+)|[^/$]+\/[^/$]+(?:\/\$(?:unit|format))?)$/,
   ],
   decode: decodeHomie,
   publish: ['homie/%u/#', 'homie/5/%u/#'],
