@@ -21,6 +21,7 @@ export {
   streamRequest,
   unreachableAt,
 } from './http-client.ts';
+export { type ImportedDevice, importedDevices } from './imported-devices.ts';
 export { policyDurationMs } from './influxql-reader.ts';
 export { type LocalRequest, type LocalResponse, LocalStore, localStoreAt } from './local-store.ts';
 export { MetricsQlReader } from './metricsql-reader.ts';

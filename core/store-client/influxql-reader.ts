@@ -61,7 +61,7 @@ export class InfluxQlReader implements EngineReader {
 
   /** Every reading has the field `tq`, and numbered ones `seq`. */
   async countReadings(): Promise<ReadingCount> {
-    const [series] = await this.#query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`);
+    const [series] = await this.query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`);
     return { numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) };
   }
 
@@ -73,7 +73,7 @@ export class InfluxQlReader implements EngineReader {
       const rules = tryParseJson(body, bucketsSchema)?.buckets[0]?.retentionRules;
       return rules && ((rules[0]?.everySeconds ?? 0) * 1_000 || Number.POSITIVE_INFINITY);
     }
-    const [{ columns = [], values = [] } = {}] = await this.#query(
+    const [{ columns = [], values = [] } = {}] = await this.query(
       `SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`,
     );
     const policy = values.find((row) => row[columns.indexOf('default')] === true);
@@ -85,11 +85,11 @@ export class InfluxQlReader implements EngineReader {
   }
 
   async #numbers(statement: string): Promise<number[][]> {
-    const [series] = await this.#query(statement);
+    const [series] = await this.query(statement);
     return (series?.values ?? []).filter((row): row is number[] => row.every((cell) => typeof cell === 'number'));
   }
 
-  async #query(q: string): Promise<Series[]> {
+  async query(q: string): Promise<Series[]> {
     const { database, bucket = database } = this.#target;
     const answer = await this.#get('/query', { q, db: bucket, epoch: 'ms' });
     checkStatus(this.#url, answer);

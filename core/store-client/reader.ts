@@ -1,6 +1,7 @@
 import { LatticeError } from '../errors/index.ts';
 import type { RollupLevel } from '../protocol/index.ts';
 import type { Answer, HttpTarget } from './http-client.ts';
+import type { Series } from './query.ts';
 import type { StoreConfig } from './target.ts';
 
 export type ReadTarget = HttpTarget & Pick<StoreConfig, 'driver' | 'database' | 'bucket' | 'org' | 'queryUrl'>;
@@ -45,6 +46,8 @@ export interface EngineReader {
   countReadings(): Promise<ReadingCount>;
   /** How long raw readings are kept: Infinity for ever, undefined if the store does not say. */
   retentionMs(): Promise<number | undefined>;
+  /** Runs InfluxQL, with times in epoch ms; absent if the engine has another language. */
+  query?(statement: string): Promise<Series[]>;
   close(): void;
 }
 

@@ -4,7 +4,15 @@ import type { TimestampScaler } from './import-sources.ts';
 /** A piece of an import: a statement that makes something, or lines for one database and policy. */
 export type ImportPiece =
   | { type: 'statement'; text: string }
-  | { type: 'lines'; text: string; lines: number; database: string | undefined; policy: string | undefined };
+  | {
+      type: 'lines';
+      text: string;
+      lines: number;
+      database: string | undefined;
+      policy: string | undefined;
+      /** Mapped readings, for the site's database whatever the context. */
+      isReadings?: true;
+    };
 
 const BODY_CHARACTERS = 1024 * 1024;
 const OPEN_BODY_CHARACTERS_MAX = 16 * BODY_CHARACTERS;

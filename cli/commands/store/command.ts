@@ -110,23 +110,31 @@ Examples:
   meshOptions(fileOptions(store.command('import <file>')))
     .description('import CSV history, line protocol or an export; - for standard input')
     .option('--db <name>', "database, unless the file names one (default: the mesh's)")
-    .option('--site <name>', "site of CSV rows (default: the mesh's)")
+    .option('--site <name>', "site of the devices (default: the mesh's)")
+    .addOption(
+      new Option(
+        '--layout <name>',
+        "store line protocol as devices, in its original measurements, or both (default: both; original with --db or for Lattice's exports)",
+      ).choices(['both', 'devices', 'original']),
+    )
     .addOption(new Option('--format <name>', 'file format; detected if omitted').choices(['csv', 'line-protocol']))
     .option('--dry-run', 'print the points as line protocol and store nothing', false)
     .addHelpText(
       'after',
       `
 An imported value overwrites a stored one with the same series, field and timestamp, so an interrupted import is safe
-to repeat. CSV rows become readings. Warnings name everything that was skipped or assumed.
+to repeat. CSV rows and InfluxDB series become readings of devices; --device-column and --metric-column also name tags.
+Warnings name everything that was skipped or assumed.
 
 Exit code 1 if lines were rejected, or rows or values were skipped; 2 if the file is unreadable or ambiguous.
 
 Examples:
   $ lattice store import readings.txt
   $ lattice store import logger.lp --precision s
+  $ lattice store import export.lp --layout devices --device-column room --unit temperature=°F --drop uptime
   $ lattice store import history.csv --dry-run
   $ lattice store import history.csv --device cellar --date-format dmy --time-zone Europe/Berlin
-  $ influx_inspect export -datadir /var/lib/influxdb/data -waldir /var/lib/influxdb/wal -out /dev/stdout | lattice store import -`,
+  $ influxd inspect export-lp --engine-path engine --bucket-id ID --output-path - | lattice store import -`,
     )
     .action(run(async (options, file) => (await import('./import.ts')).storeImport(options, file)));
 }

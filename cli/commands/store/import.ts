@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { count } from '../../../core/command/output.ts';
+import { count, oneLine, table } from '../../../core/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
 import { EXIT } from '../../../core/errors/index.ts';
@@ -9,18 +9,21 @@ import { csvHistory, type HistoryOptions } from '../../clients/csv-history.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 import { bodiesOf, type ImportPiece } from './bodies.ts';
 import { formatOf, type ImportFormat, pointLines, TimestampScaler } from './import-sources.ts';
+import { type LayoutOptions, laidOut } from './influx-layout.ts';
+import { hasForeignLines, InfluxMapping } from './influx-mapping.ts';
 import type { StoreRemote } from './remote.ts';
 
 const REFUSALS_MAX = 100;
 const DEVICES_SHOWN = 5;
+const SERIES_SHOWN = 30;
 
-export interface ImportOptions extends HistoryOptions {
+export interface ImportOptions extends HistoryOptions, LayoutOptions {
   json: boolean;
-  db?: string;
-  site?: string;
   format?: ImportFormat;
   dryRun?: boolean;
 }
+
+type Mapping = { from: string; to: string; unit?: string; device?: string }[];
 
 interface Written {
   lines: number;
@@ -34,21 +37,38 @@ export async function storeImport(options: ImportOptions, path: string): Promise
   const format = options.format ?? (await formatOf(file));
   const scaler = new TimestampScaler(report, options.precision);
   const devices = new Set<string>();
-  const csvLines = (): AsyncIterable<string[]> => {
-    const { site, timeZone } = siteDecoding(options.data);
-    return pointLines(csvHistory(file, options, timeZone), { site: deviceId(options.site ?? site), report, devices });
-  };
-  if (format !== 'csv' && (options.device ?? options.site) !== undefined)
-    throw report.error('--device and --site apply only to CSV, and this is line protocol');
-  const pieces = format === 'csv' ? bodiesOf(csvLines()) : bodiesOf(file.lines, scaler);
+  const { timeZone, site: ownSite } = siteDecoding(options.data);
+  const site = deviceId(options.site ?? ownSite);
+  const series = new InfluxMapping(options, site, report);
+  const pieces =
+    format === 'csv'
+      ? bodiesOf(pointLines(csvHistory(file, options, timeZone), { site, report, devices }))
+      : laidOut(file, options, scaler, series);
   const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options)).finally(() =>
     report.warnings.forEach(printWarning),
   );
   const { skipped, warnings } = report;
-  if (options.json)
-    process.stdout.write(`${JSON.stringify({ ...written, format, skipped, devices: [...devices], warnings })}\n`);
-  else if (!options.dryRun) process.stdout.write(`${summary(written, [...devices], skipped, scaler.untimed)}.\n`);
+  const mapping: Mapping = format === 'csv' ? report.mapping : series.mapping;
+  for (const { device } of mapping) if (device !== undefined) devices.add(device);
+  if (options.json) {
+    const result = { ...written, format, skipped, devices: [...devices], mapping, warnings };
+    process.stdout.write(`${JSON.stringify(result)}\n`);
+  } else {
+    printMapping(mapping, options.dryRun ? mapping.length : SERIES_SHOWN);
+    const shown = format === 'csv' ? [...devices] : [];
+    if (!options.dryRun) process.stdout.write(`${summary(written, shown, skipped, scaler.untimed)}.\n`);
+  }
   return written.refusals.length + skipped === 0 ? EXIT.ok : EXIT.failed;
+}
+
+function printMapping(mapping: Mapping, max: number): void {
+  const rows = mapping.map(({ from, unit = '', device = [], to }) =>
+    [from, unit, device, to].flat().map((cell) => oneLine(cell, 120)),
+  );
+  const headings =
+    mapping[0]?.device === undefined ? ['COLUMN', 'UNIT', 'METRIC'] : ['SERIES', 'UNIT', 'DEVICE', 'METRIC'];
+  if (rows.length > 0) process.stderr.write(`${table(headings, rows.slice(0, max))}\n`);
+  if (rows.length > max) process.stderr.write(`… and ${count(rows.length - max)} more; --dry-run lists all.\n`);
 }
 
 function summary({ lines, refusals }: Written, devices: readonly string[], skipped: number, untimed: number): string {
@@ -75,13 +95,15 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
   const { retentionNote, startExternalRollups } = await import('./rollups.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
     const written: Written = { lines: 0, refusals: [] };
+    const unseen = new Set<string>();
     showProgress('Reading …');
     for await (const piece of pieces) {
       if (piece.type === 'statement') {
         await execute(remote, piece.text);
         continue;
       }
-      const { database = db ?? remote.database, policy } = piece;
+      const { database = db ?? remote.database, policy } = piece.isReadings ? { database: remote.database } : piece;
+      if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
       const refusal = await remote.write(piece.text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
       written.lines += piece.lines;
       if (refusal !== undefined && written.refusals.length < REFUSALS_MAX) written.refusals.push(refusal);
@@ -89,6 +111,8 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
       showProgress(`${count(written.lines)} lines written …`);
     }
     showProgress('');
+    for (const name of unseen)
+      printWarning(`the console shows the database ${remote.database}, not ${name}, which --db or the file chose`);
     if (written.lines === 0) return written;
     await startExternalRollups(resolve(data));
     const note = written.refusals.length === 0 ? await retentionNote(remote, db ?? remote.database) : undefined;

@@ -7,6 +7,7 @@ import { type ImportOptions, storeImport } from '../../../../cli/commands/store/
 import { storeRepair } from '../../../../cli/commands/store/repair.ts';
 import { storeBackup, storeCheck, storeCompact, storeExport } from '../../../../cli/commands/store/store.ts';
 import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
+import { importedDevices, type Series } from '../../../../core/store-client/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type StoreService, startStore } from '../../../../store/index.ts';
 import { sample } from '../../../core/data-files/read.ts';
@@ -84,7 +85,8 @@ test('gets what another store has and it lacks, and the other way round', async 
   const before = await contents();
   const first = urlOf();
   const other = await startStore(await storeConfig(join(data, 'second')), {
-    ...{ clock: systemClock, log: pino({ level: 'silent' }) },
+    clock: systemClock,
+    log: pino({ level: 'silent' }),
   });
   try {
     const url = other.detail.url.replace('//', `//${USERNAME}:${encodeURIComponent(PASSWORD)}@`);
@@ -165,6 +167,88 @@ test('a dry run prints an export with its timestamps and line breaks unchanged, 
   const point = 'm s="a \r\n b\rc" 1772359200\n';
   writeFileSync(file, `# DML\n${point}`);
   expect(await storeImport({ data, json: false, dryRun: true }, file)).toBe(0);
-  expect(printed).toEqual([point]);
+  expect(printed).toEqual([point, point.replace('m s=', 'reading,device=m,site=home s_text=')]);
   expect(await rowsOf('SELECT * FROM m')).toBeUndefined();
+});
+
+const INFLUX_EXPORT = `# INFLUXDB EXPORT: 1677-09-21T00:12:43Z - 2262-04-11T23:47:16Z
+# DDL
+CREATE DATABASE old WITH NAME autogen
+# DML
+# CONTEXT-DATABASE:old
+# CONTEXT-RETENTION-POLICY:autogen
+# writing tsm data
+`;
+
+/** Imports lines of one instant, and returns the readings as `device field=value`. */
+async function mapped(lines: string[], options: Partial<ImportOptions> = {}, head = ''): Promise<string[]> {
+  const file = join(data, 'influx.lp');
+  writeFileSync(file, head + lines.map((line) => `${line} 1772359200000000000\n`).join(''));
+  expect(await storeImport({ data, json: true, ...options }, file)).toBe(0);
+  const { text } = await ask(urlOf(), { q: 'SELECT * FROM reading GROUP BY *', db: 'lattice' });
+  const series: Series[] = JSON.parse(text).results[0].series ?? [];
+  return series.flatMap(({ tags, columns, values: [row = []] }) => {
+    expect([row[0], tags?.['site']]).toEqual([TEN, 'home']);
+    return row.flatMap((value, at) =>
+      at === 0 || value === null ? [] : `${tags?.['device']} ${columns[at]}=${value}`,
+    );
+  });
+}
+
+// biome-ignore format: one case per line
+test.each<[string[], Partial<ImportOptions>, string[]]>([
+  [['temperature,sensor=x value=1', 'co2,sensor=y value=2i', 'door,sensor=x value=t'], {}, ['x door=1', 'x temperature=1', 'y co2=2']],
+  [['°F,domain=sensor,entity_id=porch_temperature value=68,friendly_name_str="Porch 2",friendly_name=2'], {}, ['porch temperature=20']],
+  [['mqtt_consumer,host=a,topic=zigbee2mqtt/hall co2=1', 'mqtt_consumer,host=b,topic=zigbee2mqtt/hall co2=2'], {}, ['hall host_a.co2=1', 'hall host_b.co2=2']],
+  [['m,host=a,topic=hall co2=1', 'm,host=b,topic=hall rain=2', 'm,host=b,topic=hall co2=1'], { drop: ['host'] }, ['hall co2=1', 'hall rain=2']],
+  [['in,device=a humidity=1', 'out,device=a humidity=2', 'in,device=a Humidity=3'], {}, ['a in.Humidity.humidity=3', 'a in.humidity.humidity=1', 'a out.humidity.humidity=2']],
+  [['m,a=x.y v=1', 'm,a=x,b=y v=2'], {}, ['x.y a_x.b_y.v=2', 'x.y a_x.y.v=1']],
+  [['air,room=hall,sensor=dht t=68,up=5'], { deviceColumn: 'room', rename: ['t=temperature', 'hall=z.hall'], unit: ['t=F'], drop: ['up'] }, ['z.hall temperature=20']],
+  [['battery,sensor=x,unit=V value=3.1', 'm,sensor=x tq=1,__proto__x=2,mode="a b"'], {}, ['x __proto__x=2', 'x battery_V=3.1', 'x mode_text=a b', 'x tq_value=1']],
+  [['air,sensor=x Temperature_Fahrenheit=68'], {}, ['x temperature=20']],
+  [['reading,site=home,device=x temperature=1'], {}, ['x temperature=1']],
+])('maps %j with %j', async (lines, options, readings) => {
+  expect(await mapped(lines, options)).toEqual(readings);
+});
+
+test('an InfluxDB export goes to its own database, and as devices to that of the site', async () => {
+  expect(await mapped(['temperature,sensor=x value=1'], {}, INFLUX_EXPORT)).toEqual(['x temperature=1']);
+  const mapping = [{ from: 'temperature,sensor=x value', device: 'x', to: 'temperature' }];
+  expect(json()).toMatchObject({ lines: 1, devices: ['x'], mapping, warnings: [] });
+  expect(await rowsOf('SELECT * FROM old..temperature')).toEqual([[TEN, 'x', 1]]);
+});
+
+test('--db stores only the original and names the option that maps it; --layout devices only the readings', async () => {
+  expect(await mapped(['air,room=a v=1'], { db: 'lattice' })).toEqual([]);
+  expect(json()['warnings']).toEqual([expect.stringContaining('--layout both')]);
+  expect(await mapped(['soil,room=a v=2'], { layout: 'devices' })).toEqual(['a v=2']);
+  expect(await rowsOf('SHOW MEASUREMENTS')).toEqual([['air'], ['reading']]);
+});
+
+test('an option that names nothing is refused before anything is written', async () => {
+  for (const options of [{ deviceColumn: 'rom' }, { drop: ['rom'] }, { rename: ['rom=x'] }])
+    await expect(mapped(['air,room=a v=1'], options)).rejects.toThrow('"rom"');
+  await expect(mapped(['air,room=a co2=1'], { unit: ['co2=F'] })).rejects.toThrow('cannot be converted');
+  expect(await rowsOf('SHOW MEASUREMENTS')).toBeUndefined();
+});
+
+test('imported devices are those that no gateway wrote, also when only their rollups are left', async () => {
+  await ask(urlOf(), { q: 'CREATE RETENTION POLICY "1h" ON lattice DURATION INF REPLICATION 1' });
+  const file = join(data, 'export.txt');
+  const lines = [
+    'reading,device=live,site=home v=1,tq="sync" 1000000',
+    'reading,device=new,site=home v=1,w=3 1000000',
+    'reading,device=new,site=home v=2 2000000',
+    'reading,device=far,site=other v=2 2000000',
+    '# CONTEXT-RETENTION-POLICY: 1h',
+    'reading,device=old,site=home v_last=7,v_count=1i 3600000000000',
+  ];
+  writeFileSync(file, lines.join('\n'));
+  expect(await storeImport({ data, json: true, precision: 'ns' }, file)).toBe(0);
+  const query = async (q: string): Promise<Series[]> =>
+    JSON.parse((await ask(urlOf(), { q, db: 'lattice', epoch: 'ms' })).text).results[0].series ?? [];
+  expect(await importedDevices(query, 'home', () => true)).toEqual([
+    { device: 'old', importedUntilMs: 3_600_000, values: { v: 7 } },
+    { device: 'new', importedUntilMs: 2, values: { v: 2, w: 3 } },
+  ]);
 });
