@@ -6,13 +6,14 @@ import { Authenticator, ownLogin } from '../../core/auth/index.ts';
 import { useEncryption } from '../../core/encryption/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { brokerUrlFor, secureApp, trustConfigured } from '../../core/tls/index.ts';
 import type { ConsoleConfig } from './config.ts';
 import { BrokerFeed } from './feed/brokers.ts';
 import { Conflator } from './feed/conflator.ts';
 import { Demand } from './feed/demand.ts';
 import { GatewayClient } from './feed/gateways.ts';
+import { followImported } from './feed/imported.ts';
 import { followLastReadings } from './feed/last-readings.ts';
 import { Poller } from './feed/poller.ts';
 import { DeviceRoster } from './feed/roster.ts';
@@ -28,6 +29,7 @@ import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
 
 /** Each costs a query. Further quiet devices get their interval when a page shows them. */
 const QUIET_DEVICES_MAX = 1_000;
+const IMPORTED_WAIT_MS = 1_000;
 
 /**
  * Starts a console: feeds, model and server wired together. Resolves once it listens; the parts of the mesh need not be
@@ -100,10 +102,17 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     trends.reset();
     const subscribed = feed.followReadings(true);
     const lastReadings = followLastReadings({ site, directory, gateways, devices: model.devices, clock });
-    const timers = [poller.follow(), roster.follow(), lastReadings];
+    const imported = followImported({ site, directory, store, devices: model.devices, clock }, lastReadings.ready);
+    const timers = [poller.follow(), roster.follow(), lastReadings, imported];
     const restored = lastReadings.ready.then(() => trends.load(model.devices.quiet(now()).slice(0, QUIET_DEVICES_MAX)));
     return {
-      ready: Promise.all([subscribed, poller.refresh(), restored, lastReadings.ready.then(() => roster.poll())]),
+      ready: Promise.all([
+        subscribed,
+        poller.refresh(),
+        restored,
+        lastReadings.ready.then(() => roster.poll()),
+        waitAtMost(clock, IMPORTED_WAIT_MS, imported.ready),
+      ]),
       stop() {
         for (const timer of timers) timer.cancel();
         void feed.followReadings(false);

@@ -1,22 +1,28 @@
 import { duration, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type DeviceLabel, isProbe, meshTopic } from '../../../core/protocol/index.ts';
+import { createReader, importedDevices, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
+import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
+import { queryStore } from '../../clients/store-query.ts';
 import { withLabels } from './labels.ts';
 
 interface Device extends LiveDevice, DeviceLabel {
   /** `derived`: flashed or simulated, with a password derived from the site key and no record. `none`: published by another account. */
   account: 'none' | 'registered' | 'derived' | 'locked-out';
   topic: string;
+  /** The end of its history, while it has only imported readings. */
+  importedUntilMs?: number;
 }
 
 const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
+const STORE_TIMEOUT_MS = 3_000;
 
 export function deviceList(options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
-    const devices = await withLabels(admin.endpoints, devicesOf(admin));
+    const devices = await withLabels(admin.endpoints, withImported(admin));
     const hasLabels = devices.some(({ label, location }) => label ?? location);
     const rows = devices.map((each) => [
       ...rowOf(each),
@@ -32,7 +38,7 @@ export function deviceList(options: AccountOptions): Promise<number> {
 
 export function deviceShow(name: string, options: AccountOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
-    const device = named(await withLabels(admin.endpoints, devicesOf(admin)), name);
+    const device = named(await withLabels(admin.endpoints, withImported(admin)), name);
     const sections = [
       table(
         [...HEADINGS, 'TOPIC'],
@@ -101,7 +107,8 @@ export async function deviceNames(admin: AccountAdmin): Promise<Set<string>> {
 /** Throws USAGE, ACCOUNT_NOT_FOUND. */
 export async function assertDevice(admin: AccountAdmin, name: string): Promise<void> {
   assertName(name);
-  if (!(await isDevice(admin, name))) throw notFound(name);
+  if (!(await isDevice(admin, name)) && !(await withImported(admin)).some(({ device }) => device === name))
+    throw notFound(name);
 }
 
 function notFound(name: string): LatticeError {
@@ -131,7 +138,33 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise
   });
 }
 
-function rowOf({ device, account, availability = '-', lastSeenMs }: Device): string[] {
+/** Adds the imported history of devices that have sent no reading. */
+async function withImported(admin: AccountAdmin): Promise<Device[]> {
+  const { endpoints, directory } = admin;
+  const { site } = endpoints;
+  const devices = new Map((await devicesOf(admin)).map((each) => [each.device, each]));
+  const isWanted = (name: string): boolean =>
+    devices.get(name)?.lastSeenMs === undefined && !directory.records.get(name)?.isRemoved;
+  const query = async (text: string): Promise<Series[]> => {
+    if (endpoints.store.driver === undefined) return queryStore(endpoints, text, STORE_TIMEOUT_MS);
+    const target = { ...externalTarget(endpoints.dataDir, endpoints), timeoutMs: STORE_TIMEOUT_MS };
+    const reader = createReader(target, { clock: systemClock });
+    return Promise.resolve(reader.query?.(text) ?? []).finally(() => reader.close());
+  };
+  const imported = await importedDevices(query, site, isWanted).catch(() => {
+    if (endpoints.store.driver === undefined)
+      process.stderr.write('The store did not respond: imported devices are not shown.\n');
+    return [];
+  });
+  for (const { device, values: metrics, importedUntilMs } of imported) {
+    const known = devices.get(device) ?? { site, device, account: 'none', topic: meshTopic(site, device, 'state') };
+    devices.set(device, { ...known, metrics, importedUntilMs });
+  }
+  return [...devices.values()].sort((a, b) => (a.device < b.device ? -1 : 1));
+}
+
+function rowOf({ device, account, availability = '-', lastSeenMs, importedUntilMs }: Device): string[] {
+  if (importedUntilMs !== undefined) return [device, account, availability, `${ago(importedUntilMs)} (imported)`];
   return [device, account, availability, lastSeenMs === undefined ? '-' : ago(lastSeenMs)];
 }
 

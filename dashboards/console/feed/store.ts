@@ -3,6 +3,8 @@ import {
   type Bucket,
   createReader,
   HttpClient,
+  type ImportedDevice,
+  importedDevices,
   type MetricRange,
   type ReadTarget,
   readHistory,
@@ -73,6 +75,12 @@ export class StoreReader {
     } finally {
       reader.close();
     }
+  }
+
+  /** Throws as `history` does. */
+  async imported(site: string, isWanted: (device: string) => boolean): Promise<ImportedDevice[]> {
+    const reader = createReader(this.#stores[this.#current]!.target, { clock });
+    return importedDevices(async (text) => reader.query?.(text) ?? [], site, isWanted).finally(() => reader.close());
   }
 
   /** What the embedded stores have lost to damaged files. */

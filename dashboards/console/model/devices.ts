@@ -6,7 +6,7 @@ import {
   type Reading,
   valuesOf,
 } from '../../../core/protocol/index.ts';
-import type { Bucket } from '../../../core/store-client/index.ts';
+import type { Bucket, ImportedDevice } from '../../../core/store-client/index.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
@@ -58,6 +58,8 @@ interface Device {
   /** The values of the last reading alone. */
   lastValues: Decoded['values'];
   units?: Record<string, string>;
+  /** Shown until its first reading. */
+  imported?: ImportedDevice;
   sparkMetric: string | undefined;
   spark: Spark;
   /** Lower case text that a search looks into. */
@@ -150,6 +152,16 @@ export class DeviceTable {
     const added = Object.entries(values).filter(([name]) => isOutdated(name) || !Object.hasOwn(device.values, name));
     mergeValues(device, Object.fromEntries(added), units);
     device.heardMs = device.seen?.monotonicMs ?? now.monotonicMs;
+  }
+
+  /** Lists a device for its history; that is no sign of life. */
+  imported(history: ImportedDevice, now: Instant): void {
+    if (this.#devices.has(history.device) || this.#devices.size < this.#max)
+      this.#device(history.device, now).imported = history;
+  }
+
+  hasReading(id: string): boolean {
+    return this.#devices.get(id)?.seen !== undefined;
   }
 
   /** The metric of a device's sparkline and the time of its last reading; undefined without a numeric reading. */
@@ -386,6 +398,8 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     intervalMs: device.intervalMs ?? null,
     readings: device.readings,
     values: device.values,
+    ...(device.seen === undefined &&
+      device.imported && { values: device.imported.values, importedUntilMs: device.imported.importedUntilMs }),
     ...(older.length > 0 && { older }),
     ...(device.units && { units: device.units }),
     spark: device.sparkMetric === undefined || spark.length < 2 ? null : { metric: device.sparkMetric, values: spark },

@@ -190,6 +190,8 @@ export interface DeviceRow {
   readings: number;
   /** By metric; null while its sensor is unavailable. */
   values: Readonly<Record<string, number | boolean | string | null>>;
+  /** The end of its history, while it has only imported readings. */
+  importedUntilMs?: number;
   /** The metrics whose value is not known to be from the last reading. */
   older?: string[];
   /** Of metrics outside the metric table. */

@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import mqtt, { type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import {
@@ -212,6 +214,26 @@ describe('devices', () => {
       { by: 'ada' },
     ]);
   });
+});
+
+describe('imported history', () => {
+  it('is listed and charted without counting as a reading, until the device reports', async () => {
+    const [file, atMs] = [join(mesh.dataDir, 'old.lp'), Date.now() - 5_000];
+    writeFileSync(file, `temperature,sensor=shed value=4 ${atMs}000000\n`);
+    await cli('store', 'import', file);
+    const history = { importedUntilMs: atMs, values: { temperature: 4 } };
+    await expect.poll(() => listed('shed'), POLL).toMatchObject({ ...history, lastSeenMs: null, state: 'silent' });
+    expect((await bob.send('GET', '/api/devices?ids=shed&show=silent')).body.rows).toEqual([]);
+    const { points } = (await bob.send('GET', '/api/history?device=shed&metric=temperature')).body;
+    expect(points).toEqual([[expect.any(Number), 4]]);
+    expect(await cli('device', 'show', 'shed')).toMatchObject({ importedUntilMs: atMs, metrics: history.values });
+    // Alert rules read only the gateways' state.
+    expect((await bob.send('GET', `${DEVICES}/shed`)).status).toBe(404);
+    const client = await connect((await link.send('POST', `${DEVICES}/shed`, {})).body);
+    await client.publishAsync('mesh/v1/home/shed/state', '{"temperature":5}', { qos: 1 });
+    await expect.poll(() => listed('shed'), POLL).toMatchObject({ values: { temperature: 5 }, state: 'online' });
+    expect(await listed('shed')).not.toHaveProperty('importedUntilMs');
+  }, 60_000);
 });
 
 describe('topics', () => {

@@ -9,6 +9,8 @@ interface MetricChartProps {
   device: string;
   metric: string;
   spanMs: number;
+  /** Where the span ends. Default: now. */
+  endMs?: number | undefined;
   /** For a metric outside the metric table. */
   unit?: string | undefined;
   /** The newest value. */
@@ -18,8 +20,9 @@ interface MetricChartProps {
 }
 
 /** One metric of one device over the last `spanMs`, kept current. */
-export function MetricChart({ device, metric, spanMs, unit, value, atMs }: MetricChartProps) {
-  const { data, error } = useHistories([{ device, metric }], { spanMs }, 300);
+export function MetricChart({ device, metric, spanMs, endMs, unit, value, atMs }: MetricChartProps) {
+  const range = endMs === undefined ? { spanMs } : { fromMs: Math.max(0, endMs - spanMs), toMs: endMs + 1 };
+  const { data, error } = useHistories([{ device, metric }], range, 300);
   const { label } = shown(metric, 0);
   const format = (each: number): string => withUnit(metric, each, unit);
   const stored = data?.histories[0]?.points ?? [];

@@ -1,11 +1,13 @@
 import { useState } from 'preact/hooks';
 import type { DeviceRow } from '../../../model/types.ts';
+import { queryString } from '../../api.ts';
 import { MetricChart } from '../../chart/index.ts';
 import { Ago, Card, Empty, Facts, Page, Segmented } from '../../components/index.ts';
 import { duration } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
+import { rangeParams } from '../explore/view.ts';
 import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
@@ -28,6 +30,7 @@ const SPANS = [
   [24 * HOUR_MS, '24 h'],
   [7 * 24 * HOUR_MS, '7 d'],
   [30 * 24 * HOUR_MS, '30 d'],
+  [365 * 24 * HOUR_MS, '1 y'],
 ] as const;
 const CHARTS_AT_FIRST = 8;
 
@@ -68,7 +71,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Name', name],
               ['Location', row?.area ?? '–'],
               ['Model', row?.model ?? entry?.input ?? '–'],
-              ['Last reading', <Ago key="ago" atMs={lastSeenMs} />],
+              ['Last reading', <Ago key="ago" atMs={lastSeenMs ?? row?.importedUntilMs ?? null} />],
               ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
             ]}
           />
@@ -91,7 +94,8 @@ function History({
   values,
   units,
 }: { name: string; row: DeviceRow | undefined } & Pick<DeviceRow, 'values' | 'units'>) {
-  const [spanMs, setSpanMs] = useState<number>(SPANS[0][0]);
+  const endMs = row?.importedUntilMs;
+  const [spanMs = SPANS[endMs === undefined ? 0 : 2][0], setSpanMs] = useState<number>();
   const [isAll, setIsAll] = useState(false);
   const metrics = Object.keys(values).filter((metric) => typeof values[metric] !== 'string');
   if (metrics.length === 0)
@@ -107,7 +111,10 @@ function History({
   const actions = (
     <>
       <Segmented label="Time range" value={spanMs} options={SPANS} onChange={setSpanMs} />
-      <a class="quiet" href={`/explore?device=${name}`}>
+      <a
+        class="quiet"
+        href={`/explore${queryString({ device: name, ...(endMs && rangeParams(endMs - spanMs, endMs + 1_000)) })}`}
+      >
         Open in Explore
       </a>
     </>
@@ -122,6 +129,7 @@ function History({
               device={name}
               metric={metric}
               spanMs={spanMs}
+              endMs={endMs}
               unit={unitOf(units, metric)}
               value={values[metric] === null ? undefined : Number(values[metric])}
               atMs={timeOf(metric)}

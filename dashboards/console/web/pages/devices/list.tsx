@@ -95,7 +95,7 @@ export function DeviceList() {
               label: 'Last seen',
               sortKey: 'lastSeen',
               class: 'num',
-              cell: ({ lastSeenMs }) => lastSeenMs && <Ago atMs={lastSeenMs} />,
+              cell: ({ lastSeenMs, importedUntilMs: atMs = lastSeenMs }) => atMs && <Ago atMs={atMs} />,
             },
           ]}
         />

@@ -3,9 +3,9 @@ import { Badge, Value } from '../../components/index.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
 
-export function StateBadge({ row: { state, lastSeenMs } }: { row: DeviceRow }) {
-  const [tone, text] =
-    state === 'silent' && lastSeenMs === null ? (['idle', 'No reading yet'] as const) : STATES[state];
+export function StateBadge({ row: { state, lastSeenMs, importedUntilMs } }: { row: DeviceRow }) {
+  const idle = importedUntilMs === undefined ? 'No reading yet' : 'Imported';
+  const [tone, text] = state === 'silent' && lastSeenMs === null ? (['idle', idle] as const) : STATES[state];
   return <Badge tone={tone}>{text}</Badge>;
 }
 
