@@ -1,3 +1,4 @@
+import { converterOf } from '../../protocol/index.ts';
 import { recognize } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import type { Columns } from './columns.ts';
@@ -5,6 +6,7 @@ import { isClock, parseDate } from './dates.ts';
 import { keyOf } from './headings.ts';
 import type { Layout } from './layout.ts';
 import { isUnit, parseNumber, rescale } from './numbers.ts';
+import { parseCell } from './value-column.ts';
 
 // A column of labels either identifies a series (hall, freezer) or is a state of one series (heat, off). Its heading may
 // say which. Otherwise it identifies series if rows with different labels share a timestamp, or if time starts again
@@ -21,24 +23,32 @@ const STATE =
   /stat(?:e|us)|mode|action|note|comment|dir|cond|weather|quality|flag|alarm|event|trend|tarif|timezone|^tz|dst|offset/;
 const STATE_WORD =
   /^(?:on|off|true|false|yes|no|open|closed?|ok|error|idle|heat(?:ing)?|cool(?:ing)?|running|stopped|an|aus|ein)$/i;
-const INTEGER = /^\d+$/;
+const CODE = /^\d+[A-Z]?$/;
+const CONVERTED = ['temperature', 'pressure', 'wind_speed', 'rain'];
 const LABELS_MAX = 100_000;
 /** In a file this short, a label need not recur. */
 const FEW_ROWS = 20;
 
-interface Candidate {
-  at: number;
-  isText: boolean;
+type Steps = [backward: number, tied: number, forward: number];
+
+/** A column of text or of integers, and how its label changes from row to row. */
+class Candidate {
+  readonly at: number;
+  readonly key: string;
+  readonly isText: boolean;
+  readonly labels = new Set<string>();
   /** The last value under each label that was left, by series and label. */
-  values: Map<string, number>;
-  labels: Set<string>;
-  /** Changes of label: all, and those within one timestamp, forward and backward in time, and to an earlier label. */
-  switches: number;
-  byStep: [backward: number, tied: number, forward: number];
-  returns: number;
-  /** At the returns, the distance of the value from the previous row's, and from the label's own last one. */
-  across: number;
-  within: number;
+  readonly values = new Map<string, number>();
+  /** Changes of label, by the step in time. */
+  readonly switches: Steps = [0, 0, 0];
+  /** Changes to an earlier label, and there the value's distance from the previous row's and from the label's own last one. */
+  readonly returns = { count: 0, across: 0, within: 0 };
+
+  constructor(at: number, heading: string, isText: boolean) {
+    this.at = at;
+    this.key = keyOf(heading);
+    this.isText = isText;
+  }
 }
 
 /** Looks for a column that splits what `columns` takes for one series. */
@@ -49,7 +59,7 @@ export class SeriesFinder {
   /** The column whose values show whether rows continue each other. */
   readonly #probe: number | undefined;
   readonly #last = new Map<string, { cells: readonly string[]; time: number; value: number; opening: number }>();
-  readonly #steps: Candidate['byStep'] = [0, 0, 0];
+  readonly #steps: Steps = [0, 0, 0];
   /** Distances between values at one timestamp, and between the first values of successive timestamps. */
   readonly #distance = { tied: 0, apart: 0 };
 
@@ -58,33 +68,21 @@ export class SeriesFinder {
     this.#columns = columns;
     const used = [columns.time, columns.device, columns.metric, columns.dropped].flat();
     const free = [...headings.keys()].filter((at) => !used.includes(at));
-    const cellsOf = (at: number): string[] => sample.flatMap(({ cells }) => cells[at] || []);
-    const numeric = free.filter((at) => cellsOf(at).some(parseNumber));
+    const cellsOf = (at: number): string[] =>
+      sample.flatMap(({ cells }) => cells[at] || []).filter((cell) => parseCell(cell) !== null);
+    const numeric = free.filter((at) => cellsOf(at).filter(parseNumber).length * 2 > cellsOf(at).length);
     this.#probe =
       numeric.find((at) => at === columns.value) ??
       numeric.find((at) => recognize(headings[at] ?? '')) ??
       numeric.find((at) => cellsOf(at).some((cell) => /^-?\d+[.,]\d+$/.test(cell))) ??
       numeric.findLast((at) => !ID.test(keyOf(headings[at] ?? '')));
     this.#candidates = free.flatMap((at) => {
-      const cells = cellsOf(at);
-      const isNamed = ID.test(keyOf(headings[at] ?? ''));
-      const isText = !cells.every(parseNumber) && (isNamed || !numeric.includes(at));
-      const isCode = cells.every((cell) => INTEGER.test(cell)) && (isNamed || new Set(cells).size * 2 <= cells.length);
-      const isTime = !isNamed && cells.some((cell) => isClock(cell) || parseDate(cell));
-      const isValue =
-        at === this.#probe || at === columns.value || (!isText && (!isCode || recognize(headings[at] ?? '')));
-      if (isValue || isTime || cells.length === 0) return [];
-      return {
-        at,
-        isText,
-        values: new Map(),
-        labels: new Set<string>(),
-        switches: 0,
-        byStep: [0, 0, 0],
-        returns: 0,
-        across: 0,
-        within: 0,
-      };
+      const [cells, heading = '', isText] = [cellsOf(at), headings[at], !numeric.includes(at)];
+      const isNamed = ID.test(keyOf(heading));
+      const isCode = cells.every((cell) => CODE.test(cell)) && (isNamed || new Set(cells).size * 2 <= cells.length);
+      const isLabel = isText ? !cells.some((cell) => isClock(cell) || parseDate(cell)) : isCode && !recognize(heading);
+      const isValue = at === this.#probe || at === columns.value;
+      return isLabel && !isValue && cells.length > 0 ? new Candidate(at, heading, isText) : [];
     });
   }
 
@@ -100,17 +98,16 @@ export class SeriesFinder {
       this.#distance.apart += Math.abs(value - last.opening);
       last.opening = value;
     }
-    for (const candidate of this.#candidates) {
-      const [from, to] = [last.cells[candidate.at], cells[candidate.at]];
-      if (from === to || !from || !to || candidate.values.size > LABELS_MAX) continue;
-      candidate.switches++;
-      candidate.byStep[step]++;
-      candidate.labels.add(from).add(to);
-      const earlier = candidate.values.set(`${series}\n${from}`, last.value).get(`${series}\n${to}`);
+    for (const { at, labels, values, switches, returns } of this.#candidates) {
+      const [from, to] = [last.cells[at], cells[at]];
+      if (from === to || !from || !to || values.size > LABELS_MAX) continue;
+      switches[step]++;
+      labels.add(from).add(to);
+      const earlier = values.set(`${series}\n${from}`, last.value).get(`${series}\n${to}`);
       if (earlier === undefined) continue;
-      candidate.returns++;
-      candidate.across += Math.abs(value - last.value);
-      candidate.within += Math.abs(value - earlier);
+      returns.count++;
+      returns.across += Math.abs(value - last.value);
+      returns.within += Math.abs(value - earlier);
     }
     last.cells = cells;
     last.time = time;
@@ -129,79 +126,56 @@ export class SeriesFinder {
       const isByUnit = columns.isSplit && metric.length === 0 && unit !== undefined && value !== undefined;
       return isByUnit ? { ...columns, metric: [unit] } : undefined;
     }
-    const key = keyOf(this.#headings[found.at] ?? '');
-    const areQuantities = [...found.labels].every((label) => recognize(label)?.metric.includes('.') === false);
-    const isMetric = areQuantities || found.at === this.#columns.unit || METRIC.test(key) || KIND.test(key);
-    if (!isMetric) return { ...columns, device: [...device, found.at], isSplit: true };
-    return { ...columns, metric: [...metric, found.at] };
+    const { at, key, labels } = found;
+    const areQuantities = [...labels].every((label) => recognize(label)?.metric.includes('.') === false);
+    const isMetric = areQuantities || at === this.#columns.unit || METRIC.test(key) || KIND.test(key);
+    if (!isMetric) return { ...columns, device: [...device, at], isSplit: true };
+    return { ...columns, metric: [...metric, at] };
   }
 
   /** Throws FILE_INVALID if the rows may still be of several series. */
   check(report: FileReport): void {
     const suspect = this.#candidates.find((candidate) => this.#verdict(candidate) === 'suspect');
-    const otherwise = `or ${report.option('oneSeries', '').trim()} if they are one`;
+    const error = (reason: string, column: string): Error =>
+      report.error(`${reason}; set --device-column ${column} to separate them, or --one-series if they are one`);
     if (suspect !== undefined) {
-      const heading = this.#headings[suspect.at];
-      const option = report.option(
-        'deviceColumn',
-        `"${[...this.#columns.device, suspect.at].map((at) => this.#headings[at])}"`,
-      );
+      const names = [...this.#columns.device, suspect.at].map((at) => this.#headings[at]);
       const labels = [...suspect.labels].slice(0, 3).join(', ');
-      throw report.error(
-        `column "${heading}" (${labels}) seems to name several series; set ${option} to separate them, ${otherwise}`,
-      );
+      throw error(`column "${names.at(-1)}" (${labels}) seems to name several series`, `"${names}"`);
     }
     // A logger that is faster than its timestamps also repeats them, but its values continue each other.
     const [backward, tied, forward] = this.#steps;
-    const { tied: tiedDistance, apart } = this.#distance;
-    if (tied > 1 && tied * 3 >= backward + forward && tiedDistance / tied > (2 * apart) / (backward + forward)) {
-      const option = report.option('deviceColumn', 'NAME');
-      throw report.error(
-        `${tied} rows repeat a timestamp with other values, as several series do; set ${option}, ${otherwise}`,
-      );
-    }
+    const isJumpy = this.#distance.tied / tied > (2 * this.#distance.apart) / (backward + forward);
+    if (tied > 1 && tied * 3 >= backward + forward && isJumpy)
+      throw error(`${tied} rows repeat a timestamp with other values, as several series do`, 'NAME');
   }
 
-  #verdict({
-    at,
-    isText,
-    labels,
-    switches,
-    byStep,
-    returns,
-    across,
-    within,
-  }: Candidate): 'sure' | 'suspect' | undefined {
-    if (switches === 0) return undefined;
-    const key = keyOf(this.#headings[at] ?? '');
+  #verdict({ at, key, isText, labels, switches, returns }: Candidate): 'sure' | 'suspect' | undefined {
     const [backward, tied, forward] = this.#steps;
-    const steps = backward + tied + forward;
-    const [first = '', ...others] = labels;
-    const isUnitColumn = at === this.#columns.unit;
-    if (isUnitColumn && others.every((unit) => rescale(1, unit, first) || /[CFK℃℉]$/.test(unit + first)))
-      return undefined;
-    const isNamed = ID.test(key) || METRIC.test(key) || (isText && (PLACE.test(key) || [...labels].every(isUnit)));
+    const [steps, changes, all] = [backward + tied + forward, switches[0] + switches[1] + switches[2], [...labels]];
+    if (changes === 0) return undefined;
+    if (at === this.#columns.unit && all.every(isUnit)) {
+      const isScaled = all.every((unit) => rescale(1, unit, all[0] ?? ''));
+      return isScaled || CONVERTED.some((name) => all.every((unit) => converterOf(name, unit))) ? undefined : 'sure';
+    }
     const recurs = labels.size * 2 <= steps + this.#last.size;
-    const isShort = isText && steps < FEW_ROWS && key !== 'id';
-    // A device may have moved, or been renamed.
-    const isFirst = this.#columns.device.length + this.#columns.metric.length === 0 || METRIC.test(key);
-    if (isNamed && isFirst && (recurs || isShort) && (isText || /id$|n[or]$|number|serial|channel/.test(key)))
-      return 'sure';
-    if (!recurs && !isShort) return undefined;
-    const isState = !isNamed && (STATE.test(key) || [...labels].some((label) => STATE_WORD.test(label)));
-    const against = forward - byStep[2] >= backward - byStep[0] ? 0 : 2;
-    const isSmooth = returns > 0 && within < across / 2;
-    const shares = byStep[1] * 10 >= steps && byStep[1] >= tied * (isNamed || isSmooth ? 0.1 : 0.95) && tied > 0;
-    const restarts =
-      !isState && recurs && byStep[against] * 3 >= switches && this.#steps[against] - byStep[against] <= steps / 10;
-    if (shares || restarts) return isText || isNamed ? 'sure' : 'suspect';
-    const alternates = switches >= 0.9 * steps && returns > 0 && within <= across;
-    if (isNamed) return alternates || isSmooth ? 'sure' : undefined;
+    if (!recurs && (!isText || steps >= FEW_ROWS || key === 'id')) return undefined;
+    const isNamed = ID.test(key) || METRIC.test(key) || (isText && PLACE.test(key));
+    // A device may have moved or been renamed, and the integers under `sensor` may be its readings.
+    const isDetail = this.#columns.device.length > 0 && !METRIC.test(key) && !/sensor|probe|channel|meter/.test(key);
+    if (isNamed && !isDetail && (isText || /id$|n[or]$|number|serial|channel/.test(key))) return 'sure';
+    const isState = !isNamed && (STATE.test(key) || all.some((label) => STATE_WORD.test(label)));
+    // A raw reading beside its converted value determines that value.
+    const isSmooth = returns.within < returns.across / 2 && (isText || (returns.within > 0 && labels.size <= FEW_ROWS));
+    const shares = switches[1] * 10 >= steps && switches[1] >= tied * (isNamed || isSmooth ? 0.1 : 0.95);
+    const against = forward - switches[2] >= backward - switches[0] ? 0 : 2;
+    const restarts = switches[against] * 3 >= changes && this.#steps[against] - switches[against] <= steps / 10;
+    if (shares || (restarts && recurs && !isState)) return isText || isNamed ? 'sure' : 'suspect';
     if (isState || !recurs) return undefined;
-    const isSuspect = isText
-      ? alternates || (isSmooth && switches * 8 >= steps)
-      : alternates && isSmooth && !labels.has('0');
-    if (!isSuspect) return undefined;
-    return KIND.test(key) && isText ? 'sure' : 'suspect';
+    const alternates = changes >= 0.9 * steps && returns.count > 0 && returns.within <= returns.across;
+    if (isNamed) return isSmooth || (alternates && labels.size <= FEW_ROWS) ? 'sure' : undefined;
+    if (!isText) return alternates && isSmooth ? 'suspect' : undefined;
+    if (!alternates && !(isSmooth && changes * 8 >= steps)) return undefined;
+    return KIND.test(key) ? 'sure' : 'suspect';
   }
 }

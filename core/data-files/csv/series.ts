@@ -32,8 +32,10 @@ export function seriesReader(headings: readonly string[], columns: Columns): (ce
     const found = known.get(key);
     if (found !== undefined) return found;
     const series = { key, ...(influxTags ? influxSeries : plainSeries)(cells, headings, columns) };
-    // Other labels must not end in the same series, as a.b and c do with a and b.c.
-    if (taken.has(`${series.device}\n${series.metric}`)) series.device = key.replaceAll('\n', ' ');
+    // Other labels must not end in the same series, as two hosts of one topic would.
+    for (const among of [influxTags ?? [], identity])
+      if (taken.has(`${series.device}\n${series.metric}`))
+        series.device = among.map((at) => cells[at]).join('.') || series.device;
     taken.add(`${series.device}\n${series.metric}`);
     known.set(key, series);
     return series;

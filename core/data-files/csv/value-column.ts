@@ -162,7 +162,7 @@ export class ValueColumn {
 }
 
 /** Null means unavailable. */
-function parseCell(cell: string): NumberCell | boolean | string | null {
+export function parseCell(cell: string): NumberCell | boolean | string | null {
   const number = parsePlain(cell) ?? parseFormatted(/^0x[\da-f]{1,8}$/i.test(cell) ? String(Number(cell)) : cell);
   if (number !== undefined) return number;
   if (NO_VALUE.test(cell)) return null;

@@ -93,8 +93,11 @@ describe('series', () => {
     ['phases', 'phase,voltage,x', '0,L1,230,1 0,L2,231,2', { 'l1.voltage': [230], 'L1.x': [1], 'l2.voltage': [231], 'L2.x': [2] }],
     ['sensor and type', 'sensor,type,value,unit', '0,a,temperature,68,°F 0,a,humidity,50,% 0,b,temperature,5,°C', { 'a temperature': [20], 'a humidity': [50], 'b temperature': [5] }],
     ['sensor and unit', 'sensor,value,unit', '0,a,68,°F 1,a,50,% 2,b,41,°F', { 'a temperature': [20], 'a value (%)': [50], 'b temperature': [5] }],
+    ['sensors that follow each other', 'sensor,metric,value', '0,a,co2,1 1,b,co2,2', { 'a co2': [1], 'b co2': [2] }],
+    ['units of one device', 'device,value,unit', '0,a,20,°C 1,a,50,%', { 'a temperature': [20], 'a value (%)': [50] }],
+    ['no change of unit', 'metric,value,unit', '0,pressure,1000,hPa 1,pressure,30,inHg', { pressure: [1000, expect.closeTo(1015.92)] }],
     ['a tag of a long table', 'metric,box,value', '0,co2,a,1 0,co2,b,2', { 'a co2': [1], 'b co2': [2] }],
-    ['InfluxDB hosts of one topic', '_value,_field,host,topic', '0,1,co2,x,a 1,2,co2,y,a', { 'a co2': [1], 'co2 y a co2': [2] }],
+    ['InfluxDB hosts of one topic', '_value,_field,host,topic', '0,1,co2,x,a 1,2,co2,y,a', { 'a co2': [1], 'y.a co2': [2] }],
   ])('are separated by %s', async (_, header, rows, series) => {
     expect(await seriesOf(table(header, rows))).toEqual(series);
   });
@@ -111,6 +114,8 @@ describe('series', () => {
     ['labels that the values ignore', 'fan,v', STATES],
     ['one sensor', 'sensor,v', '0,a,1 1,a,2'],
     ['a reading named like a place', 'room,v', '0,20,1.5 1,20,1.6 2,21,1.7 3,21,1.8'],
+    ['raw readings', 'sensor,v', '0,512,2.5 1,512,2.5 2,614,3 3,512,2.5 4,614,3 5,614,3'],
+    ['readings with gaps', 'probe,temperature', '0,1.5,20 1,--.-,20 2,1.5,21 3,--.-,21'],
     ['row ids', 'id,v', '0,1,1.5 1,2,1.6 2,3,1.7'],
     ['a logger that is faster than its timestamps', 'x,v', '0,a,1.1 0,a,1.2 1,a,1.3 1,a,1.4 2,a,1.5 2,a,1.6'],
   ])('are not made of %s', async (_, header, rows) => {
