@@ -38,7 +38,9 @@ class Candidate {
   readonly isText: boolean;
   readonly labels = new Set<string>();
   /** The last value under each label that was left, by series and label. */
-  readonly values = new Map<string, number>();
+  readonly values = new Map<string, string>();
+  /** Integers with more values than this are readings, and following them would slow the import. */
+  readonly labelsMax: number;
   /** Changes of label, by the step in time. */
   readonly switches: Steps = [0, 0, 0];
   /** Changes to an earlier label, and there the value's distance from the previous row's and from the label's own last one. */
@@ -48,6 +50,7 @@ class Candidate {
     this.at = at;
     this.key = keyOf(heading);
     this.isText = isText;
+    this.labelsMax = isText || ID.test(this.key) ? LABELS_MAX : 12;
   }
 }
 
@@ -57,8 +60,8 @@ export class SeriesFinder {
   readonly #columns: Columns;
   readonly #candidates: Candidate[];
   /** The column whose values show whether rows continue each other. */
-  readonly #probe: number | undefined;
-  readonly #last = new Map<string, { cells: readonly string[]; time: number; value: number; opening: number }>();
+  readonly #probe: number;
+  readonly #last = new Map<string, { cells: readonly string[]; time: number; opening: readonly string[] }>();
   readonly #steps: Steps = [0, 0, 0];
   /** Distances between values at one timestamp, and between the first values of successive timestamps. */
   readonly #distance = { tied: 0, apart: 0 };
@@ -75,7 +78,8 @@ export class SeriesFinder {
       numeric.find((at) => at === columns.value) ??
       numeric.find((at) => recognize(headings[at] ?? '')) ??
       numeric.find((at) => cellsOf(at).some((cell) => /^-?\d+[.,]\d+$/.test(cell))) ??
-      numeric.findLast((at) => !ID.test(keyOf(headings[at] ?? '')));
+      numeric.findLast((at) => !ID.test(keyOf(headings[at] ?? ''))) ??
+      headings.length;
     this.#candidates = free.flatMap((at) => {
       const [cells, heading = '', isText] = [cellsOf(at), headings[at], !numeric.includes(at)];
       const isNamed = ID.test(keyOf(heading));
@@ -89,29 +93,28 @@ export class SeriesFinder {
   /** `time` is in any unit. */
   survey(cells: readonly string[], series: string, time: number): void {
     const last = this.#last.get(series);
-    const value = (this.#probe === undefined ? 0 : Number.parseFloat(cells[this.#probe]?.replace(',', '.') ?? '')) || 0;
-    if (last === undefined) return void this.#last.set(series, { cells, time, value, opening: value });
+    if (last === undefined) return void this.#last.set(series, { cells, time, opening: cells });
     const step = (Math.sign(time - last.time) + 1) as 0 | 1 | 2;
     this.#steps[step]++;
-    if (step === 1) this.#distance.tied += Math.abs(value - last.value);
+    if (step === 1) this.#distance.tied += distance(cells[this.#probe], last.cells[this.#probe]);
     else {
-      this.#distance.apart += Math.abs(value - last.opening);
-      last.opening = value;
+      if (this.#steps[1] > 0) this.#distance.apart += distance(cells[this.#probe], last.opening[this.#probe]);
+      last.opening = cells;
     }
-    for (const { at, labels, values, switches, returns } of this.#candidates) {
-      const [from, to] = [last.cells[at], cells[at]];
-      if (from === to || !from || !to || values.size > LABELS_MAX) continue;
+    for (const { at, labels, labelsMax, values, switches, returns } of this.#candidates) {
+      const from = last.cells[at];
+      const to = cells[at];
+      if (from === to || !from || !to || labels.size > labelsMax || values.size > LABELS_MAX) continue;
       switches[step]++;
       labels.add(from).add(to);
-      const earlier = values.set(`${series}\n${from}`, last.value).get(`${series}\n${to}`);
+      const earlier = values.set(`${series}\n${from}`, last.cells[this.#probe] ?? '').get(`${series}\n${to}`);
       if (earlier === undefined) continue;
       returns.count++;
-      returns.across += Math.abs(value - last.value);
-      returns.within += Math.abs(value - earlier);
+      returns.across += distance(cells[this.#probe], last.cells[this.#probe]);
+      returns.within += distance(cells[this.#probe], earlier);
     }
     last.cells = cells;
     last.time = time;
-    last.value = value;
   }
 
   /** The columns with one more that identifies series; undefined if none surely does. */
@@ -150,10 +153,10 @@ export class SeriesFinder {
       throw error(`${tied} rows repeat a timestamp with other values, as several series do`, 'NAME');
   }
 
-  #verdict({ at, key, isText, labels, switches, returns }: Candidate): 'sure' | 'suspect' | undefined {
+  #verdict({ at, key, isText, labels, labelsMax, switches, returns }: Candidate): 'sure' | 'suspect' | undefined {
     const [backward, tied, forward] = this.#steps;
     const [steps, changes, all] = [backward + tied + forward, switches[0] + switches[1] + switches[2], [...labels]];
-    if (changes === 0) return undefined;
+    if (changes === 0 || labels.size > labelsMax) return undefined;
     if (at === this.#columns.unit && all.every(isUnit)) {
       const isScaled = all.every((unit) => rescale(1, unit, all[0] ?? ''));
       return isScaled || CONVERTED.some((name) => all.every((unit) => converterOf(name, unit))) ? undefined : 'sure';
@@ -178,4 +181,8 @@ export class SeriesFinder {
     if (!alternates && !(isSmooth && changes * 8 >= steps)) return undefined;
     return KIND.test(key) ? 'sure' : 'suspect';
   }
+}
+
+function distance(a = '', b = ''): number {
+  return Math.abs(Number.parseFloat(a.replace(',', '.')) - Number.parseFloat(b.replace(',', '.'))) || 0;
 }

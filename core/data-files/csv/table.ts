@@ -181,6 +181,17 @@ class RowReader {
     const columns = this.#values.filter(({ choice }) => !choice.isDropped);
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
     for (const column of columns) column.settle(marks, { decimal, keepsText: !isReplay, keepsName: keepNames });
+    for (const names of [this.devices, this.#bySeries.keys()]) {
+      const seen = new Map<string, string>();
+      for (const name of names) {
+        const key = name
+          .normalize('NFKC')
+          .toLowerCase()
+          .replace(/\s|\.$/g, '');
+        if (seen.has(key)) report.warn(`"${seen.get(key)}" and "${name}" look alike, but are kept apart`);
+        seen.set(key, name);
+      }
+    }
     for (const role of ['device', 'metric'] as const)
       for (const at of this.#columns[role]) report.mapping.push({ from: cellAt(headings, at), to: `(${role})` });
     this.#names = fieldNames(columns, isReplay, report);
@@ -202,12 +213,15 @@ class RowReader {
     if (timeNs === undefined) return skip('a row without a valid timestamp');
     if (record.width < this.#layout.headings.length) report.warn('the row is shorter than the header', line);
     const values: TableRow['values'] = {};
+    let isEmpty = true;
     this.#eachValue(cells, series, (column, cell, unit) => {
       const name = this.#names.get(column);
       const value = name === undefined ? undefined : column.read(cell, unit, line);
-      if (name !== undefined && value !== undefined) values[name] = value;
+      if (name === undefined || value === undefined) return;
+      values[name] = value;
+      isEmpty = false;
     });
-    if (Object.keys(values).length === 0) report.warn('the row has no values', line);
+    if (isEmpty) report.warn('the row has no values', line);
     return { line, timeNs, device: series.device, series: series.metric, values };
   }
 
@@ -237,11 +251,13 @@ class RowReader {
     use: (column: ValueColumn, cell: string, unit: string) => void,
   ): void {
     if (series.isAttribute) return;
+    const { unit } = this.#columns;
     const columns = this.#bySeries.get(series.metric);
     for (const at of this.#valueColumns) {
       const cell = cells[at];
       if (!cell || (this.#missing.size > 0 && this.#missing.has(numberOf(cell) ?? cell))) continue;
-      const stated = at === this.#unitOwner && (series.unit || cellAt(cells, this.#columns.unit).normalize('NFKC'));
+      const stated =
+        at === this.#unitOwner && (series.unit || (unit !== undefined && cellAt(cells, unit).normalize('NFKC')));
       use(columns?.[at] ?? this.#addColumn(at, series.metric), cell, stated || cellAt(this.#layout.units, at));
     }
   }

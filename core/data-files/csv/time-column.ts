@@ -85,7 +85,8 @@ export class TimeColumn {
     this.#direction += Math.sign(position - (this.#previous ?? position));
     this.#previous = position;
     if (value !== undefined || date?.zone !== '' || this.#headingZone !== '') return position;
-    for (const order in date.localMs) this.#surveyLocal(date.localMs[order as DateOrder] as number, text, line);
+    if (date.localMs.certain !== undefined) this.#surveyLocal(date.localMs.certain, text, line);
+    else for (const localMs of Object.values(date.localMs)) this.#surveyLocal(localMs, text, line);
     return position;
   }
 
@@ -255,12 +256,12 @@ export class TimeColumn {
     }
     const sign = this.#direction < 0 ? -1 : 1;
     const near = (days: number): number => zonedToUtcMs(localMs, timeZone ?? defaultTimeZone, localMs + days * DAY_MS);
-    const [first, second] = [near(-sign), near(sign)];
+    const first = near(-sign);
     const lastMs = this.#lastMs.get(series);
     // An equal timestamp is the repeated hour only in hourly data.
     const isPassed =
       lastMs !== undefined && (sign * (lastMs - first) > 0 || (lastMs === first && this.#stepMs >= DAY_MS / 24));
-    const instantMs = isPassed ? second : first;
+    const instantMs = isPassed ? near(sign) : first;
     this.#stepMs = Math.abs(instantMs - (lastMs ?? instantMs));
     this.#lastMs.set(series, instantMs);
     return instantMs;

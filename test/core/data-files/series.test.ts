@@ -102,6 +102,10 @@ describe('series', () => {
     expect(await seriesOf(table(header, rows))).toEqual(series);
   });
 
+  it('are kept apart with a warning if their names look alike', async () => {
+    expect((await read(table('sensor,v', '0,hall,1 1,Hall,2'))).warnings).toContain('"hall" and "Hall" look alike');
+  });
+
   it('are found after the first rows, also in a pipe', async () => {
     const rows = (name: string): string[] => Array.from({ length: 600 }, (_, minute) => `${minute},${name},1.5`);
     const series = await seriesOf(table('box,v', [...rows('a'), ...rows('b')].join(' ')));
