@@ -11,6 +11,7 @@ import type { BrokerConfig } from './config/config.ts';
 import { WRITE_DELAYS_MS } from './config/ingest.ts';
 import { Counters } from './counters.ts';
 import { createFederation, type FederationOptions, type LinkFederation } from './federation/index.ts';
+import { InputRules } from './feed/index.ts';
 import { Balancer, clientUrls, followHealths, loopBusyMeter } from './load-balancing/index.ts';
 import { HEALTH_WINDOWS, type HealthSources, measureHealth } from './monitoring/health.ts';
 import { LinkGaps } from './monitoring/link-gaps.ts';
@@ -20,7 +21,7 @@ import { MosquittoTopics } from './monitoring/mosquitto-topics.ts';
 import { SocketTraffic } from './monitoring/socket-traffic.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
 import { DeviceWatch } from './monitoring/tracing/index.ts';
-import { announcerTest } from './mqtt/auth/index.ts';
+import { announcerTest, permissionsOf } from './mqtt/auth/index.ts';
 import { FastPath } from './mqtt/fast-path/index.ts';
 import {
   HOLD_MS,
@@ -181,13 +182,21 @@ class RunningBroker implements Broker {
       isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
     };
     const isConnected = (account: string): boolean => this.#server.isConnected(account);
-    const observer = new DeviceWatch({ config, directory: authenticator.directory, clock, isConnected });
+    const { directory } = authenticator;
+    const inputs = new InputRules({
+      config,
+      store,
+      clock,
+      permissionsOf: (user) => permissionsOf({ ...config, directory }, user),
+    });
+    const observer = new DeviceWatch({ config, directory, clock, isConnected, routeOf: inputs.routeOf });
     this.#watch = observer;
     this.#feed = createFeed(config, {
       ...deps,
       inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
       store,
-      isAnnouncer: announcerTest({ ...config, directory: authenticator.directory }, discoveryFilters(config.inputs)),
+      inputs,
+      isAnnouncer: announcerTest({ ...config, directory }, discoveryFilters(config.inputs)),
       federation: this.#federation,
       isSubscribed: (topic) =>
         messageRouter.clean.match(topic).length + store.state.index.match(topic).length > 0 || shares.isShared(topic),
@@ -197,7 +206,16 @@ class RunningBroker implements Broker {
       },
     });
     const { recorder, relay, intake, monitor } = this.#feed;
-    const shared = { recorder, site: config.site, store, messageRouter, counters: this.#counters, clock, ...volatile };
+    const shared = {
+      recorder,
+      inputs,
+      site: config.site,
+      store,
+      messageRouter,
+      counters: this.#counters,
+      clock,
+      ...volatile,
+    };
     const ingress = new Ingress({
       ...shared,
       feed: relay,

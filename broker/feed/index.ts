@@ -1,5 +1,6 @@
 export { FeedBacklog } from './backlog.ts';
 export { FairIntake, type IntakeShare } from './fair-intake.ts';
+export { InputRules } from './input-rules.ts';
 export { IntakeMonitor } from './intake-monitor.ts';
 export { FeedOrigin } from './origin.ts';
 export { FeedRecorder } from './recorder.ts';

@@ -6,10 +6,12 @@ import type { Clock, Timer } from '../../core/time/index.ts';
 import type { ClockEras } from '../clock-eras/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { FeedBacklog } from './backlog.ts';
+import type { InputRules } from './input-rules.ts';
 import { FeedReader } from './reader.ts';
 import type { Offsets, ReadOptions } from './scan.ts';
 
 export type OriginRequest = Exclude<FeedRequest, { type: 'origins' }>;
+type FetchRequest = Extract<FeedRequest, { type: 'fetch' }>;
 
 export interface Consumer extends ReadOptions {
   site: string;
@@ -21,6 +23,7 @@ export interface FeedOriginOptions {
   site: string;
   store: BrokerStore;
   backlog: FeedBacklog;
+  inputs: InputRules;
   clock: Clock;
   random: Random;
   eras?: Pick<ClockEras, 'addTo'> | undefined;
@@ -55,6 +58,9 @@ export class FeedOrigin {
       this.#reader.noteRecord(position, record);
       for (const [wake, from] of this.#polls) if (this.#reader.hasMore(from)) wake();
     };
+    options.inputs.listeners.push(() => {
+      for (const wake of this.#polls.keys()) wake();
+    });
   }
 
   /** Never rejects. */
@@ -62,6 +68,10 @@ export class FeedOrigin {
     if (this.#requests >= REQUESTS_MAX) return { type: 'error', reason: 'failed', detail: 'Too many open requests.' };
     this.#requests += 1;
     try {
+      if (request.type === 'state' && request.inputs !== undefined) {
+        const isOwn = consumer.isGateway && consumer.site === this.#options.site;
+        return isOwn ? await this.#options.inputs.answer(request.inputs) : { type: 'otherSite' };
+      }
       if (request.type === 'state') return await this.#withEras(await this.#state(consumer));
       if (request.type === 'inspect') {
         if (consumer.site !== this.#options.site) return { type: 'otherSite' };
@@ -73,7 +83,7 @@ export class FeedOrigin {
       if (!this.#checkEpoch(request.epoch, offsets))
         return { type: 'error', reason: 'epoch', detail: 'The journal has a new epoch.' };
       if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors, request.mayDefer);
-      return await this.#withEras(await this.#fetch(offsets, request.waitMs, consumer));
+      return await this.#withEras(await this.#fetch(request, consumer));
     } catch (error) {
       return { type: 'error', reason: 'failed', detail: messageOf(error) };
     } finally {
@@ -130,13 +140,15 @@ export class FeedOrigin {
     return this.#newEpoch;
   }
 
-  async #fetch(from: Offsets, waitMs: number, consumer: Consumer): Promise<FeedResult> {
+  async #fetch({ from, waitMs, rulesVersion }: FetchRequest, consumer: Consumer): Promise<FeedResult> {
+    const { inputs } = this.#options;
     // Another site's gateways, perhaps behind a slow link, never slow this site's devices.
     const backlog = consumer.site === this.#options.site ? this.#options.backlog : undefined;
     backlog?.requested(from, waitMs);
-    await this.#poll(from, waitMs);
+    if ((rulesVersion ?? inputs.version) === inputs.version) await this.#poll(from, waitMs);
     const batch = await this.#reader.read(from, consumer);
     backlog?.served(from, batch);
+    if ((rulesVersion ?? '') !== inputs.version) batch.rules = { version: inputs.version, spans: inputs.spans };
     return batch;
   }
 

@@ -1,20 +1,28 @@
 import { uptime } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { LatticeError } from '../../core/errors/index.ts';
-import { createInputRouter } from '../../core/inputs/index.ts';
 import type { LocalFeed } from '../../core/net/mqtt/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
 import { ClockEras, eraFile, lastNtpSyncMs } from '../clock-eras/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { LinkFederation } from '../federation/index.ts';
-import { FairIntake, FeedBacklog, FeedOrigin, FeedRecorder, FeedRelay, IntakeMonitor } from '../feed/index.ts';
+import {
+  FairIntake,
+  FeedBacklog,
+  FeedOrigin,
+  FeedRecorder,
+  FeedRelay,
+  type InputRules,
+  IntakeMonitor,
+} from '../feed/index.ts';
 import type { Connection } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { BrokerDataDeps } from './broker-data.ts';
 
 export interface FeedDeps extends BrokerDataDeps {
   store: BrokerStore;
+  inputs: InputRules;
   isAnnouncer: (account: string) => boolean;
   federation: LinkFederation;
   /** Called when the journal refuses QoS 0 messages. */
@@ -36,12 +44,12 @@ export interface Feed {
   stop(): Promise<void>;
 }
 
-export function createFeed({ site, dataDir, ingest, inputs, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
-  const { store, federation, clock, onRefused, inspect } = deps;
+export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig, deps: FeedDeps): Feed {
+  const { store, inputs, federation, clock, onRefused, inspect } = deps;
   const random = deps.random.fork('feed');
   const delaysMs = WRITE_DELAYS_MS[wear];
   const isClockSynced = (): boolean => Number.isFinite(deps.clockUncertaintyMs?.() ?? 0);
-  const routeOf = createInputRouter(inputs);
+  const { routeOf } = inputs;
   const backlog = new FeedBacklog({ site, feed: store.state.feed, clock });
   const intake = new FairIntake(backlog, clock);
   const monitor = new IntakeMonitor({ intake, routeOf, clock, log: deps.log });
@@ -68,7 +76,17 @@ export function createFeed({ site, dataDir, ingest, inputs, wear, links }: Broke
     delayMs: delaysMs.qos0,
     onRefused,
   });
-  const origin = new FeedOrigin({ site, store, backlog, clock, random, eras, commitDelayMs: delaysMs.commit, inspect });
+  const origin = new FeedOrigin({
+    site,
+    store,
+    backlog,
+    inputs,
+    clock,
+    random,
+    eras,
+    commitDelayMs: delaysMs.commit,
+    inspect,
+  });
   const relay = new FeedRelay({
     site,
     origin,
@@ -110,6 +128,7 @@ export function createFeed({ site, dataDir, ingest, inputs, wear, links }: Broke
     return local;
   };
   const stop = async (): Promise<void> => {
+    inputs.stop();
     intake.stop();
     relay.stop();
     recorder.stop();

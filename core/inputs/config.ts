@@ -5,13 +5,15 @@ import { patternFault, placeholdersOf } from './pattern.ts';
 const text = z.string().min(1).max(1_024);
 const prefix = text.regex(/^[^+#]*[^+#/]$/, 'must be topic levels without wildcards or a final slash');
 
-const ruleSchema = z
+export const ruleSchema = z
   .strictObject({
     topic: text.describe('Topic filter in which `{name}` captures a level, such as `plant/{device}/{metric}`.'),
     format: z
-      .enum(['json', 'value', 'line-protocol', 'senml', 'ignore'])
+      .enum(['json', 'value', 'line-protocol', 'senml', 'ignore', 'refine'])
       .default('json')
-      .describe('Payload format; `ignore` stores nothing.'),
+      .describe(
+        'Payload format; `json` also reads `a=1 b=2` and forms. `ignore` stores nothing; `refine` changes the fields that a built-in decoder gives.',
+      ),
     device: text.default('{device}').describe('Device name. `{name}` is a capture, a JSON field or a tag.'),
     metric: text
       .optional()
@@ -28,6 +30,8 @@ const ruleSchema = z
     const topicFault = patternFault(rule.topic);
     if (topicFault !== undefined) fault('topic', topicFault);
     if (rule.time !== undefined && rule.format !== 'json') fault('time', 'applies only to the format json');
+    if (rule.format === 'refine' && (rule.device !== '{device}' || rule.metric !== undefined))
+      fault('format', 'refine takes no device or metric, since the decoder names them');
     if (rule.format !== 'value' && rule.format !== 'senml') return;
     for (const key of ['device', 'metric'] as const) {
       const missing = placeholdersOf(rule[key] ?? '').find((name) => !placeholdersOf(rule.topic).includes(name));

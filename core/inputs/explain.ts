@@ -4,6 +4,7 @@ import {
   type DecodeOptions,
   type DeviceUpdate,
   decodeMessage,
+  type InputMessage,
   MESH_ROOT,
   metricOf,
   ReadingPoint,
@@ -41,7 +42,7 @@ export function inputNameOf(router: InputRouter, topic: string): string | undefi
 
 /** What gateways would make of a message. It changes nothing, and knows nothing that earlier messages declared. */
 export function explainMessage(
-  message: { topic: string; payload: Uint8Array; receivedMs: number; account: string },
+  message: InputMessage,
   decoding: DecodeOptions & { inputsConfig: InputsConfig },
 ): Explanation {
   const { topic, receivedMs } = message;
@@ -50,7 +51,7 @@ export function explainMessage(
   const ignored = (reason: string): Explanation => ({ outcome: 'ignored', input, reason, devices: [] });
   if (input === undefined) {
     return ignored(
-      'No decoder or rule reads this topic, unless its device announces it by discovery. To store it, add a rule to settings.yaml (docs/devices.md).',
+      'No decoder or rule reads this topic, unless its device announces it by discovery. To store it, run `lattice input add`.',
     );
   }
   try {

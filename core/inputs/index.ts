@@ -1,8 +1,31 @@
-export { type InputRule, type InputsConfig, inputsSchema } from './config.ts';
+export {
+  ADDED_RULES_MAX,
+  type AddedRule,
+  addedRuleSchema,
+  bySpecificity,
+  filterOf,
+  forAddedRules,
+  NO_RULES,
+  RuleHistory,
+  type RuleSpan,
+  ruleSpansSchema,
+  withRules,
+} from './added-rules.ts';
+export { type InputRule, type InputsConfig, inputsSchema, ruleSchema } from './config.ts';
 export { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from './declarations.ts';
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
 export type { Login } from './descriptor.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
+export { type DraftContext, draftRule } from './draft-rule.ts';
 export { type DecodeFault, type ExplainedDevice, type Explanation, explainMessage, inputNameOf } from './explain.ts';
 export { createInputs, PAYLOAD_RULES } from './inputs.ts';
 export { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
+export { ruleOptions } from './rule-text.ts';
+export {
+  isChatter,
+  UNREAD_LIMITS,
+  type UnreadTopic,
+  UnreadTopics,
+  unreadTest,
+  unreadTopicSchema,
+} from './unread-topics.ts';

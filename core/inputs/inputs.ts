@@ -5,13 +5,15 @@ import {
   type Observation,
   type PayloadRules,
 } from '../protocol/index.ts';
-import type { InputsConfig } from './config.ts';
+import { forAddedRules } from './added-rules.ts';
+import type { InputRule, InputsConfig } from './config.ts';
 import { Access, type DeclarationStore, Declarations, recentOf, volatileStore } from './declarations.ts';
 import type { Report, RoutedMessage } from './decoder.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
 import { createDiscovery, isAvailability } from './discovery.ts';
 import { storeFields } from './fields.ts';
 import { assignNames } from './names.ts';
+import { refine, refinementFinder } from './refine.ts';
 import { createInputRouter, type InputRoute } from './router.ts';
 import { decodeByRule } from './rule.ts';
 
@@ -26,9 +28,27 @@ export function createInputs(
   store: DeclarationStore = volatileStore(),
   onUnread?: (message: InputMessage) => void,
 ): InputDecoder {
+  const recentStore = volatileStore();
+  const decodersFor = forAddedRules(config, (all) => ({
+    decode: createDecoder(all, store, recentStore, onUnread),
+    refinementOf: refinementFinder(all),
+  }));
+  return (message, storedAs) => {
+    const { decode, refinementOf } = decodersFor(message.addedRules as InputRule[] | undefined);
+    const [observations, rule] = [decode(message, storedAs), refinementOf(message.topic)];
+    if (rule === undefined) return observations;
+    return observations?.map((each) => (each.input === 'rule' ? each : refine(rule, each)));
+  };
+}
+
+function createDecoder(
+  config: InputsConfig,
+  store: DeclarationStore,
+  recentStore: DeclarationStore,
+  onUnread: ((message: InputMessage) => void) | undefined,
+): InputDecoder {
   const routeOf = createInputRouter(config);
   const discover = createDiscovery(config);
-  const recentStore = volatileStore();
 
   return (message, storedAs = (name) => name) => {
     const { topic, payload, receivedMs, account } = message;

@@ -16,7 +16,9 @@ const CACHED_TOPICS_MAX = 10_000;
 
 /** Finds the rule or convention for a topic. Brokers journal exactly the topics that have one, and gateways decode them by it. */
 export function createInputRouter(config: InputsConfig): InputRouter {
-  const rules = config.rules.map((rule) => ({ rule, pattern: compilePattern(rule.topic) }));
+  const rules = config.rules
+    .filter(({ format }) => format !== 'refine')
+    .map((rule) => ({ rule, pattern: compilePattern(rule.topic) }));
   const decoders = DECODERS.filter(({ name }) => !config.disabled.includes(name));
   const aliases = Object.entries(config.aliases);
   const cache = new Map<string, InputRoute | null>();

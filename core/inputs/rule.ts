@@ -9,6 +9,7 @@ import {
   isObject,
   isValueKey,
   PAYLOAD_LIMITS,
+  parsePairs,
   parsePayload,
   parseValue,
   readStatedUnits,
@@ -41,7 +42,8 @@ export function decodeByRule(rule: InputRule, message: RoutedMessage): Report[] 
 function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedMessage): Row[] {
   if (rule.format === 'line-protocol') return lineRows(payload);
   const issues: FieldIssue[] = [];
-  const json = parsePayload(payload, issues);
+  const parsed = parsePayload(payload, issues);
+  const json = (rule.format === 'json' && typeof parsed === 'string' && parsePairs(parsed)) || parsed;
   if (rule.format === 'senml') {
     return senmlSamples(json, receivedMs, key).map((sample) => ({
       time: sample.time,
@@ -143,7 +145,7 @@ function prefixed(prefix: string, source: string): string {
 }
 
 /** An option names a field with its prefix or, to apply under every prefix, without. */
-function transform(
+export function transform(
   rule: InputRule,
   prefix: string,
   { source: local, value, unit }: Field,
@@ -163,6 +165,6 @@ function transform(
   return [];
 }
 
-function own<T>(table: Record<string, T>, key: string): T | undefined {
+export function own<T>(table: Record<string, T>, key: string): T | undefined {
   return Object.hasOwn(table, key) ? table[key] : undefined;
 }

@@ -34,9 +34,19 @@ const feedCursorSchema = z.object({
 });
 export type FeedCursor = z.infer<typeof feedCursorSchema>;
 
+const inputsQuerySchema = z.object({
+  user: inquirySchema.shape.user,
+  /** Only the topics that match this filter get their whole samples. */
+  sampled: z.string().optional(),
+  /** Without `added`, removes the rule of that filter. */
+  change: z.object({ filter: z.string(), added: z.unknown().optional() }).optional(),
+});
+export type InputsQuery = z.infer<typeof inputsQuerySchema>;
+
 export const feedRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('origins'), id: count }),
-  z.object({ type: z.literal('state'), id: count, origin: name }),
+  /** With `inputs` the result is of that type, unless the broker is too old. A request type of its own would cost the connection then. */
+  z.object({ type: z.literal('state'), id: count, origin: name, inputs: inputsQuerySchema.optional() }),
   z.object({
     type: z.literal('fetch'),
     id: count,
@@ -45,6 +55,8 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     from: z.array(z.tuple([shard, count])).max(SHARD_COUNT),
     /** How long the origin waits when it has nothing to send. */
     waitMs: count.max(FEED_WAIT_MS_MAX),
+    /** Of the origin's input rules, as the consumer knows them. A batch brings any other version. */
+    rulesVersion: z.string().max(64).optional(),
   }),
   /** A cursor replaces the stored one only if its offset is greater, so repeated and competing commits count once. */
   z.object({
@@ -96,7 +108,16 @@ export type FeedResult =
       /** All that the origin remembers. */
       eras?: ClockEra[];
     }
-  | { type: 'batch'; advances: FeedAdvance[]; messages: FeedMessages; hasMore: boolean; eras?: ClockEra[] }
+  | {
+      type: 'batch';
+      advances: FeedAdvance[];
+      messages: FeedMessages;
+      hasMore: boolean;
+      eras?: ClockEra[];
+      /** See core/inputs/added-rules.ts. */
+      rules?: { version: string; spans: unknown[] };
+    }
+  | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number }
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
   /** A broker is inspected only by its own site. */

@@ -94,6 +94,7 @@ export {
   type FeedResult,
   type FeedShardState,
   feedRequestSchema,
+  type InputsQuery,
 } from './feed.ts';
 export { type FeedMessage, FeedMessages } from './feed-messages.ts';
 export { FENCE_HEADER, type FencingToken, formatFence, parseFence } from './fence.ts';

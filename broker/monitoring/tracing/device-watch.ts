@@ -1,7 +1,7 @@
 import { createHmac, randomBytes } from 'node:crypto';
-import { type AccountDirectory, ROLES } from '../../../core/auth/index.ts';
+import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { createInputRouter } from '../../../core/inputs/index.ts';
+import { type InputRouter, isChatter } from '../../../core/inputs/index.ts';
 import {
   type BrokerFindings,
   type Inquiry,
@@ -15,13 +15,14 @@ import {
 import type { Clock } from '../../../core/time/index.ts';
 import { clip, DeviceMatcher, type Occurrence, RejectionLog, type Trace, Traces } from '../../../core/trace/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
-import { Permissions } from '../../mqtt/auth/index.ts';
+import { permissionsOf } from '../../mqtt/auth/index.ts';
 import type { Connection, DeviceObserver, ObservedMessage, RefusedClient } from '../../mqtt/server/index.ts';
 import { NO_SHARD, type Receipt } from '../../persistence/state/index.ts';
 import { loginReason, OTHER_USERNAME, strangerReason } from './login-reason.ts';
 
 export interface DeviceWatchOptions {
-  config: Pick<BrokerConfig, 'id' | 'site' | 'acl' | 'inputs'>;
+  config: Pick<BrokerConfig, 'id' | 'site' | 'acl'>;
+  routeOf: InputRouter;
   directory: AccountDirectory;
   clock: Clock;
   isConnected: (account: string) => boolean;
@@ -29,9 +30,6 @@ export interface DeviceWatchOptions {
 
 /** At the limit the account that logged in longest ago is forgotten. */
 const LOGINS_MAX = 20_000;
-/** Commands, logs and discovery, which well-configured firmware sends and no input reads. */
-const CHATTER =
-  /^(\$|(cmnd|homeassistant|tasmota\/discovery|zigbee2mqtt\/bridge|esphome\/discover)\/)|\/(set|get|command|rpc|debug|announce|RESULT|INFO[23])$/;
 const NOTHING = { hiddenTopics: [], logins: [], rejections: [], unattributed: [], isFull: false, filtered: [] };
 
 /** A broker's part in rejections and traces. */
@@ -49,7 +47,7 @@ export class DeviceWatch implements DeviceObserver {
 
   constructor(options: DeviceWatchOptions) {
     this.#options = options;
-    this.#matcher = new DeviceMatcher(options.config.site, createInputRouter(options.config.inputs));
+    this.#matcher = new DeviceMatcher(options.config.site, options.routeOf);
     this.#traces = new Traces(options.clock, TRACE_LIMITS.brokerMessagesMax);
   }
 
@@ -95,13 +93,12 @@ export class DeviceWatch implements DeviceObserver {
 
   received({ topic, payload, qos, retain }: ObservedMessage, account: string, receipt: Receipt | undefined): void {
     if (this.#traces.open.length === 0 || (retain && payload.length === 0)) return;
-    if (receipt === undefined ? topic.startsWith(`${MESH_ROOT}/`) || CHATTER.test(topic) : receipt.shard === NO_SHARD)
+    if (receipt === undefined ? topic.startsWith(`${MESH_ROOT}/`) || isChatter(topic) : receipt.shard === NO_SHARD)
       return;
     const { id: broker } = this.#options.config;
     const receivedMs = receipt?.receivedMs ?? this.#nowMs();
     const at = { hop: 'broker', node: broker, atMs: receivedMs } as const;
-    const unread =
-      'No input reads this topic, so only subscribers get it. Add a rule under `inputs.rules` to store it.';
+    const unread = 'No input reads this topic, so only subscribers get it. To store it, use `lattice input add`.';
     const hop: TraceHop =
       receipt === undefined
         ? { ...at, state: 'stopped', code: 'NO_INPUT', detail: unread }
@@ -115,14 +112,13 @@ export class DeviceWatch implements DeviceObserver {
   /** Answers a gateway. `passesLinks`: whether link filters let a topic reach it. */
   inspect(inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean): BrokerFindings {
     const { config, directory, isConnected } = this.#options;
-    const role = ROLES.find((each) => each === inquiry.user.role) ?? 'client';
-    const permissions = new Permissions({ ...config, directory }, { username: inquiry.user.username, role }, '');
+    const permissions = permissionsOf({ ...config, directory }, inquiry.user);
     if (!permissions.mayRead(meshTopic(inquiry.site, inquiry.device, 'state')))
       return { ...NOTHING, isForbidden: true, account: 'none' };
     // No ACL covers a `$` topic that a device made up.
     const mayRead = (topic: string): boolean => topic.startsWith('$') || permissions.mayRead(topic);
     // A reader could otherwise test guesses at a password that somebody typed as a username, or watch people log in.
-    const isOperator = role === 'operator';
+    const isOperator = inquiry.user.role === 'operator';
     const mayWatch = (account: string): boolean =>
       permissions.mayRead(`${MESH_ROOT}/${config.site}/${account}/state`) &&
       (isOperator || (directory.users.get(account)?.role ?? 'client') === 'client');

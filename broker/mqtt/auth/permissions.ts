@@ -1,4 +1,11 @@
-import { type AccountDirectory, filtersOverlap, type Identity, NO_GRANTS, viewerOf } from '../../../core/auth/index.ts';
+import {
+  type AccountDirectory,
+  filtersOverlap,
+  type Identity,
+  NO_GRANTS,
+  ROLES,
+  viewerOf,
+} from '../../../core/auth/index.ts';
 import { filterCovers, parseShareFilter } from '../../../core/protocol/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
@@ -45,6 +52,11 @@ export class Permissions {
   /** Whether violations are discarded without failing the client, which devices deployed against Mosquitto rely on. */
   get isLenient(): boolean {
     return this.#policy.directory.records.get(this.#identity.username)?.isImported === true;
+  }
+
+  /** Imported accounts count, since Mosquitto does not distinguish devices from other clients. */
+  get isDevice(): boolean {
+    return this.#identity.role === 'device' || this.isLenient;
   }
 
   mayPublish(topic: string): boolean {
@@ -108,6 +120,14 @@ function allows({ allow, deny }: AccessList, topic: string): boolean {
   for (const entry of deny) if (entry.matches(topic)) return false;
   for (const entry of allow) if (entry.matches(topic)) return true;
   return false;
+}
+
+/** Of a user on whose behalf a gateway asks. */
+export function permissionsOf(
+  policy: AccessPolicy,
+  { username, role }: { username: string; role: string },
+): Permissions {
+  return new Permissions(policy, { username, role: ROLES.find((each) => each === role) ?? 'client' }, '');
 }
 
 /** The defaults of a role, without grants or configured rules. */

@@ -30,7 +30,9 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #lastRoute: Route | undefined;
   /** Names this connection and the version of its ACL, so that a route remembers an ACL decision in one number. */
   #grant = grants++;
-  #aclVersion: number | undefined;
+  /** Of the ACL and the route table together. Both only grow, so the sum changes with either. */
+  #version: number | undefined;
+  #isDevice = false;
   #announcerShard = NO_SHARD;
   #hasTaken = false;
   /** Whether it has published since the last chunk, so that something is owed to it. */
@@ -128,11 +130,17 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     const isTaken = isQos1
       ? this.#fastPath.takeDurable(this, route, bytes, start, end, topicEnd)
       : this.#fastPath.routeVolatile(this, route, bytes, start, end, topicEnd);
-    if (isTaken && route.shard !== NO_SHARD) {
-      const payloadAt = this.connection.mqtt5 === undefined ? propertiesAt : propertiesEnd(bytes, propertiesAt);
-      this.connection.share?.charge(route.shard, route.topic, end - payloadAt);
-    }
-    return isTaken;
+    if (!isTaken || (route.shard === NO_SHARD && !this.#isDevice)) return isTaken;
+    const payloadAt = this.connection.mqtt5 === undefined ? propertiesAt : propertiesEnd(bytes, propertiesAt);
+    if (route.shard === NO_SHARD) this.#noteUnread(route, bytes as Buffer, payloadAt, end);
+    else this.connection.share?.charge(route.shard, route.topic, end - payloadAt);
+    return true;
+  }
+
+  #noteUnread(route: Route, bytes: Buffer, start: number, end: number): void {
+    const { inputs } = this.#fastPath;
+    route.isUnread ??= inputs.isUnread(route.topic);
+    if (route.isUnread) inputs.unread.note(this.connection.identity?.username ?? '', route.topic, bytes, start, end);
   }
 
   #publishAliased(aliased: Buffer, isQos1: boolean): boolean {
@@ -155,9 +163,11 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
 
   /** The route of a topic that this client may publish to; undefined when that is not certain. */
   #routeOf(bytes: Uint8Array, start: number, end: number): Route | undefined {
-    const aclVersion = this.connection.permissions?.version;
-    if (aclVersion !== this.#aclVersion) {
-      this.#aclVersion = aclVersion;
+    const { permissions } = this.connection;
+    const version = permissions && permissions.version + this.#fastPath.routes.generation;
+    if (version !== this.#version) {
+      this.#version = version;
+      this.#isDevice = permissions?.isDevice === true;
       this.#lastRoute = undefined;
       this.#grant = grants++;
       this.#announcerShard = this.#fastPath.recorder.announcerShardOf(this.connection.identity?.username ?? '');

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
-import type { FeedRecorder } from '../../feed/index.ts';
+import type { FeedRecorder, InputRules } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   lesserQos,
@@ -46,6 +46,7 @@ export interface FastPathOptions {
   /** How long its publishers are held then, without an acknowledgement, before they are sent away. */
   holdMs: number;
   recorder: FeedRecorder;
+  inputs: InputRules;
   observer: DeviceObserver;
   /** How long readings may wait to share a sync. */
   delaysMs: SyncDelays;
@@ -67,6 +68,7 @@ export class FastPath {
   readonly commandTopic: string;
   readonly routes: RouteTable;
   readonly recorder: FeedRecorder;
+  readonly inputs: InputRules;
   readonly observer: DeviceObserver;
   readonly clock: Clock;
   readonly #options: FastPathOptions;
@@ -84,6 +86,8 @@ export class FastPath {
     this.commandTopic = options.commandTopic;
     this.routes = new RouteTable(options.messageRouter, (topic) => options.recorder.shardOf(topic));
     this.recorder = options.recorder;
+    this.inputs = options.inputs;
+    options.inputs.listeners.push(() => this.routes.clear());
     this.observer = options.observer;
     this.clock = options.clock;
     this.#pacer = new SyncPacer(options.clock, options.delaysMs, () => this.#seal());

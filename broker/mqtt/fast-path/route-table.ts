@@ -14,6 +14,8 @@ export interface Route extends ByteEntry<Route> {
   isAwaited: boolean;
   /** The connection and ACL version that were last allowed to publish to it. */
   grant: number;
+  /** Whether its messages are listed as unread, once a device has sent one. */
+  isUnread: boolean | undefined;
   /** The same route as an announcer last took it; see FeedRecorder.announcerShardOf. */
   announced: Route | undefined;
 }
@@ -23,14 +25,21 @@ const NOBODY: readonly CleanReceiver[] = [];
 
 /** Routes by the bytes of their topics, so that a packet's topic need be neither decoded nor checked again. */
 export class RouteTable {
+  /** Grows when routes that connections still hold have become stale. */
+  generation = 0;
   readonly #messageRouter: MessageRouter;
-  readonly #routes = new ByteTable<Route>(ROUTES_MAX);
+  #routes = new ByteTable<Route>(ROUTES_MAX);
 
   readonly #shardOf: (topic: string) => number;
 
   constructor(messageRouter: MessageRouter, shardOf: (topic: string) => number) {
     this.#shardOf = shardOf;
     this.#messageRouter = messageRouter;
+  }
+
+  clear(): void {
+    this.#routes = new ByteTable(ROUTES_MAX);
+    this.generation++;
   }
 
   find(bytes: Uint8Array, start: number, end: number): Route | undefined {
@@ -48,6 +57,7 @@ export class RouteTable {
       hasKept: false,
       isAwaited: false,
       grant: -1,
+      isUnread: undefined,
       announced: undefined,
       next: undefined,
     };

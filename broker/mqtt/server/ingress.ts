@@ -11,7 +11,7 @@ import {
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
-import type { FeedRecorder, FeedRelay } from '../../feed/index.ts';
+import type { FeedRecorder, FeedRelay, InputRules } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   fingerprintOf,
@@ -74,6 +74,7 @@ export interface IngressOptions {
   log: Logger;
   limits: BrokerLimits;
   recorder: FeedRecorder;
+  inputs: InputRules;
   feed: FeedRelay;
   observer: DeviceObserver;
   /** Chooses members of the shared subscriptions that match a topic. */
@@ -280,7 +281,7 @@ export class Ingress {
     const account = connection.identity?.username ?? '';
     const receipt = this.#options.recorder.record(message, account);
     charge(connection, packet, receipt);
-    this.#options.observer.received(packet, account, receipt);
+    this.#received(connection, packet, receipt);
     if (connection.pendingPublishes === 0) {
       route();
       return;
@@ -312,7 +313,8 @@ export class Ingress {
       () => {
         connection.pendingPublishes -= 1;
         counters.published += 1;
-        observer.received(packet, account, record.receipt);
+        if (isWill) observer.received(packet, account, record.receipt);
+        else this.#received(connection, packet, record.receipt);
         done();
       },
       (error) => {
@@ -322,6 +324,14 @@ export class Ingress {
         this.#hold(packet, error, done);
       },
     );
+  }
+
+  #received({ identity, permissions }: Connection, packet: IncomingPacket, receipt: Receipt | undefined): void {
+    const { observer, inputs } = this.#options;
+    const account = identity?.username ?? '';
+    observer.received(packet, account, receipt);
+    if (receipt === undefined && permissions?.isDevice && inputs.isUnread(packet.topic))
+      inputs.unread.note(account, packet.topic, packet.payload);
   }
 
   /** QoS 2: the packet id marks the message as taken until PUBREL, so that what is sent again is not taken again. */

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
+import { RuleHistory, ruleSpansSchema } from '../../../core/inputs/index.ts';
 import { deviceKey, FEED_WAIT_MS_MAX, type FeedResult, parseMeshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Delivery, Journal, Partition, Stretch } from '../accounting/index.ts';
@@ -46,6 +47,7 @@ export class OriginReader {
   readonly #gained = new Set<number>();
   /** By shard: when this reader last continued from a cursor that it had not reached itself. */
   readonly #resumedMs = new Map<number, number>();
+  #rules = { version: '', history: new RuleHistory() };
   #interrupted = new AbortController();
   #timeoutMs = TIMEOUT_MS.min;
   #retryMs = RETRY_MS.min;
@@ -134,7 +136,15 @@ export class OriginReader {
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
       const isLocal = client.localOrigin === this.#origin;
       const waitMs = isLocal ? FEED_WAIT_MS_MAX : WAIT_MS;
-      const request = { type: 'fetch', origin: this.#origin, epoch: journal.epoch, from, waitMs } as const;
+      const rulesVersion = this.#rules.version;
+      const request = {
+        type: 'fetch',
+        origin: this.#origin,
+        epoch: journal.epoch,
+        from,
+        waitMs,
+        rulesVersion,
+      } as const;
       const requestedMs = Math.round(clock.wallMs());
       const isAtEnd: boolean = isLocal && !hasMore;
       if (isAtEnd) journal.polledMs = requestedMs + waitMs;
@@ -176,6 +186,11 @@ export class OriginReader {
 
   async #ingest(journal: Journal, batch: Batch, stopped: AbortSignal): Promise<void> {
     const { intake, buffer, clock } = this.#options;
+    if (batch.rules !== undefined)
+      this.#rules = {
+        version: batch.rules.version,
+        history: new RuleHistory(ruleSpansSchema.parse(batch.rules.spans)),
+      };
     const shards: (ShardProgress & { stretch: Stretch })[] = [];
     for (const { shard, next, lost } of batch.advances) {
       const partition = journal.partitions[shard] as Partition;
@@ -191,7 +206,8 @@ export class OriginReader {
       };
     }
     const { messages, eras } = batch;
-    const fetched = { origin: this.#origin, messages, eras, shards, backlogEndMs: clock.wallMs() - LIVE_MS };
+    const rules = this.#rules.history;
+    const fetched = { origin: this.#origin, messages, eras, rules, shards, backlogEndMs: clock.wallMs() - LIVE_MS };
     try {
       await intake.takeBatch(fetched, stopped, this.#declareLost(journal, batch));
     } catch (error) {

@@ -1,4 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { NO_RULES, RuleHistory } from '../../../core/inputs/index.ts';
 import {
   type ClockEra,
   checkStamp,
@@ -106,10 +108,15 @@ const TIE_BREAKS = 1_000_000;
 /** Spreads the readings of one message, so that they do not meet those of the next 100 messages. */
 const READING_STRIDE = 101;
 const REMOVALS_MAX = 1_000;
+const NO_HISTORY = new RuleHistory();
 
 /** Turns messages into buffer records and refusals, and updates the devices' live state. */
 export class Decoder {
   readonly counters = { received: 0, refused: 0 };
+  /** The added input rules in force, as last heard from a broker. Dead letters are replayed under them. */
+  addedRules = NO_RULES;
+  /** Those under which the plans were made. */
+  #planRules = NO_RULES;
   readonly #options: DecoderOptions;
   readonly #classifier: Classifier;
   readonly #plans: Plans;
@@ -139,17 +146,18 @@ export class Decoder {
   /** A timestamp is in the future if it is ahead of both `nowMs` and the receive time, since the broker's clock may be behind. */
   decode(arrival: Arrival, nowMs: number): Decoded {
     const decoded = this.#begin(1, nowMs);
-    this.#decodeOne(arrival);
+    this.#decodeOne({ addedRules: this.addedRules, ...arrival });
     return decoded;
   }
 
   /** As `decode`. A message takes a plan if it has one, and otherwise the general decoder, which may build one. */
-  decodeFetched({ origin, messages, eras, shards, backlogEndMs }: Fetched, nowMs: number): Decoded {
+  decodeFetched({ origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs }: Fetched, nowMs: number): Decoded {
     const decoded = this.#begin(messages.length, nowMs);
     const { batch } = decoded;
     const observer = this.#options.observer?.isTracing ? this.#options.observer : undefined;
     const scanner = new Scanner(messages.bytes);
     const salt = fnv1a(origin);
+    this.addedRules = rules.latest;
     for (let at = 0; at < messages.length; at++) {
       const shard = messages.shard[at] as number;
       const { counts, replayEnd, inheritedEnd, resumedMs } = shards[shard] as ShardProgress;
@@ -159,6 +167,11 @@ export class Decoder {
       const isLive = receivedMs > backlogEndMs;
       const isInherited = (messages.offset[at] as number) < inheritedEnd;
       const mayBeReplay = (messages.offset[at] as number) < replayEnd;
+      const addedRules = rules.at(messages.sequence[at] as number);
+      if (addedRules !== this.#planRules) {
+        if (!isDeepStrictEqual(addedRules, this.#planRules)) this.#plans.clear();
+        this.#planRules = addedRules;
+      }
       const index = batch.count;
       if (observer === undefined && this.#plans.read(scanner, messages, at, batch, nowMs)) {
         this.counters.received++;
@@ -174,6 +187,7 @@ export class Decoder {
         payload: messages.payload(at),
         receivedMs,
         account: messages.accounts[messages.account[at] as number] as string,
+        addedRules,
         shard,
         origin,
         era,

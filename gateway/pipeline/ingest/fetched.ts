@@ -1,3 +1,4 @@
+import type { RuleHistory } from '../../../core/inputs/index.ts';
 import type { ClockEra, FeedMessages } from '../../../core/protocol/index.ts';
 import type { Outcomes } from '../accounting/index.ts';
 
@@ -6,6 +7,8 @@ export interface Fetched {
   origin: string;
   messages: FeedMessages;
   eras: readonly ClockEra[] | undefined;
+  /** The origin's added input rules. Default: none. */
+  rules?: RuleHistory;
   /** By shard. */
   shards: readonly ShardProgress[];
   /** A message that was received until then comes from a backlog. */

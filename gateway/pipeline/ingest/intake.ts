@@ -34,6 +34,10 @@ export class Intake extends Appender {
     return this.#decoder.counters;
   }
 
+  get addedRules(): Decoder['addedRules'] {
+    return this.#decoder.addedRules;
+  }
+
   /** Call before the shards' messages may be read again. */
   forget(shards: ReadonlySet<number>): void {
     this.#decoder.forget(shards);

@@ -4,7 +4,6 @@ import { DeviceWatch } from '../../../broker/monitoring/tracing/index.ts';
 import { loginNamesIn } from '../../../broker/mqtt/validation/index.ts';
 import { AccountDirectory } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { inputsSchema } from '../../../core/inputs/index.ts';
 import {
   type BrokerFindings,
   FEED_REQUEST_TOPIC,
@@ -99,9 +98,10 @@ describe("a broker's rejections", () => {
   });
 
   it("keeps an account's entries through a flood of made-up usernames", () => {
-    const config = { id: 'b1', site: 'home', acl: [], inputs: inputsSchema.parse({}) };
+    const config = { id: 'b1', site: 'home', acl: [] };
     const watch = new DeviceWatch({
       config,
+      routeOf: () => undefined,
       directory: new AccountDirectory([]),
       clock: systemClock,
       isConnected: () => false,

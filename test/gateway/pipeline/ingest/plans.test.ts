@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { createInputs, inputsSchema } from '../../../../core/inputs/index.ts';
+import { createInputs, inputsSchema, RuleHistory, ruleSchema } from '../../../../core/inputs/index.ts';
 import { type ClockEra, fnv1a, issuesWithRanges, shardOf } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
@@ -76,7 +76,7 @@ function gateway({ isTracing = false } = {}) {
     },
   });
   let offset = 0;
-  const decode = (list: readonly Message[]) => {
+  const decode = (list: readonly Message[], rules = new RuleHistory()) => {
     const messages = feedMessagesOf(
       list.map(({ topic, payload, receivedMs = NOW_MS, account = 'admin', eraTag }) => ({
         shard: topic.startsWith('mesh/') ? shardOf('home', topic.split('/')[3] as string) : fnv1a(topic) % 64,
@@ -90,7 +90,7 @@ function gateway({ isTracing = false } = {}) {
         payload: Buffer.from(payload),
       })),
     );
-    const fetched = { origin: 'b1', messages, eras: ERAS, shards, backlogEndMs: NOW_MS + 20_000 };
+    const fetched = { origin: 'b1', messages, eras: ERAS, rules, shards, backlogEndMs: NOW_MS + 20_000 };
     const { batch, eras, records, refusals } = decoder.decodeFetched(fetched, NOW_MS);
     const readings = batch.shapes.map((_, at) => ({ ...rowAt(batch, at), era: eras[at]?.tag }));
     for (const key of readings.flatMap((reading) => keyOf(reading) ?? [])) dedupIndex.take(key);
@@ -300,5 +300,15 @@ describe('plans', () => {
     };
     expect(fleet((nth) => `{"boot":"b${nth}","a":${nth}}`)).toBe(0);
     expect(fleet((nth) => `{"f${nth}":1}`)).toBe(50);
+  });
+});
+
+describe('a rule that is added at run time', () => {
+  it('applies to exactly the messages of its span, whatever plans exist', () => {
+    const rule = ruleSchema.parse({ topic: 'tele/a/#', format: 'refine', scale: { power: 10 } });
+    const rules = new RuleHistory([{ rule, from: 4_096 * 7, until: 4_096 * 11 }]);
+    const pair = ['a', 'b'].map((name) => ({ topic: `tele/${name}/SENSOR`, payload: '{"ENERGY":{"Power":2}}' }));
+    const { readings } = gateway().decode(Array(7).fill(pair).flat(), rules);
+    expect(readings.map(({ metrics }) => metrics['power'])).toEqual([2, 2, 2, 2, 2, 2, 20, 2, 20, 2, 2, 2, 2, 2]);
   });
 });

@@ -1,0 +1,150 @@
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import {
+  ADDED_RULES_MAX,
+  type AddedRule,
+  addedRuleSchema,
+  createInputRouter,
+  type InputRouter,
+  type InputsConfig,
+  RuleHistory,
+  type RuleSpan,
+  ruleSpansSchema,
+  UnreadTopics,
+  unreadTest,
+  withRules,
+} from '../../core/inputs/index.ts';
+import { type FeedResult, fnv1a, type InputsQuery } from '../../core/protocol/index.ts';
+import type { Clock, Timer } from '../../core/time/index.ts';
+import type { BrokerStore } from '../persistence/journal/index.ts';
+import { sequenceOf } from '../persistence/state/index.ts';
+
+export interface InputRulesOptions {
+  config: { id: string; site: string; inputs: InputsConfig };
+  store: BrokerStore;
+  clock: Clock;
+  permissionsOf: (user: InputsQuery['user']) => { mayRead(topic: string): boolean };
+}
+
+/** Spans of changed rules whose messages are still in the journal. At the limit the oldest is forgotten. */
+const ENDED_SPANS_MAX = ADDED_RULES_MAX;
+const RETRY_MS = 1_000;
+
+/**
+ * The rules in force at this broker, and the topics that none reads. Each added rule is a retained message in the reserved topic
+ * space, so brokers persist, replicate and back it up as they do accounts. One more holds this broker's spans.
+ */
+export class InputRules {
+  readonly unread: UnreadTopics;
+  /** Names the spans; empty without any. */
+  version = '';
+  spans: RuleSpan[] = [];
+  /** Called when a topic's route may have changed. */
+  readonly listeners: (() => void)[] = [];
+  readonly #options: InputRulesOptions;
+  readonly #prefix: string;
+  readonly #spansTopic: string;
+  #router!: InputRouter;
+  #isUnread!: (topic: string) => boolean;
+  #saved: Promise<unknown> = Promise.resolve();
+  #retry: Timer | undefined;
+  #isStopped = false;
+
+  constructor(options: InputRulesOptions) {
+    const { config, store, clock } = options;
+    this.#options = options;
+    this.#prefix = `lattice/v1/${config.site}/inputs/`;
+    this.#spansTopic = `lattice/v1/${config.site}/input-spans/${config.id}`;
+    this.unread = new UnreadTopics(clock, this.isUnread);
+    const [saved] = store.state.retained.matching(this.#spansTopic);
+    const spans = (saved && tryParseJson(saved.payload, ruleSpansSchema)) ?? [];
+    // After a restore or a lost journal, the spans are those of another journal.
+    const isStale = spans.some(({ from, until }) => (until ?? from) > this.#nextSequence());
+    this.#use(isStale ? [] : spans);
+    this.#update(isStale);
+    store.state.retained.onChange((_, added) => {
+      // Not at once: the store is in the middle of applying a record.
+      if (added?.topic.startsWith(this.#prefix)) queueMicrotask(() => this.#update());
+    });
+  }
+
+  readonly routeOf: InputRouter = (topic) => this.#router(topic);
+  readonly isUnread = (topic: string): boolean => this.#isUnread(topic);
+
+  /** Lists the rules and the user's topics, after any change is durable and in force. */
+  async answer({ user, sampled, change }: InputsQuery): Promise<FeedResult> {
+    if (change !== undefined) await this.#change(change);
+    const { topics, omitted } = this.unread.list(user.role === 'operator', sampled);
+    const permissions = this.#options.permissionsOf(user);
+    const visible = topics.filter(({ topic }) => permissions.mayRead(topic));
+    return { type: 'inputs', rules: this.#added(), topics: visible, omitted };
+  }
+
+  #added(): AddedRule[] {
+    const messages = [...this.#options.store.state.retained.matching(`${this.#prefix}+`)];
+    return messages.flatMap(({ payload }) => tryParseJson(payload, addedRuleSchema) ?? []);
+  }
+
+  async #change({ filter, added }: NonNullable<InputsQuery['change']>): Promise<void> {
+    const payload = added === undefined ? '' : JSON.stringify(addedRuleSchema.parse(added));
+    await this.#retain(this.#prefix + createHash('sha256').update(filter).digest('hex').slice(0, 32), payload);
+    this.#update();
+    await this.#saved;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#retry?.cancel();
+  }
+
+  #update(mustSave = false): void {
+    if (this.#isStopped) return;
+    const { store } = this.#options;
+    const rules = this.#added().map(({ rule }) => rule);
+    const open = this.spans.filter(({ until }) => until === undefined);
+    const ended = open.filter(({ rule }) => !rules.some((each) => isDeepStrictEqual(each, rule)));
+    const begun = rules.filter((each) => !open.some(({ rule }) => isDeepStrictEqual(each, rule)));
+    if (ended.length + begun.length === 0 && !mustSave) return;
+    // Messages that the old rules have routed take their places first. Later ones are durable only after the spans are.
+    store.beforeAppend();
+    store.flushDeferred();
+    const now = this.#nextSequence();
+    const oldest = sequenceOf({ position: store.log.firstPosition });
+    const past = [...this.spans, ...ended.map((span) => ({ ...span, until: now }))];
+    this.#use([
+      ...past.filter(({ until = 0 }) => until > oldest).slice(-ENDED_SPANS_MAX),
+      ...open.filter((span) => !ended.includes(span)),
+      ...begun.map((rule) => ({ rule, from: now })),
+    ]);
+    this.#save();
+  }
+
+  #use(spans: RuleSpan[]): void {
+    const config = withRules(this.#options.config.inputs, new RuleHistory(spans).latest);
+    this.spans = spans;
+    this.version = spans.length === 0 ? '' : fnv1a(JSON.stringify(spans)).toString(36);
+    this.#router = createInputRouter(config);
+    this.#isUnread = unreadTest(config);
+    this.unread.resetOmitted();
+    for (const listener of this.listeners) listener();
+  }
+
+  #save(): void {
+    this.#retry?.cancel();
+    this.#saved = this.#retain(this.#spansTopic, JSON.stringify(this.spans));
+    this.#saved.catch(() => {
+      if (!this.#isStopped) this.#retry = this.#options.clock.setTimer(RETRY_MS, () => this.#save());
+    });
+  }
+
+  #retain(topic: string, text: string): Promise<unknown> {
+    const { store, config } = this.#options;
+    const [payload, stampMs] = [Buffer.from(text), store.hlc.now()];
+    return store.commit({ kind: 'publish', topic, payload, qos: 1, retain: true, stampMs, origin: config.id });
+  }
+
+  #nextSequence(): number {
+    return sequenceOf({ position: this.#options.store.log.nextPosition });
+  }
+}

@@ -1,0 +1,132 @@
+import { z } from 'zod';
+import { LatticeError } from '../errors/index.ts';
+import { isObject, parsePairs } from '../protocol/index.ts';
+import { filterOf, withRules } from './added-rules.ts';
+import { type InputRule, type InputsConfig, ruleSchema } from './config.ts';
+import { tryParse } from './decoder.ts';
+import { compilePattern, patternFault, placeholdersOf } from './pattern.ts';
+import { createInputRouter } from './router.ts';
+import type { UnreadTopic } from './unread-topics.ts';
+
+export type RuleRequest = z.input<typeof ruleSchema>;
+
+export interface DraftContext {
+  config: InputsConfig;
+  /** By precedence. */
+  added: readonly InputRule[];
+  /** Recent topics without a decoder, the latest first. */
+  seen: readonly UnreadTopic[];
+  /** The fields that a device has from a decoder or from Lattice's own topics. */
+  fieldsOf: (device: string) => string[];
+}
+
+const RULE_CHARS_MAX = 4_096;
+/** A last level that says nothing about the quantity. */
+const GENERIC_LEVEL = /^(?:state|status|value|data|json|telemetry|sensors?|readings?)$/i;
+const LINE_PROTOCOL = /^[^\s,={["]+(?:,[^\s=]+=\S+)? [^\s=]+=\S/;
+
+const usage = (message: string): LatticeError => new LatticeError('USAGE', message);
+
+/** Completes a request with defaults from the rule that it replaces, or else from recent messages. Throws USAGE. */
+export function draftRule(request: RuleRequest, context: DraftContext): InputRule {
+  const fault = patternFault(request.topic);
+  if (fault !== undefined) throw usage(`The topic ${fault}.`);
+  const former = context.added.find(({ topic }) => filterOf(topic) === filterOf(request.topic));
+  const isDecoding = (format = former?.format): boolean => format !== 'ignore' && format !== 'refine';
+  const isKept = former && former.format !== 'ignore' && isDecoding(request.format) === isDecoding();
+  const parsed = ruleSchema.safeParse(isKept ? merged(former, request) : guessed(request, context));
+  if (!parsed.success) throw usage(`The rule is invalid: ${z.prettifyError(parsed.error).replace(/^✖ /, '')}`);
+  if (JSON.stringify(parsed.data).length <= RULE_CHARS_MAX) return parsed.data;
+  throw usage(`A rule may have ${RULE_CHARS_MAX} characters.`);
+}
+
+function merged(former: InputRule, request: RuleRequest): RuleRequest {
+  const keys = ['rename', 'scale', 'offset', 'units'] as const;
+  const tables = Object.fromEntries(keys.map((key) => [key, { ...former[key], ...request[key] }]));
+  const topic = placeholdersOf(request.topic).length > 0 ? request.topic : former.topic;
+  return { ...former, ...request, ...tables, topic };
+}
+
+function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftContext): RuleRequest {
+  const { topic, format, pick, rename, scale, offset, units } = request;
+  if (format === 'refine') return request;
+  // Topics that stand for the filter's, since a decoder's patterns cannot be compared with it.
+  const probes = ['x', 'SENSOR', 'x/SENSOR'].map((tail) => filterOf(topic).replaceAll('+', 'x').replace('#', tail));
+  const configured = config.rules.find((rule) => rule.format !== 'refine' && matches(rule, probes[0] as string));
+  if (configured) throw usage(`The rule for ${configured.topic} in the settings comes first; change it there.`);
+  if (format === 'ignore') return request;
+  const routeOf = createInputRouter(withRules(config, added));
+  const route = probes.map(routeOf).find((each) => each !== undefined);
+  const samples = seen.filter((each) => matches(request, each.topic));
+  const [latest] = samples;
+  const isFilter = /[+#{]/.test(topic);
+  if (format === undefined && route?.input === 'rule')
+    throw usage(`The rule for ${route.rule.topic} reads this topic. Change that rule, or add --format to override it.`);
+  if (format === undefined && route !== undefined) {
+    const hasOptions = [pick, rename, scale, offset, units].some((each) => each !== undefined);
+    if (hasOptions && !request.device && !request.metric) return { ...request, format: 'refine' };
+    throw usage(
+      `The decoder ${route.input} reads ${topic}. Refine its fields with --rename, --unit, --scale, --offset or --pick, or replace it with --format.`,
+    );
+  }
+  const rule = { ...request, format: format ?? formatOf(latest?.sample), topic: withCaptures(request) };
+  if (rule.device === undefined && !placeholdersOf(rule.topic).includes('device')) {
+    const accounts = [...new Set(samples.map(({ account }) => account).filter(Boolean))];
+    if (accounts.length !== 1) {
+      const seenBy = accounts.length === 0 ? 'No unread message was seen on' : `${accounts.join(', ')} publish on`;
+      throw usage(`${seenBy} ${topic}. Name the device with --device, or with {device} for a level of the topic.`);
+    }
+    rule.device = accounts[0];
+  }
+  const taken = fieldsOf(rule.device ?? '');
+  if (isFilter && format === undefined && topic.endsWith('#') && taken.length > 0)
+    throw usage(`${topic} may include topics that a decoder reads. Name one topic, or add --format to replace it.`);
+  if (isFilter || request.metric !== undefined || (rule.format !== 'json' && rule.format !== 'value')) return rule;
+  const siblings = seen.filter((each) => each.account === latest?.account && each.topic !== topic);
+  const metrics = added.filter(({ device }) => device === rule.device).map(({ metric = '' }) => metric);
+  const metric = metricFor(rule, siblings, [...metrics, ...taken, ...(taken.length > 0 ? [''] : [])]);
+  return metric === '' ? rule : { ...rule, metric };
+}
+
+function matches({ topic: pattern }: Pick<RuleRequest, 'topic'>, topic: string): boolean {
+  return compilePattern(pattern).test(topic);
+}
+
+/** Each `+` becomes a capture, so that its topics stay apart. The first names the device, unless something else does. */
+function withCaptures({ topic, device }: RuleRequest): string {
+  const levels = topic.split('/');
+  const deviceAt = device === undefined && !topic.includes('{device}') ? levels.indexOf('+') : -1;
+  return levels
+    .map((level, at) => (at === deviceAt ? '{device}' : level === '+' ? `{level${at + 1}}` : level))
+    .join('/');
+}
+
+function formatOf(sample = '{'): InputRule['format'] {
+  if (sample.includes('\ufffd')) throw usage('The payload is not UTF-8 text, so no rule can read it.');
+  if (LINE_PROTOCOL.test(sample)) return 'line-protocol';
+  const json = tryParse(Buffer.from(sample));
+  if (Array.isArray(json) && json.some((each) => isObject(each) && ('n' in each || 'bn' in each) && 'v' in each))
+    return 'senml';
+  return hasFields(sample) ? 'json' : 'value';
+}
+
+/** The sample may be cut short. */
+function hasFields(sample: string): boolean {
+  return /^\s*[{[]/.test(sample) || parsePairs(sample.trim()) !== undefined;
+}
+
+/** The fewest last levels of the topic that keep its fields apart from the device's others. A JSON object may need none. */
+function metricFor(rule: RuleRequest, siblings: readonly UnreadTopic[], taken: readonly string[]): string {
+  const nameOf = (topic: string, count: number): string => {
+    const levels = topic.split('/').filter((level) => level !== '');
+    if (count < levels.length && GENERIC_LEVEL.test(levels.at(-1) as string)) levels.pop();
+    return levels.slice(levels.length - count).join('.');
+  };
+  const rivals = siblings.filter(({ sample = '' }) => hasFields(sample) === (rule.format === 'json'));
+  const { length } = rule.topic.split('/').filter((level) => level !== '');
+  for (let count = rule.format === 'json' ? 0 : 1; count < length; count++) {
+    const name = nameOf(rule.topic, count);
+    if (!taken.includes(name) && !rivals.some(({ topic }) => nameOf(topic, count) === name)) return name;
+  }
+  return nameOf(rule.topic, length);
+}

@@ -1,0 +1,51 @@
+import { convertUnit, type FieldRole, metricOf, type Observation } from '../protocol/index.ts';
+import type { InputRule, InputsConfig } from './config.ts';
+import { leavesOf } from './fields.ts';
+import { compilePattern } from './pattern.ts';
+import { own, transform } from './rule.ts';
+
+const table = <T>(): Record<string, T> => Object.create(null);
+
+/** Finds the first rule of the format `refine` for a topic. */
+export function refinementFinder({ rules }: InputsConfig): (topic: string) => InputRule | undefined {
+  const refinements = rules.filter(({ format }) => format === 'refine');
+  const patterns = refinements.map(({ topic }) => compilePattern(topic));
+  return (topic) => refinements.find((_, at) => patterns[at]?.test(topic));
+}
+
+/**
+ * Applies a rule of the format `refine` to a decoder's result. Its options address the fields under the names, and in the units,
+ * in which they would be stored; only `units` replaces the unit that the decoder assumed.
+ */
+export function refine(rule: InputRule, observation: Observation): Observation {
+  const { values = {}, units = {}, roles = {}, textNames = [], labels = {} } = observation;
+  const issues = [...(observation.issues ?? [])];
+  const result = {
+    values: table<unknown>(),
+    units: table<string>(),
+    roles: table<FieldRole>(),
+    labels: table<string>(),
+  };
+  const texts: string[] = [];
+  const targets = Object.values(rule.rename);
+  for (const { source, value } of leavesOf(values)) {
+    const sent = own(units, source);
+    const isConverted = sent !== undefined && typeof value === 'number' && own(rule.units, source) === undefined;
+    const converted = isConverted ? convertUnit(source, value, sent) : undefined;
+    const unit = converted === undefined ? (sent ?? metricOf(source)?.symbol) : metricOf(source)?.symbol;
+    const [field] = transform(rule, '', { source, value: converted ?? value, unit }, issues);
+    if (field === undefined) continue;
+    const wanted = field.name ?? source;
+    // A name that the rule gives to another field is that field's, also in a message without it.
+    let name = targets.includes(source) && own(rule.rename, source) === undefined ? `${source}~2` : wanted;
+    for (let copy = 2; name in result.values; copy++) name = `${wanted}~${copy}`;
+    const [role, label] = [own(roles, source), own(labels, source)];
+    result.values[name] = field.value;
+    if (field.unit) result.units[name] = field.unit;
+    if (role !== undefined) result.roles[name] = role;
+    if (label !== undefined) result.labels[name] = label;
+    if (textNames.includes(source)) texts.push(name);
+  }
+  // As a rule's result it gets no plan, which devices with the same fields and no rule would share.
+  return { ...observation, ...result, textNames: texts, issues, input: 'rule' };
+}

@@ -1,0 +1,137 @@
+import { z } from 'zod';
+import { getOrCreate } from '../collections/index.ts';
+import { filterMatches, MESH_ROOT } from '../protocol/index.ts';
+import type { Clock } from '../time/index.ts';
+import type { InputsConfig } from './config.ts';
+import { createInputRouter } from './router.ts';
+
+export const UNREAD_LIMITS = {
+  topicsPerAccountMax: 32,
+  topicsMax: 512,
+  /** Enough of a payload to preview a rule. */
+  sampleBytesMax: 4_096,
+  /** In a listing. */
+  sampleCharsMax: 120,
+  ageMsMax: 24 * 3_600_000,
+} as const;
+/** A busy topic's sample is copied, and a full table swept, at most this often. */
+const REFRESH_MS = 1_000;
+const ALWAYS_SAMPLED = 16;
+
+/** What supported firmware sends besides readings: commands and their results, logs, discovery and bridge topics. */
+const CHATTER = [
+  /^\$|^(?:cmnd|tasmota\/discovery|zigbee2mqtt\/bridge|esphome\/(?:discover|ping)|spBv1\.0|homie|home\/(?:internal|presence))(?:\/|$)/,
+  /^homeassistant\/(?:status|.+\/config)$/,
+  /^(?:[^/]+\/)?(?:stat|tele)\/(?:.+\/)?(?:RESULT|INFO\d|STATUS\d*|LOGGING|UPTIME|UPGRADE|MARGINS)$/,
+  /^[^/]+\/cmnd\/|^zigbee2mqtt\/.+\/[sg]et\/|^shellies\/[^/]+\/(?:status\/|.*(?:settings|mute|start_self_test)$)/,
+  /^[^/]+\/(?:status\/(?:ble|cloud|mqtt|ws|eth|knx|matter|bthome|\w+_ui)|(?:event|update|text|date|time|datetime)\/[^/]+\/state)$/,
+  /^rtl_433\/(?:[^/]+\/)?(?:availability|states)$/,
+  /^v3\/[^/]+\/devices\/|^application\/[^/]+\/device\//,
+  /^[^/]+\/[^/]+\/(?:\w+toMQTT|commands\/MQTTto\w+)(?:\/|$)|^home\/[^/]+\/version$/,
+  /\/(?:set|get|command|rpc|debug|announce)$|\/command\/[^/]+$/,
+];
+
+export const isChatter = (topic: string): boolean => CHATTER.some((pattern) => pattern.test(topic));
+
+/** Whether nothing reads a topic, and that is not on purpose: by an `ignore` rule, a disabled decoder, or as known chatter. */
+export function unreadTest(config: InputsConfig): (topic: string) => boolean {
+  const rules = config.rules.map((rule) => (rule.format === 'ignore' ? { ...rule, format: 'json' as const } : rule));
+  const routeOf = createInputRouter({ ...config, disabled: [], rules });
+  const aliases = Object.entries(config.aliases);
+  return (topic) => {
+    if (topic.startsWith(`${MESH_ROOT}/`) || routeOf(topic) !== undefined) return false;
+    const [custom, base] = aliases.find(([prefix]) => topic.startsWith(`${prefix}/`)) ?? ['', ''];
+    return !isChatter(base + topic.slice(custom.length));
+  };
+}
+
+export const unreadTopicSchema = z.object({
+  topic: z.string(),
+  account: z.string(),
+  count: z.int().describe('Messages since the broker started.'),
+  lastMs: z.number(),
+  sample: z.string().optional().describe('The start of a recent payload. For operators only.'),
+});
+export type UnreadTopic = z.infer<typeof unreadTopicSchema>;
+
+interface Entry {
+  count: number;
+  lastMs: number;
+  sampledMs: number;
+  sample: string;
+}
+
+/** Counts messages that nothing reads, in memory. At a limit, those on further topics are only counted in `omitted`. */
+export class UnreadTopics {
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #isUnread: (topic: string) => boolean;
+  readonly #byAccount = new Map<string, Map<string, Entry>>();
+  #size = 0;
+  #sweptMs = Number.NEGATIVE_INFINITY;
+  #omitted = { count: 0, lastMs: 0 };
+
+  constructor(clock: Pick<Clock, 'wallMs'>, isUnread: (topic: string) => boolean) {
+    this.#clock = clock;
+    this.#isUnread = isUnread;
+  }
+
+  /** The payload is at [start, end). */
+  note(account: string, topic: string, bytes: Buffer, start = 0, end = bytes.length): void {
+    if (start === end) return;
+    const nowMs = this.#clock.wallMs();
+    const entry = this.#byAccount.get(account)?.get(topic) ?? this.#add(account, topic, nowMs);
+    const counter = entry ?? this.#omitted;
+    counter.count++;
+    counter.lastMs = nowMs;
+    if (entry === undefined || (entry.count > ALWAYS_SAMPLED && Math.abs(nowMs - entry.sampledMs) < REFRESH_MS)) return;
+    entry.sampledMs = nowMs;
+    entry.sample = bytes.toString('utf8', start, Math.min(end, start + UNREAD_LIMITS.sampleBytesMax));
+  }
+
+  /**
+   * Samples are short, except on the topics that match `sampled`. A topic that has got a rule stays until its room is needed, so
+   * that a change of the rule has a sample too.
+   */
+  list(hasSamples: boolean, sampled?: string): { topics: UnreadTopic[]; omitted: number } {
+    const sinceMs = this.#clock.wallMs() - UNREAD_LIMITS.ageMsMax;
+    const topics = [...this.#byAccount].flatMap(([account, entries]) =>
+      [...entries].map(([topic, { count, lastMs, sample }]) => {
+        const isWhole = sampled !== undefined && filterMatches(sampled, topic);
+        const shown = hasSamples && { sample: isWhole ? sample : sample.slice(0, UNREAD_LIMITS.sampleCharsMax) };
+        return { topic, account, count, lastMs: Math.floor(lastMs), ...shown };
+      }),
+    );
+    const omitted = this.#omitted.lastMs > sinceMs ? this.#omitted.count : 0;
+    return { topics: topics.filter(({ lastMs }) => lastMs > sinceMs), omitted };
+  }
+
+  /** Call when the rules have changed. */
+  resetOmitted(): void {
+    this.#omitted.count = 0;
+    this.#sweptMs = Number.NEGATIVE_INFINITY;
+  }
+
+  #add(account: string, topic: string, nowMs: number): Entry | undefined {
+    if (this.#isFull(account) && Math.abs(nowMs - this.#sweptMs) >= REFRESH_MS) this.#sweep(nowMs);
+    if (this.#isFull(account)) return undefined;
+    const entry = { count: 0, lastMs: nowMs, sampledMs: nowMs, sample: '' };
+    getOrCreate(this.#byAccount, account, () => new Map<string, Entry>()).set(topic, entry);
+    this.#size++;
+    return entry;
+  }
+
+  #isFull(account: string): boolean {
+    const { topicsMax, topicsPerAccountMax } = UNREAD_LIMITS;
+    return this.#size >= topicsMax || (this.#byAccount.get(account)?.size ?? 0) >= topicsPerAccountMax;
+  }
+
+  #sweep(nowMs: number): void {
+    this.#sweptMs = nowMs;
+    for (const [account, entries] of this.#byAccount) {
+      for (const [topic, { lastMs }] of entries) {
+        if ((nowMs - lastMs > UNREAD_LIMITS.ageMsMax || !this.#isUnread(topic)) && entries.delete(topic)) this.#size--;
+      }
+      if (entries.size === 0) this.#byAccount.delete(account);
+    }
+  }
+}
