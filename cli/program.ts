@@ -22,6 +22,7 @@ import { addFleetCommands } from './commands/fleet/command.ts';
 import { addGapCommands } from './commands/gap/command.ts';
 import { addGatewayCommands } from './commands/gateway/command.ts';
 import { addGrafanaCommands } from './commands/grafana/command.ts';
+import { addInputCommands } from './commands/input/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
 import { addKeyCommands } from './commands/key/command.ts';
 import { addKvCommands } from './commands/kv/command.ts';
@@ -76,6 +77,7 @@ export function createProgram(entry: string): Command {
   addServeCommand(program);
   addStatusCommand(program);
   addDeviceCommands(program, entered);
+  addInputCommands(program);
   addAlertCommands(program);
   addSubCommand(program);
   addPubCommand(program);

@@ -6,7 +6,7 @@ import { Authenticator, derivedPassword } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { codeOf, ERROR_CODES, messageOf } from '../core/errors/index.ts';
 import { damageProblems, makePrivateDirectory } from '../core/files/index.ts';
-import { createInputs } from '../core/inputs/index.ts';
+import { explainMessage, withRules } from '../core/inputs/index.ts';
 import { hostPort, tlsUrl } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import {
@@ -26,8 +26,9 @@ import {
 import { delay, repeat, type TimeDoubt, type Timer } from '../core/time/index.ts';
 import { secureApp, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
+import { SiteInputs } from './admin/index.ts';
 import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
-import { adminRoutes, createApi, decodeRoutes, deviceRoutes, storeRoutes } from './api/index.ts';
+import { adminRoutes, createApi, decodeRoutes, deviceRoutes, inputRoutes, storeRoutes } from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
@@ -45,8 +46,10 @@ import {
   bufferDirectoryOf,
   checkGatewayFormats,
   createAlerts,
+  createInputParts,
   FleetParts,
   type GatewayDeps,
+  type InputParts,
   progressFileOf,
   Readings,
   ShardParts,
@@ -99,6 +102,7 @@ class Gateway {
   readonly #site: SiteParts;
   readonly #fleet: FleetParts;
   readonly #declarations: SharedStore;
+  readonly #inputs: InputParts;
   readonly #readings: Readings;
   readonly #client: MeshClient;
   readonly #feedClient: FeedClient;
@@ -160,6 +164,12 @@ class Gateway {
       () => this.#client.localFeed,
     );
     this.#declarations = new SharedStore(this.#site.meshClock);
+    this.#inputs = createInputParts(
+      config.inputs,
+      this.#declarations,
+      this.#site.meshClock,
+      () => this.#readings.intake.addedRules,
+    );
     this.#readings = new Readings({
       config,
       deps,
@@ -180,7 +190,7 @@ class Gateway {
         return localFeed === undefined || localFeed.hasSubscribers(topic) || localFeed.hasRetained(topic);
       },
       devices: this.#fleet,
-      inputs: createInputs(config.inputs, this.#declarations),
+      inputs: this.#inputs.decode,
       declarations: this.#declarations,
       feedClient: this.#feedClient,
       owns: (shard) => this.#owns(shard),
@@ -304,6 +314,7 @@ class Gateway {
         this.#shards?.service.roles.entries.map(({ owner }) => owner) ??
         Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, this.#config.members)[0] ?? ''),
       lastSeenMs: (site, device) => this.#fleet.device(site, device, registry.get(site, device))?.lastSeenMs,
+      unread: this.#inputs.unread,
     });
     const api = createApi({
       trace: this.#inspector,
@@ -355,7 +366,13 @@ class Gateway {
     adminRoutes(api, admin);
     storeRoutes(api, this.#config, this.#deps.clock);
     deviceRoutes(api, admin, (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined);
-    decodeRoutes(api, inputs, decodeOptionsOf(this.#config), this.#site.meshClock);
+    inputRoutes(api, this.#siteInputs(this.#inspector), admin);
+    decodeRoutes(
+      api,
+      () => withRules(inputs, this.#readings.intake.addedRules),
+      decodeOptionsOf(this.#config),
+      this.#site.meshClock,
+    );
     secureApp(api, tls, this.#deps.log);
     try {
       const url = await api.listen(http);
@@ -363,6 +380,30 @@ class Gateway {
     } catch (error) {
       throw listenError(error, http.host, http.port);
     }
+  }
+
+  #siteInputs(inspector: SiteInspector): SiteInputs {
+    const { site, inputs: config } = this.#config;
+    const clock = this.#site.meshClock;
+    return new SiteInputs({
+      config,
+      clock,
+      feed: this.#feedClient,
+      unreadAtGateways: (sampled) => inspector.unread(sampled),
+      fieldsOf: (name) => {
+        const device = this.#fleet.device(site, name, this.#readings.registry.get(site, name));
+        return device?.input === 'rule' ? [] : Object.keys(device?.metrics ?? {});
+      },
+      explain: (message, addedRules) =>
+        explainMessage(
+          { ...message, addedRules, receivedMs: Math.round(clock.wallMs()), isTrial: true },
+          {
+            ...decodeOptionsOf(this.#config),
+            inputs: this.#inputs.decode,
+            inputsConfig: withRules(config, addedRules),
+          },
+        ),
+    });
   }
 
   #take(topic: string, payload: Uint8Array): Promise<void> | undefined {

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { loadConfig, parseConfig } from '../../core/config/index.ts';
-import type { InputsConfig } from '../../core/inputs/index.ts';
-import { createInputs } from '../../core/inputs/index.ts';
+import { createInputs, type InputRule, type InputsConfig, withRules } from '../../core/inputs/index.ts';
 import { readSettings, SITE } from '../../core/local-mesh/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { gatewayConfigSchema } from '../../gateway/config.ts';
@@ -12,9 +11,14 @@ const schema = gatewayConfigSchema
   .loose();
 
 /** How gateways decode messages, by their configuration file or else the data folder's settings. Throws CONFIG_INVALID. */
-export function siteDecoding(dataDir: string, configFile?: string): DecodeOptions & { inputsConfig: InputsConfig } {
+export function siteDecoding(
+  dataDir: string,
+  configFile?: string,
+  added: InputRule[] = [],
+): DecodeOptions & { inputsConfig: InputsConfig } {
   const config = configFile === undefined ? configOf(dataDir) : loadConfig(configFile, schema);
-  return { ...decodeOptionsOf(config), inputs: createInputs(config.inputs), inputsConfig: config.inputs };
+  const inputsConfig = withRules(config.inputs, added);
+  return { ...decodeOptionsOf(config), inputs: createInputs(inputsConfig), inputsConfig };
 }
 
 function configOf(dataDir: string): ReturnType<typeof schema.parse> {

@@ -24,8 +24,10 @@ export { ruleOptions } from './rule-text.ts';
 export {
   isChatter,
   UNREAD_LIMITS,
+  type UnreadList,
   type UnreadTopic,
   UnreadTopics,
+  unreadListSchema,
   unreadTest,
   unreadTopicSchema,
 } from './unread-topics.ts';

@@ -14,7 +14,8 @@ export const UNREAD_LIMITS = {
   sampleCharsMax: 120,
   ageMsMax: 24 * 3_600_000,
 } as const;
-/** A busy topic's sample is copied, and a full table swept, at most this often. */
+const SWEEP_MS = 10_000;
+/** After its first messages, a topic's sample is copied at most this often. */
 const REFRESH_MS = 1_000;
 const ALWAYS_SAMPLED = 16;
 
@@ -54,6 +55,11 @@ export const unreadTopicSchema = z.object({
 });
 export type UnreadTopic = z.infer<typeof unreadTopicSchema>;
 
+export const unreadListSchema = z.object({ topics: z.array(unreadTopicSchema), omitted: z.int() });
+export type UnreadList = z.infer<typeof unreadListSchema>;
+
+type Test = (topic: string, account: string, sample: string) => boolean;
+
 interface Entry {
   count: number;
   lastMs: number;
@@ -65,12 +71,14 @@ interface Entry {
 export class UnreadTopics {
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #isUnread: (topic: string) => boolean;
+  readonly #isObsolete: Test;
   readonly #byAccount = new Map<string, Map<string, Entry>>();
   #size = 0;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #omitted = { count: 0, lastMs: 0 };
 
-  constructor(clock: Pick<Clock, 'wallMs'>, isUnread: (topic: string) => boolean) {
+  constructor(clock: Pick<Clock, 'wallMs'>, isUnread: (topic: string) => boolean, isObsolete: Test = () => false) {
+    this.#isObsolete = isObsolete;
     this.#clock = clock;
     this.#isUnread = isUnread;
   }
@@ -92,8 +100,9 @@ export class UnreadTopics {
    * Samples are short, except on the topics that match `sampled`. A topic that has got a rule stays until its room is needed, so
    * that a change of the rule has a sample too.
    */
-  list(hasSamples: boolean, sampled?: string): { topics: UnreadTopic[]; omitted: number } {
-    const sinceMs = this.#clock.wallMs() - UNREAD_LIMITS.ageMsMax;
+  list(hasSamples: boolean, sampled?: string): UnreadList {
+    const nowMs = this.#clock.wallMs();
+    this.#sweep(nowMs, false);
     const topics = [...this.#byAccount].flatMap(([account, entries]) =>
       [...entries].map(([topic, { count, lastMs, sample }]) => {
         const isWhole = sampled !== undefined && filterMatches(sampled, topic);
@@ -101,8 +110,8 @@ export class UnreadTopics {
         return { topic, account, count, lastMs: Math.floor(lastMs), ...shown };
       }),
     );
-    const omitted = this.#omitted.lastMs > sinceMs ? this.#omitted.count : 0;
-    return { topics: topics.filter(({ lastMs }) => lastMs > sinceMs), omitted };
+    const omitted = nowMs - this.#omitted.lastMs > UNREAD_LIMITS.ageMsMax ? 0 : this.#omitted.count;
+    return { topics, omitted };
   }
 
   /** Call when the rules have changed. */
@@ -112,7 +121,7 @@ export class UnreadTopics {
   }
 
   #add(account: string, topic: string, nowMs: number): Entry | undefined {
-    if (this.#isFull(account) && Math.abs(nowMs - this.#sweptMs) >= REFRESH_MS) this.#sweep(nowMs);
+    if (this.#isFull(account) && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep(nowMs, true);
     if (this.#isFull(account)) return undefined;
     const entry = { count: 0, lastMs: nowMs, sampledMs: nowMs, sample: '' };
     getOrCreate(this.#byAccount, account, () => new Map<string, Entry>()).set(topic, entry);
@@ -125,11 +134,12 @@ export class UnreadTopics {
     return this.#size >= topicsMax || (this.#byAccount.get(account)?.size ?? 0) >= topicsPerAccountMax;
   }
 
-  #sweep(nowMs: number): void {
-    this.#sweptMs = nowMs;
+  #sweep(nowMs: number, needsRoom: boolean): void {
+    if (needsRoom) this.#sweptMs = nowMs;
     for (const [account, entries] of this.#byAccount) {
-      for (const [topic, { lastMs }] of entries) {
-        if ((nowMs - lastMs > UNREAD_LIMITS.ageMsMax || !this.#isUnread(topic)) && entries.delete(topic)) this.#size--;
+      for (const [topic, { lastMs, sample }] of entries) {
+        const isGone = nowMs - lastMs > UNREAD_LIMITS.ageMsMax || this.#isObsolete(topic, account, sample);
+        if ((isGone || (needsRoom && !this.#isUnread(topic))) && entries.delete(topic)) this.#size--;
       }
       if (entries.size === 0) this.#byAccount.delete(account);
     }

@@ -4,11 +4,12 @@ import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
 import { GATEWAY } from './gateway.ts';
+import { INPUTS } from './inputs.ts';
 import { SITE } from './site.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 
 // Commands import the file of their area instead, so that they do not build every schema.
-const AREAS = [GATEWAY, DEVICES, SHADOWS, FLEET, DELIVERY, ALERTS, ARTIFACTS, ROLLOUTS, SITE];
+const AREAS = [GATEWAY, DEVICES, INPUTS, SHADOWS, FLEET, DELIVERY, ALERTS, ARTIFACTS, ROLLOUTS, SITE];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
 
 /** Whether the console may forward a request. Gateways check again, so a compromised console gains nothing. */

@@ -6,6 +6,7 @@ export { kindGrants } from './device-kinds.ts';
 export { changeLabel, readLabels } from './device-labels.ts';
 export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
+export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
 export { localSiteKeys, releaseFor, type SiteKeys } from './site-keys.ts';
 export { type SnapshotRecord, snapshotRecordSchema, snapshotSite } from './snapshot.ts';

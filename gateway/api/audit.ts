@@ -37,3 +37,17 @@ export async function enterRequest(parts: AuditParts, request: FastifyRequest, d
     await auditedTransaction(log, { act: `${act}.failed`, details: { ...failure, ...who } }).catch(() => {});
   };
 }
+
+/** Enters the request's event, carries out `action`, and enters its failure if it fails. */
+export async function auditedRequest<T>(
+  parts: AuditParts,
+  request: FastifyRequest,
+  details: Act['details'],
+  action: () => Promise<T>,
+): Promise<T> {
+  const enterFailure = await enterRequest(parts, request, details);
+  return action().catch(async (error: unknown) => {
+    await enterFailure?.(error);
+    throw error;
+  });
+}

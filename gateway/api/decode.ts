@@ -7,11 +7,12 @@ import { router } from './router.ts';
 
 export function decodeRoutes(
   app: FastifyInstance,
-  inputsConfig: InputsConfig,
+  currentConfig: () => InputsConfig,
   options: DecodeOptions,
   clock: Clock,
 ): void {
   router(app)(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
+    const inputsConfig = currentConfig();
     const payload = Buffer.from(payloadBase64, 'base64');
     const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()) };
     // Fresh decoders, since they remember what messages declare.

@@ -9,7 +9,7 @@ import { DEVICES } from '../../core/operations/devices.ts';
 import { callThroughBroker, changeLabel, deviceSettings, editDevices, kindGrants, readLabels } from '../admin/index.ts';
 import type { AdminApi } from './admin.ts';
 import { adminAccess } from './admin-access.ts';
-import { actorOf, auditLogOf, enterRequest } from './audit.ts';
+import { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 import { router } from './router.ts';
 
 /** Adds, rotates, removes, labels and calls the site's devices, by the same code as `lattice device`. */
@@ -29,13 +29,8 @@ export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (devic
   };
   const auditOf =
     (request: FastifyRequest, more?: object): Audit =>
-    async (details, action) => {
-      const enterFailure = await enterRequest(api, request, { ...details, ...more });
-      return action().catch(async (error: unknown) => {
-        await enterFailure?.(error);
-        throw error;
-      });
-    };
+    (details, action) =>
+      auditedRequest(api, request, { ...details, ...more }, action);
   const credentials = (device: string, issue: number, kind: Convention | undefined): object => {
     const password = issuedPassword(siteKey, device, issue);
     const { connection, setup, publishCommand } = deviceSettings(describe(), { device, password, kind });

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
-import { createInputRouter } from '../../core/inputs/index.ts';
+import { createInputRouter, forAddedRules } from '../../core/inputs/index.ts';
 import {
   type DeliveryGap,
   type DeliveryStatus,
@@ -145,10 +145,11 @@ export class Readings {
       publish: (topic, payload) => publish(topic, payload, false),
       onLetter: (site) => devices.gatherer?.add(site, 'deadletters'),
     });
+    const routerFor = forAddedRules(config.inputs, createInputRouter);
     this.watch = new PipelineWatch({
       gateway: config.id,
       clock: meshClock,
-      matcher: new DeviceMatcher(config.site, createInputRouter(config.inputs)),
+      matcher: new DeviceMatcher(config.site, (topic) => routerFor(this.intake.addedRules)(topic)),
       storesOf: (record) => this.replicator.storesOf(record),
       stores: () => this.replicator.status(),
       bufferFault: () => (this.fault ? { code: codeOf(this.fault), detail: messageOf(this.fault) } : undefined),

@@ -8,6 +8,7 @@ import {
   explainMessage,
 } from '../../../core/inputs/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { addedRules } from '../../clients/inputs.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
 export interface DecodeCommandOptions {
@@ -23,12 +24,13 @@ export async function decode(topic: string, text: string, options: DecodeCommand
   // The built-in operator is in no settings file.
   const account = options.account === 'operator' ? '' : (options.account ?? '');
   const message = { topic, payload, account, receivedMs: Math.round(systemClock.wallMs()) };
-  const result = explainMessage(message, siteDecoding(options.data, options.config));
-  process.stdout.write(`${options.json ? JSON.stringify(result) : textOf(result)}\n`);
+  const added = options.config === undefined ? await addedRules(options.data).catch(() => []) : [];
+  const result = explainMessage(message, siteDecoding(options.data, options.config, added));
+  process.stdout.write(`${options.json ? JSON.stringify(result) : explanationText(result)}\n`);
   return result.outcome === 'accepted' ? EXIT.ok : EXIT.failed;
 }
 
-function textOf({ input, reason, error, devices }: Explanation): string {
+export function explanationText({ input, reason, error, devices }: Explanation): string {
   if (reason !== undefined) return `Ignored. ${reason}`;
   return error ? rejection(error) : devices.map((device) => deviceText(device, input)).join('\n\n');
 }

@@ -6,7 +6,9 @@ import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
 import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
+import { inputsIfKnown } from '../../clients/inputs.ts';
 import { queryStore } from '../../clients/store-query.ts';
+import { unreadTable } from '../../views/unread-topics.ts';
 import { withLabels } from './labels.ts';
 
 interface Device extends LiveDevice, DeviceLabel {
@@ -48,7 +50,10 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
     for (const [headings, rows] of detailsOf(device)) {
       if (rows.length > 0) sections.push(table(headings, rows));
     }
-    return { json: device, text: sections.join('\n\n') };
+    const all = (await inputsIfKnown(admin.endpoints))?.unread ?? [];
+    const unread = all.filter(({ account }) => account === device.device);
+    sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
+    return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
   });
 }
 

@@ -21,6 +21,7 @@ import {
 import type { Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { inputsIfKnown } from '../../clients/inputs.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { refusedQueries } from '../../clients/refused-queries.ts';
 import { storeDamage } from '../../clients/store-damage.ts';
@@ -35,6 +36,7 @@ import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
 import { repairLines, storesTable } from '../../views/stores-table.ts';
 import { clockLines } from '../../views/time-table.ts';
+import { type Unread, unreadLines } from '../../views/unread-topics.ts';
 import { findingsOf } from './findings.ts';
 import { acknowledgedStoreGap } from './store-gap.ts';
 
@@ -68,6 +70,8 @@ export interface MeshStatus {
   storeProblems?: string[];
   /** Queries that a limit of the embedded stores ended, since these started. Absent if none. */
   queriesRefused?: number;
+  /** Devices' topics that nothing reads. Absent if there are none. They do not affect `closed`. */
+  inputs?: Unread;
   /** Why the store did not answer. */
   storeError?: string | undefined;
   /** Whether every reading sent is accounted for: nothing missing, and everybody answered. */
@@ -96,6 +100,9 @@ export async function status(options: { data: string; json: boolean }): Promise<
 export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const endpoints = loadEndpoints(dataDir);
   const parts = await meshStatus(endpoints, systemClock);
+  const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
+  const { unread = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
+  if (unread.length + omitted > 0) parts.inputs = { unread, omitted };
   const { pid: _pid, ...store } = endpoints.store;
   if (store.driver !== undefined) parts.externalStore = store;
   if (store.driver === 'line-protocol') return parts;
@@ -289,6 +296,7 @@ export function statusText(mesh: MeshStatus): string {
       ? [`Store    refused ${count(mesh.queriesRefused)} queries at a memory, row or time limit`]
       : []),
     ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
+    ...(mesh.inputs ? unreadLines(mesh.inputs) : []),
     ...alertLines(mesh.gateways),
     ...verdictLines(mesh),
   ].join('\n');

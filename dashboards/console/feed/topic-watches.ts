@@ -3,8 +3,15 @@ import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
 import { viewerClientId } from '../../../core/auth/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { createInputRouter, type InputRouter, inputNameOf, inputsSchema } from '../../../core/inputs/index.ts';
+import {
+  createInputRouter,
+  type InputRouter,
+  inputNameOf,
+  inputsSchema,
+  withRules,
+} from '../../../core/inputs/index.ts';
 import { connectBroker } from '../../../core/net/mqtt/index.ts';
+import { INPUTS } from '../../../core/operations/inputs.ts';
 import { parseMeshTopic } from '../../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
@@ -19,7 +26,7 @@ const IDLE_MS = 10_000;
 /** A watch that exceeds either budget disconnects for the rest of the window. */
 const BUDGET = { windowMs: 5_000, messages: 5_000, bytes: 8 * 1024 * 1024 };
 const RECONNECT_MS = 1_000;
-const SETTINGS_MS = 30_000;
+const SETTINGS_MS = 5_000;
 
 const siteSchema = z.object({ settings: z.object({ inputs: inputsSchema }) });
 
@@ -106,7 +113,9 @@ export class TopicWatches {
     if (clock.monotonicMs() - this.#settingsMs < (this.#router ? SETTINGS_MS : RECONNECT_MS)) return;
     this.#settingsMs = clock.monotonicMs();
     const site = siteSchema.safeParse(await gateways.read('/v1/admin/site').catch(() => undefined)).data;
-    if (site !== undefined) this.#router = createInputRouter(site.settings.inputs);
+    const view = INPUTS.list.response.safeParse(await gateways.read(INPUTS.list.path).catch(() => undefined)).data;
+    const added = view?.rules.map(({ rule }) => rule) ?? [];
+    if (site !== undefined) this.#router = createInputRouter(withRules(site.settings.inputs, added));
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { type UnreadList, unreadListSchema } from '../../../core/inputs/index.ts';
 import {
   type BrokerFindings,
   type DeviceRejections,
@@ -31,11 +32,13 @@ export interface SiteInspectorOptions {
   /** The owner of each shard. */
   owners: () => string[];
   lastSeenMs: (site: string, device: string) => number | undefined;
+  unread: (sampled: string | undefined) => UnreadList;
 }
 
 const BROKER_TIMEOUT_MS = 2_000;
 const GATEWAY_TIMEOUT_MS = 2 * BROKER_TIMEOUT_MS + 500;
 const ARM = defineMethod({ name: 'trace.arm', request: inquirySchema, reply: z.null() });
+const UNREAD = defineMethod({ name: 'inputs.unread', request: z.string().nullable(), reply: unreadListSchema });
 const INSPECT = defineMethod({ name: 'trace.inspect', request: inquirySchema, reply: findingsSchema });
 
 /**
@@ -59,6 +62,7 @@ export class SiteInspector {
     const limits = { answerAgeMsMax: GATEWAY_TIMEOUT_MS };
     this.#rpc = agreement && new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
     this.#rpc?.handle(INSPECT, (inquiry) => this.#findings(inquiry));
+    this.#rpc?.handle(UNREAD, async (sampled) => options.unread(sampled ?? undefined));
     this.#rpc?.handle(ARM, async (inquiry) => {
       watch.inspect(inquiry);
       return null;
@@ -81,6 +85,13 @@ export class SiteInspector {
       lastSeenMs: lastSeenMs(inquiry.site, inquiry.device),
       ...mergeRejections(all, this.#members),
     };
+  }
+
+  /** The unread topics that each reachable gateway knows. */
+  async unread(sampled: string | undefined): Promise<UnreadList[]> {
+    const limit = { deadlineMs: BROKER_TIMEOUT_MS };
+    const others = await this.#askPeers((rpc, peer) => rpc.call(peer, UNREAD, sampled ?? null, limit));
+    return [this.#options.unread(sampled), ...others];
   }
 
   stop(): void {

@@ -27,6 +27,9 @@ POST /devices/:site/:device/call operator console device.call
 POST /devices/:site/:device/label operator console device.set
 GET /device-labels reader console
 POST /decode reader console
+GET /inputs reader console
+POST /inputs/add operator console input.add
+POST /inputs/remove operator console input.remove
 GET /devices/:site/:device/rejections reader console
 POST /devices/:site/:device/trace reader
 GET /devices/:site/:device/shadow reader console

@@ -276,6 +276,50 @@ describe('topics', () => {
   });
 });
 
+describe('unread topics', () => {
+  const metricsOf = async (device: string) => (await link.send('GET', `${DEVICES}/${device}`)).body.metrics;
+
+  it('are listed, and stored from the next message on', async () => {
+    const client = await connect(await cli('device', 'add', 'boiler', '--publish', 'boiler/#'));
+    await client.publishAsync('boiler/flow', '131', { qos: 1 });
+    const row = { topic: 'boiler/flow', account: 'boiler', count: 1, lastMs: expect.any(Number) };
+    const [status, shown] = await Promise.all([
+      lattice('status', '--data', mesh.dataDir),
+      cli('device', 'show', 'boiler'),
+    ]);
+    expect(status.stdout).toContain('Unread   not stored: boiler/flow (boiler)');
+    expect(shown.unread).toEqual([{ ...row, sample: '131' }]);
+    expect((await bob.send('GET', '/api/gateway/inputs')).body.unread).toEqual([row]);
+    const request = { rule: { topic: 'boiler/flow' }, dryRun: true };
+    expect((await bob.send('POST', '/api/gateway/inputs/add', request)).body.code).toBe('OPERATOR_REQUIRED');
+    expect((await ada.send('POST', '/api/gateway/inputs/add', request)).body.rule.metric).toBe('flow');
+
+    const added = await cli('input', 'add', 'boiler/flow', '--metric', 'temperature', '--unit', 'temperature=°F');
+    expect(added.previews).toMatchObject([
+      { result: { devices: [{ device: 'boiler', fields: { temperature: 55 } }] } },
+    ]);
+    await client.publishAsync('boiler/flow', '140', { qos: 1 });
+    await expect.poll(() => metricsOf('boiler'), POLL).toEqual({ temperature: 60 });
+    expect((await bob.send('GET', '/api/gateway/inputs')).body).toMatchObject({ rules: { length: 1 }, unread: [] });
+    expect(await audited('input.add')).toMatchObject([{ topic: 'boiler/flow', format: 'value', by: 'operator' }]);
+
+    await ada.send('POST', '/api/gateway/inputs/remove', { topic: 'boiler/flow' });
+    expect((await bob.send('GET', '/api/gateway/inputs')).body).toMatchObject({ rules: [], unread: [row] });
+  });
+
+  it('include those that a device with discovery has not announced', async () => {
+    const { body: login } = await ada.send('POST', `${DEVICES}/dtu`, { kind: 'homeassistant' });
+    const client = await connect(login);
+    const unread = async () => (await ada.send('GET', '/api/gateway/inputs')).body.unread.filter(isOfDtu);
+    const isOfDtu = ({ account }: { account: string }): boolean => account === 'dtu';
+    for (const topic of ['dtu/power', 'dtu/spare']) await client.publishAsync(topic, '7', { qos: 1 });
+    await expect.poll(unread, POLL).toHaveLength(2);
+    const config = { stat_t: 'dtu/power', uniq_id: 'p', dev_cla: 'power', unit_of_meas: 'W' };
+    await client.publishAsync('homeassistant/sensor/dtu/power/config', JSON.stringify(config), { qos: 1 });
+    await expect.poll(unread, POLL).toMatchObject([{ topic: 'dtu/spare', sample: '7' }]);
+  });
+});
+
 describe('a session follows its account', () => {
   it('loses its rights when the user is demoted, and ends when the user is removed', async () => {
     const accounts = `${mesh.endpoints.gateways[0]?.http}/v1/admin/accounts`;

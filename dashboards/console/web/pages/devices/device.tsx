@@ -8,6 +8,7 @@ import { useApi } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
 import { rangeParams } from '../explore/view.ts';
+import { Inputs } from '../topics/inputs.tsx';
 import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
@@ -51,6 +52,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
             </Empty>
           )}
         </Card>
+        <Inputs account={name} />
         <Rejections route={route} refreshMs={10_000} />
       </Page>
     );
@@ -78,6 +80,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
           {Object.keys(values).length > 0 && <Values values={values} units={units} />}
         </div>
       </Card>
+      <Inputs account={name} />
       <History name={name} row={row} values={values} units={units} />
       <Rejections route={route} refreshMs={10_000} />
       <div class="columns">

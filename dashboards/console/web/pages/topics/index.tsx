@@ -6,6 +6,7 @@ import { count } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { Branches } from './branches.tsx';
+import { Inputs } from './inputs.tsx';
 import { Message } from './message.tsx';
 import { treeOf } from './tree.ts';
 
@@ -54,6 +55,7 @@ export function TopicsPage() {
   );
   return (
     <Page title="Topics" hint="Retained and live messages that your account may read." actions={form}>
+      <Inputs hasRules />
       <div class="columns topic-columns">
         <Card title="Topic tree" id="topic-tree">
           <Loaded resource={resource}>

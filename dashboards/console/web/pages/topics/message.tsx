@@ -36,16 +36,24 @@ export function Message({ row, message }: { row: Topic; message: TopicMessage })
       )}
       <ErrorMessage error={error} />
       {data && <h3>Decoded</h3>}
-      {data?.reason && <p>{data.reason}</p>}
-      {data?.error && (
+      {data && <Explained result={data} />}
+    </div>
+  );
+}
+
+export function Explained({ result: { reason, error, devices } }: { result: Explanation }) {
+  return (
+    <>
+      {reason && <p>{reason}</p>}
+      {error && (
         <p class="fault">
-          Rejected: {data.error.message} <code>{data.error.code}</code>
+          Rejected: {error.message} <code>{error.code}</code>
         </p>
       )}
-      {data?.devices.map((device) => (
+      {devices.map((device) => (
         <Decoded key={device.device} result={device} />
       ))}
-    </div>
+    </>
   );
 }
 

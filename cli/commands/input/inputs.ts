@@ -1,0 +1,59 @@
+import { oneLine, table } from '../../../core/command/output.ts';
+import { EXIT } from '../../../core/errors/index.ts';
+import { ruleOptions } from '../../../core/inputs/index.ts';
+import { type AddResult, INPUTS } from '../../../core/operations/inputs.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { unreadTable } from '../../views/unread-topics.ts';
+import { explanationText } from '../decode/decode.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+}
+
+interface AddOptions extends Options, Record<string, unknown> {
+  sample?: string;
+  dryRun: boolean;
+}
+
+export async function listInputs(options: Options): Promise<number> {
+  const view = await callSite(options, INPUTS.list);
+  const rows = [...view.configured.map((rule) => ({ rule, by: '(settings)' })), ...view.rules].map(({ rule, by }) => {
+    return [rule.topic, rule.format, ruleOptions(rule), by];
+  });
+  return print(options, view, [
+    rows.length === 0 ? 'No rules.' : table(['RULE', 'FORMAT', 'OPTIONS', 'ADDED BY'], rows),
+    unreadTable(view),
+    ...view.unreachable.map((broker) => `No response from ${broker}; the list may be incomplete.`),
+  ]);
+}
+
+export async function addInput(topic: string, options: AddOptions): Promise<number> {
+  const { device, format, metric, time, pick, rename, scale, offset, unit: units, ignore, sample, dryRun } = options;
+  const given = { topic, device, format: ignore ? 'ignore' : format, metric, time, pick, rename, scale, offset, units };
+  const body = { rule: given, sample, dryRun };
+  const result: AddResult = await callSite(options, INPUTS.add, { body });
+  const { rule, previews, isReplacement } = result;
+  const verb = dryRun ? `Would ${isReplacement ? 'change' : 'add'}` : isReplacement ? 'Changed' : 'Added';
+  const hasNoSample = previews.length === 0 && rule.format !== 'ignore';
+  return print(options, { ...result, dryRun }, [
+    oneLine(`${verb} the rule for ${rule.topic}: format ${rule.format} ${ruleOptions(rule)}`.trim(), 1_000),
+    ...previews.map((each) => `Topic   ${oneLine(each.topic, 1_000)}\n${explanationText(each.result)}`),
+    ...(hasNoSample ? ['There is no message to preview; give one with --sample.'] : []),
+    ...(dryRun ? [] : laterLines(result)),
+  ]);
+}
+
+export async function removeInput(topic: string, options: Options): Promise<number> {
+  const result = await callSite(options, INPUTS.remove, { body: { topic } });
+  return print(options, result, [`Removed the rule for ${oneLine(result.rule.topic, 1_000)}.`, ...laterLines(result)]);
+}
+
+function laterLines({ unreachable }: { unreachable: string[] }): string[] {
+  return unreachable.map((broker) => `${broker} is offline or not yet upgraded, and applies this once it is back.`);
+}
+
+function print({ json }: Options, result: object, sections: string[]): number {
+  process.stdout.write(`${json ? JSON.stringify(result) : sections.join('\n\n')}\n`);
+  return EXIT.ok;
+}

@@ -1,0 +1,28 @@
+import { count, duration, oneLine, table } from '../../core/command/output.ts';
+import type { InputsView } from '../../core/operations/inputs.ts';
+import { systemClock } from '../../core/time/index.ts';
+
+export type Unread = Pick<InputsView, 'unread' | 'omitted'>;
+
+const SAMPLE_CHARS_MAX = 60;
+const NAMED_MAX = 3;
+
+export function unreadTable({ unread, omitted }: Unread): string {
+  if (unread.length + omitted === 0) return 'No device has lately published on a topic that nothing reads.';
+  const rows = unread.map(({ topic, account, count: messages, lastMs, sample = '-' }) => {
+    const ago = `${duration(Math.max(0, systemClock.wallMs() - lastMs))} ago`;
+    return [topic, account, count(messages), ago, oneLine(sample, SAMPLE_CHARS_MAX)];
+  });
+  return [
+    table(['UNREAD TOPIC', 'ACCOUNT', 'MESSAGES', 'LAST', 'SAMPLE'], rows),
+    ...(omitted > 0 ? [`${count(omitted)} more messages were on topics beyond the limits of this list.`] : []),
+    'These are not stored. To store one: lattice input add TOPIC. To hide it, add --ignore.',
+  ].join('\n');
+}
+
+/** The notice in `status`. It has no samples, since people paste that output. */
+export function unreadLines({ unread, omitted }: Unread): string[] {
+  const named = unread.slice(0, NAMED_MAX).map(({ topic, account }) => oneLine(`${topic} (${account})`));
+  const rest = unread.length > NAMED_MAX || omitted > 0 ? ['other topics'] : [];
+  return [`Unread   not stored: ${[...named, ...rest].join(', ')}. See: lattice input list`];
+}

@@ -1,0 +1,52 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import { addedRuleSchema, type Explanation, ruleSchema, unreadTopicSchema } from '../inputs/index.ts';
+
+const unreachable = z.array(z.string()).describe('Brokers that did not respond, or are too old.');
+const inputsViewSchema = z.object({
+  configured: z.array(ruleSchema).describe('The rules of the settings, which come first.'),
+  rules: z.array(addedRuleSchema).describe('By precedence.'),
+  unread: z.array(unreadTopicSchema).describe('The latest first.'),
+  omitted: z.int().describe('Messages on further unread topics, beyond the limits of the list.'),
+  unreachable,
+});
+export type InputsView = z.output<typeof inputsViewSchema>;
+
+const addRequestSchema = z.strictObject({
+  rule: z.looseObject({ topic: z.string().min(1).max(1_024) }).describe('As in `inputs.rules`. The rest is guessed.'),
+  sample: z.string().optional().describe("A payload to use instead of the topic's latest."),
+  dryRun: z.boolean().optional(),
+});
+export type AddRequest = z.output<typeof addRequestSchema>;
+
+const addResultSchema = z.object({
+  rule: ruleSchema,
+  isReplacement: z.boolean(),
+  previews: z.array(z.object({ topic: z.string(), result: z.any() })).describe('As `POST /decode` gives them.'),
+  unreachable,
+});
+export type AddResult = Omit<z.output<typeof addResultSchema>, 'previews'> & {
+  previews: { topic: string; result: Explanation }[];
+};
+
+const change = { console: true, isSelfAudited: true } as const;
+
+export const INPUTS = {
+  list: operation('GET /inputs', 'List the input rules, and the topics of devices that nothing reads.', {
+    console: true,
+    response: inputsViewSchema,
+    timeoutMs: 8_000,
+  }),
+  add: operation('POST /inputs/add', 'Add or change the rule for a topic, and preview its result.', {
+    ...change,
+    audit: 'input.add',
+    body: addRequestSchema,
+    response: addResultSchema,
+  }),
+  remove: operation('POST /inputs/remove', 'Remove an added rule.', {
+    ...change,
+    audit: 'input.remove',
+    body: z.strictObject({ topic: z.string().min(1).max(1_024) }),
+    response: z.object({ rule: ruleSchema, unreachable }),
+  }),
+};

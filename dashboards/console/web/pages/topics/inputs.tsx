@@ -1,0 +1,119 @@
+import { useState } from 'preact/hooks';
+import { ruleOptions } from '../../../../../core/inputs/rule-text.ts';
+import type { AddResult, InputsView } from '../../../../../core/operations/inputs.ts';
+import { gateway } from '../../api.ts';
+import { Ago, Card, Empty, ErrorMessage, FormDialog, Table, TextField } from '../../components/index.ts';
+import { count } from '../../format.ts';
+import { useAction, useApi, useDebounced, useResource } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+import { Explained } from './message.tsx';
+
+const REFRESH_MS = 5_000;
+
+/** The topics that nothing reads, of one account or of all, and with `hasRules` the added rules. Empty cards are left out. */
+export function Inputs({ account, hasRules }: { account?: string; hasRules?: boolean }) {
+  const { data, reload } = useApi<InputsView>('/api/gateway/inputs', REFRESH_MS);
+  const isOperator = useIsOperator();
+  const action = useAction();
+  const [dialog, setDialog] = useState<{ topic: string; isRemoval?: true }>();
+  const unread = data?.unread.filter((each) => account === undefined || each.account === account) ?? [];
+  const omitted = account === undefined ? (data?.omitted ?? 0) : 0;
+  const close = (): void => {
+    setDialog(undefined);
+    reload();
+  };
+  const ignore = (topic: string): void =>
+    action.run(() => gateway('/inputs/add', { body: { rule: { topic, format: 'ignore' } } }).then(reload));
+  const button = (label: string, topic: string, onClick: () => void) => (
+    <button type="button" class="quiet" aria-label={`${label} ${topic}`} onClick={onClick}>
+      {label}
+    </button>
+  );
+  return (
+    <>
+      {unread.length + omitted > 0 && (
+        <Card title="Unread topics" id="unread" hint="No decoder or rule reads these, so they are not stored.">
+          <ErrorMessage error={action.error} />
+          <Table
+            label="Unread topics"
+            rows={unread}
+            rowKey={(row) => `${row.account} ${row.topic}`}
+            pageSize={10}
+            columns={[
+              { label: 'Topic', cell: ({ topic }) => <code>{topic}</code> },
+              { label: 'Account', cell: (row) => row.account },
+              isOperator && { label: 'Sample', class: 'wide', cell: ({ sample }) => <code>{sample}</code> },
+              { label: 'Messages', class: 'num', cell: (row) => count(row.count) },
+              { label: 'Last', class: 'num', cell: ({ lastMs }) => <Ago atMs={lastMs} /> },
+              isOperator && {
+                label: 'Actions',
+                class: 'row-actions',
+                cell: ({ topic }) => [
+                  button('Store', topic, () => setDialog({ topic })),
+                  button('Ignore', topic, () => ignore(topic)),
+                ],
+              },
+            ]}
+          />
+          {omitted > 0 && <Empty title={`${count(omitted)} more messages were on topics beyond this list's limits.`} />}
+        </Card>
+      )}
+      {hasRules && data !== undefined && data.rules.length > 0 && (
+        <Card title="Added rules" id="input-rules">
+          <Table
+            label="Added rules"
+            rows={data.rules}
+            rowKey={({ rule }) => rule.topic}
+            pageSize={10}
+            columns={[
+              { label: 'Topic', cell: ({ rule }) => <code>{rule.topic}</code> },
+              { label: 'Rule', class: 'wide', cell: ({ rule }) => `${rule.format} ${ruleOptions(rule)}` },
+              { label: 'Added', class: 'num', cell: ({ addedMs }) => <Ago atMs={addedMs} /> },
+              isOperator && {
+                label: 'Actions',
+                class: 'row-actions',
+                cell: ({ rule: { topic } }) => button('Remove', topic, () => setDialog({ topic, isRemoval: true })),
+              },
+            ]}
+          />
+        </Card>
+      )}
+      {dialog?.isRemoval ? (
+        <FormDialog
+          title={`Remove the rule for ${dialog.topic}?`}
+          submitLabel="Remove"
+          isDanger
+          onSubmit={() => gateway('/inputs/remove', { body: { topic: dialog.topic } })}
+          onClose={close}
+        >
+          <p>The readings that it has stored stay.</p>
+        </FormDialog>
+      ) : (
+        dialog && <StoreDialog topic={dialog.topic} onClose={close} />
+      )}
+    </>
+  );
+}
+
+function StoreDialog({ topic, onClose }: { topic: string; onClose: () => void }) {
+  const [device, setDevice] = useState('');
+  const [metric, setMetric] = useState('');
+  const rule = { topic, device: device.trim() || undefined, metric: metric.trim() || undefined };
+  const { data, error } = useResource(useDebounced(JSON.stringify(rule)), (signal) =>
+    gateway<AddResult>('/inputs/add', { body: { rule, dryRun: true }, signal }),
+  );
+  const save = () => gateway('/inputs/add', { body: { rule } });
+  return (
+    <FormDialog title={`Store ${topic}`} submitLabel="Store" onSubmit={save} onClose={onClose}>
+      <div class="field-row">
+        <TextField label="Device" placeholder={data?.rule.device ?? ''} value={device} onInput={setDevice} />
+        <TextField label="Name or prefix" placeholder={data?.rule.metric ?? ''} value={metric} onInput={setMetric} />
+      </div>
+      <ErrorMessage error={error} />
+      {data?.previews[0] && <Explained result={data.previews[0].result} />}
+      <p class="hint">
+        To rename, scale or pick fields, or to state units, use <code>lattice input add</code>.
+      </p>
+    </FormDialog>
+  );
+}
