@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { type Account, callGateways } from '../../core/gateway-client/index.ts';
+import { callGateways } from '../../core/gateway-client/index.ts';
 import type { InputRule } from '../../core/inputs/index.ts';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { INPUTS, type InputsView } from '../../core/operations/inputs.ts';
 
 /** For commands that only mention inputs: undefined if no gateway can say. */
-export function inputsIfKnown(site: Account): Promise<InputsView | undefined> {
+export function inputsIfKnown(site: Endpoints): Promise<InputsView | undefined> {
   return callGateways(site, INPUTS.list, { timeoutMs: 4_000 }).catch(() => undefined);
 }
 
