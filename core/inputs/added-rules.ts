@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { InputMessage } from '../protocol/index.ts';
 import { type InputRule, type InputsConfig, ruleSchema } from './config.ts';
 import { fillTemplate } from './pattern.ts';
 
@@ -9,6 +10,11 @@ import { fillTemplate } from './pattern.ts';
 
 export const ADDED_RULES_MAX = 200;
 export const NO_RULES: readonly InputRule[] = [];
+
+export interface RuledMessage extends InputMessage {
+  /** The added rules that were in force when the broker received it. */
+  addedRules?: readonly InputRule[] | undefined;
+}
 
 export const addedRuleSchema = z.object({
   rule: ruleSchema,

@@ -4,12 +4,12 @@ import {
   type DecodeOptions,
   type DeviceUpdate,
   decodeMessage,
-  type InputMessage,
   MESH_ROOT,
   metricOf,
   ReadingPoint,
   storedMetrics,
 } from '../protocol/index.ts';
+import type { RuledMessage } from './added-rules.ts';
 import type { InputsConfig } from './config.ts';
 import { asObject, tryParse } from './decoder.ts';
 import { entitiesOf } from './decoders/homeassistant/config.ts';
@@ -42,7 +42,7 @@ export function inputNameOf(router: InputRouter, topic: string): string | undefi
 
 /** What gateways would make of a message. It changes nothing, and knows nothing that earlier messages declared. */
 export function explainMessage(
-  message: InputMessage,
+  message: RuledMessage,
   decoding: DecodeOptions & { inputsConfig: InputsConfig },
 ): Explanation {
   const { topic, receivedMs } = message;

@@ -6,6 +6,7 @@ export {
   filterOf,
   forAddedRules,
   NO_RULES,
+  type RuledMessage,
   RuleHistory,
   type RuleSpan,
   ruleSpansSchema,

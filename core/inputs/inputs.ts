@@ -5,8 +5,8 @@ import {
   type Observation,
   type PayloadRules,
 } from '../protocol/index.ts';
-import { forAddedRules } from './added-rules.ts';
-import type { InputRule, InputsConfig } from './config.ts';
+import { forAddedRules, type RuledMessage } from './added-rules.ts';
+import type { InputsConfig } from './config.ts';
 import { Access, type DeclarationStore, Declarations, recentOf, volatileStore } from './declarations.ts';
 import type { Report, RoutedMessage } from './decoder.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
@@ -33,8 +33,8 @@ export function createInputs(
     decode: createDecoder(all, store, recentStore, onUnread),
     refinementOf: refinementFinder(all),
   }));
-  return (message, storedAs) => {
-    const { decode, refinementOf } = decodersFor(message.addedRules as InputRule[] | undefined);
+  return (message: RuledMessage, storedAs) => {
+    const { decode, refinementOf } = decodersFor(message.addedRules);
     const [observations, rule] = [decode(message, storedAs), refinementOf(message.topic)];
     if (rule === undefined) return observations;
     return observations?.map((each) => (each.input === 'rule' ? each : refine(rule, each)));

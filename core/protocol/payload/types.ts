@@ -73,8 +73,6 @@ export interface InputMessage {
   receivedMs: number;
   /** The publishing account; empty for the broker itself. */
   account: string;
-  /** The input rules that had been added at run time when the broker received it. */
-  addedRules?: readonly object[] | undefined;
   /** Decoders read what earlier messages declared, and remember nothing of this one. */
   isTrial?: boolean;
 }

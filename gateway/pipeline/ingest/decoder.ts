@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { NO_RULES, RuleHistory } from '../../../core/inputs/index.ts';
+import { NO_RULES, type RuledMessage, RuleHistory } from '../../../core/inputs/index.ts';
 import {
   type ClockEra,
   checkStamp,
@@ -36,7 +36,7 @@ type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 
 /** A message with its time and identity, which alone decide its points. */
-export interface Arrival extends InputMessage {
+export interface Arrival extends RuledMessage {
   /** Of the feed. */
   shard?: number;
   /** The broker whose feed brought it. */
