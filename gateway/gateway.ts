@@ -372,6 +372,7 @@ class Gateway {
       () => withRules(inputs, this.#readings.intake.addedRules),
       decodeOptionsOf(this.#config),
       this.#site.meshClock,
+      this.#declarations,
     );
     secureApp(api, tls, this.#deps.log);
     try {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Basis } from '../protocol/index.ts';
+import type { Basis, ClockEra, InputMessage } from '../protocol/index.ts';
 
 /** What earlier messages declared and later ones rely on, such as units and Sparkplug aliases. Values are JSON. */
 export interface DeclarationStore {
@@ -8,8 +8,8 @@ export interface DeclarationStore {
   get(scope: string, name: string): unknown;
   /** Undefined deletes. Throws a LatticeError at a limit. */
   set(scope: string, name: string, value: unknown): void;
-  /** Whether the device (`site/device`) has stored this field before. */
-  hasField?(device: string, name: string): boolean;
+  /** When a field of the device (`site/device`) last got a new value; undefined if it has no such field. */
+  changedMs?(device: string, name: string): number | undefined;
   /** The present, on the clock of the receive times. */
   nowMs?(): number;
 }
@@ -19,6 +19,7 @@ export const DEVICE_SCOPE = 'device/';
 /** Followed by a declaration's name, the entry that holds its History. The value has its own entry, which 0.2.0 reads too. */
 export const HISTORY_PREFIX = '\0';
 
+type Timing = Pick<InputMessage, 'receivedMs' | 'isTrial'> & { era?: ClockEra | undefined };
 type Version = [sinceMs: number, value?: unknown];
 type History = [currentSinceMs: number, ...earlier: Version[]];
 
@@ -39,9 +40,10 @@ export class Access implements Basis {
   readonly #store: DeclarationStore;
   readonly #isRecorded: boolean;
 
-  constructor(store: DeclarationStore, message: { receivedMs: number; isTrial?: boolean }, isRecorded: boolean) {
+  constructor(store: DeclarationStore, message: Timing, isRecorded: boolean) {
     this.#store = store;
-    this.receivedMs = message.receivedMs;
+    // A message from a clock that was in 1970 would otherwise precede every declaration.
+    this.receivedMs = message.receivedMs + (message.era?.offsetsMs.at(-1) ?? 0);
     this.isTrial = message.isTrial === true;
     this.#isRecorded = isRecorded;
   }

@@ -13,6 +13,11 @@ type Assignment = [id: string, name: string, sinceMs?: number];
 /** The entry of a device's scope that holds its assignments. */
 export const NAMES = 'names';
 const ASSIGNMENTS_MAX = 2 * PAYLOAD_LIMITS.fieldsMax;
+/** 0.2.0 moved a sensor between its two names. One that has been idle for this much longer than the other is not its series. */
+const ABANDONED_MS = 86_400_000;
+/** Devices of one model have equal assignments. Cleared at its limit. */
+const parsed = new Map<unknown, readonly Assignment[]>();
+const PARSED_MAX = 1_000;
 
 /** The stored name of each field. `deviceOf` gives `site/device`, and is called only if a field has an id. */
 export function assignNames(
@@ -24,8 +29,10 @@ export function assignNames(
   const device = fields.some(({ id }) => id !== undefined) ? deviceOf() : undefined;
   const scope = DEVICE_SCOPE + device;
   const before = device === undefined ? [] : parse(access.store.get(scope, NAMES));
-  const hasField = (name: string): boolean => access.store.hasField?.(device as string, fieldName(name)) === true;
-  const result = nameFields(fields, before, access.receivedMs, hasField);
+  const changedMs = (name: string): number => access.store.changedMs?.(device as string, fieldName(name)) ?? Number.NaN;
+  const isStoredAs = (source: string, short: string): boolean =>
+    changedMs(source) >= (changedMs(short) || 0) - ABANDONED_MS;
+  const result = nameFields(fields, before, access.receivedMs, isStoredAs);
   try {
     if (result.assignments.length > ASSIGNMENTS_MAX) throw new RangeError('Too many names.');
     if (result.assignments !== before) access.write(scope, NAMES, format(result.assignments));
@@ -35,10 +42,11 @@ export function assignNames(
     for (const { id = '' } of fields.filter(isNew))
       issues.push({ field: id, reason: 'has its full name, because no more names can be remembered' });
     const explicit = fields.map((field) => (isNew(field) ? { value: field.value, source: field.id as string } : field));
-    return nameFields(explicit, before, access.receivedMs, hasField).names;
+    return nameFields(explicit, before, access.receivedMs, isStoredAs).names;
   }
   // Only a sensor with a serial number ever changes its name, so only then does a plan depend on the assignments.
-  if (fields.some(({ replaces, id, source }) => replaces !== undefined && id !== source)) access.read(scope, NAMES);
+  if (fields.some(({ replaces, id, source }) => replaces !== undefined && (id ?? source) !== source))
+    access.read(scope, NAMES);
   issues.push(...result.issues);
   return result.names;
 }
@@ -48,7 +56,7 @@ function nameFields(
   fields: readonly Field[],
   assignments: readonly Assignment[],
   receivedMs: number,
-  hasField: (name: string) => boolean,
+  isStoredAs: (source: string, short: string) => boolean,
 ): { names: string[]; assignments: readonly Assignment[]; issues: FieldIssue[] } {
   const claims = new Map<string, number>();
   const indexOfId = new Map<string, number>();
@@ -78,7 +86,7 @@ function nameFields(
     const isSuccessor =
       inherited !== undefined && !used.has(inherited) && earlier.every((each) => each[1] === inherited);
     // A series that 0.2.0 stored under the source name continues.
-    const isShort = claims.get(wanted) === 1 && !(id !== undefined && isFree(source) && hasField(source));
+    const isShort = claims.get(wanted) === 1 && !(id !== undefined && isFree(source) && isStoredAs(source, wanted));
     let name = isSuccessor ? inherited : [isShort ? wanted : source, source, id ?? source].find(isFree);
     for (let copy = 2; name === undefined; copy++) name = [`${id ?? source}${id ? '_' : '~'}${copy}`].find(isFree);
     names[at] = name;
@@ -104,7 +112,12 @@ function format(assignments: readonly Assignment[]): string {
   );
 }
 
-function parse(text: unknown): Assignment[] {
+function parse(text: unknown): readonly Assignment[] {
+  const known = parsed.get(text);
+  if (known !== undefined) return known;
   const list: (string | Assignment)[] = typeof text === 'string' ? JSON.parse(text) : [];
-  return list.map((each) => (typeof each === 'string' ? [each, lastLevel(each)] : each));
+  const assignments = list.map((each): Assignment => (typeof each === 'string' ? [each, lastLevel(each)] : each));
+  if (parsed.size >= PARSED_MAX) parsed.clear();
+  parsed.set(text, assignments);
+  return assignments;
 }

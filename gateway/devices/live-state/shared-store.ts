@@ -54,8 +54,9 @@ export class SharedStore implements DeclarationStore {
     return this.#clock.wallMs();
   }
 
-  hasField(device: string, name: string): boolean {
-    return this.#shared.state.doc(DEVICES, device)?.leaf(metricLeaf(name))?.value !== undefined;
+  changedMs(device: string, name: string): number | undefined {
+    const entry = this.#shared.state.doc(DEVICES, device)?.leaf(metricLeaf(name));
+    return entry?.value === undefined ? undefined : entry.stampMs;
   }
 
   get(scope: string, name: string): unknown {

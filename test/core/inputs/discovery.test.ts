@@ -94,7 +94,9 @@ test('leaves alone what a rule reads or ignores, and a decoder that is off', () 
 });
 
 test('continues the field that 0.2.0 stored for an ESPHome sensor with a custom prefix', () => {
-  const store = Object.assign(volatileStore(), { hasField: (_: string, name: string) => name === 'outside' });
+  const store = Object.assign(volatileStore(), {
+    changedMs: (_: string, name: string) => (name === 'outside' ? 0 : undefined),
+  });
   const inputs = createInputs(inputsSchema.parse({}), store);
   const send = (topic: string, text: string) =>
     decodeMessage(

@@ -7,7 +7,7 @@ import { NOW_MS } from './support.ts';
 
 /** A site in which the device already has the `stored` fields. */
 function site({ stored = [] as string[], rules = [] as object[], store = volatileStore() } = {}) {
-  store.hasField = (_device, name) => stored.includes(name);
+  store.changedMs ??= (_device, name) => (stored.includes(name) ? NOW_MS : undefined);
   const inputs = createInputs(inputsSchema.parse({ rules }), store);
   let receivedMs = NOW_MS;
   return (topic: string, json: unknown, more = {}): NormalReading => {
@@ -23,6 +23,12 @@ test('continues the series that 0.2.0 stored, whichever sensors report first', (
   expect(decode(SENSOR, { ANALOG: { Temperature: 1 } }).metrics).toEqual({ 'ANALOG.temperature': 1 });
   expect(decode(SENSOR, { DS18B20: { Id: 'A', Temperature: 2 } }).metrics).toEqual({ 'DS18B20.temperature': 2 });
   expect(decode(SENSOR, { ZbReceived: { '0x1': { ActivePower: 3 } } }).metrics).toEqual({ ActivePower: 3 });
+});
+
+test('continues the short name if 0.2.0 has used only that for days', () => {
+  const changedMs = (_device: string, name: string) => (name === 'temperature' ? NOW_MS : NOW_MS - 2 * 86_400_000);
+  const decode = site({ store: { ...volatileStore(), changedMs } });
+  expect(decode(SENSOR, { AM2301: { Temperature: 1 } }).metrics).toEqual({ temperature: 1 });
 });
 
 test('gives each probe one field of its own, however Tasmota numbers them', () => {
@@ -172,4 +178,11 @@ test('keeps a declaration in force after the clock was set back', () => {
   store.nowMs = () => nowMs;
   at(store, nowMs).set('unit', '°F');
   for (nowMs of [NOW_MS, NOW_MS + 3_599_999]) expect(at(store, nowMs).get('unit')).toBe('°F');
+});
+
+test('shows the declarations to a message from a clock that was corrected since', () => {
+  const decode = site();
+  decode('homie/5/h/$description', { nodes: { air: { properties: { temperature: { unit: '°F' } } } } });
+  const from1970 = { receivedMs: 5_000, era: { offsetsMs: [NOW_MS] } };
+  expect(decode('homie/5/h/air/temperature', 50, from1970).metrics).toEqual({ 'air.temperature': 10 });
 });

@@ -54,7 +54,7 @@ test('reads SenML', () => {
 test('overrides, moves and disables built-in decoders', () => {
   const rules = [{ topic: 'tele/a/#', format: 'ignore' }, { topic: 'tele/{device}/STATE' }];
   const routeOf = createInputRouter(inputsSchema.parse({ rules, disabled: ['homie'], aliases: { z: 'zigbee2mqtt' } }));
-  const topics = ['tele/a/STATE', 'tele/b/STATE', 'tele/b/SENSOR', 'homie/a/b/c', 'z/a', 'z/bridge/state'];
+  const topics = ['tele/a/STATE', 'tele/b/STATE', 'tele/b/SENSOR', 'homie/a/b/c', 'z/a', 'z/bridge/logging'];
   expect(topics.map((topic) => routeOf(topic)?.input ?? '-').join(' ')).toBe('- rule tasmota - zigbee2mqtt -');
 });
 

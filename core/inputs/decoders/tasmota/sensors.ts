@@ -49,6 +49,8 @@ const OMITTED = new Set(['Id', 'Address', 'mac', 'TotalStartTime']);
 /** One of several sensors of a type, by index or address. These may report in separate messages. */
 const NUMBERED_SENSOR = /[-_](0x)?[\dA-Fa-f]+$|[\da-f]{6}$/;
 
+const replacesNone = (): boolean => false;
+
 /** The fields of a SENSOR message. */
 export function sensorFields(json: JsonObject): Field[] {
   const fields: Field[] = [];
@@ -65,9 +67,10 @@ export function sensorFields(json: JsonObject): Field[] {
     const serial = serialOf(readings);
     const add = (name: string, value: unknown, unit: string | undefined): void => {
       const source = `${sensor}.${name}`;
-      const field = { source, name: isNumbered ? undefined : name, value, unit };
-      if (serial !== undefined) fields.push({ ...field, ...probeOf(serial, name, !isNumbered) });
-      else fields.push(isNumbered ? field : { ...field, id: source, replaces: () => false });
+      const short = isNumbered ? undefined : name;
+      if (serial !== undefined)
+        fields.push({ source, name: short, value, unit, ...probeOf(serial, name, !isNumbered) });
+      else fields.push({ source, name: short, value, unit, id: short && source, replaces: replacesNone });
     };
     for (const key in readings) {
       const value = readings[key];

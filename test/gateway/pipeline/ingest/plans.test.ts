@@ -130,6 +130,7 @@ const PLANNED: [topic: string, form: string][] = [
 const TRICKY: typeof PLANNED = [
   ['tele/t6/SENSOR', '{"DS18B20-1":{"Id":"<probe>","Temperature":#},"DS18B20-2":{"Id":"<probe>","Temperature":#}}'],
   ['tele/t1/SENSOR', '{"A":{"Temperature":#},"K":{"ProbeTemperature":#},"TempUnit":"F"}'],
+  ['zigbee2mqtt/z5', '{"pressure":<large>,"power_factor":1}'],
   ['zigbee2mqtt/z2', '{"battery":#,"voltage":#}'],
   ['zigbee2mqtt/z2/voltage', '#'],
   ['zigbee2mqtt/z3', '{"battery":#,"contact":?,"last_seen":"<time>"}'],
@@ -164,6 +165,15 @@ const ODD_TIMES = [
   '',
   'x',
 ];
+
+/** zigbee2mqtt's device list, with the unit of each device's `pressure`. */
+function declaring(units: Record<string, string>): Message {
+  const devices = Object.entries(units).map(([name, unit]) => ({
+    friendly_name: name,
+    definition: { exposes: [{ type: 'numeric', name: 'pressure', property: 'pressure', unit }] },
+  }));
+  return { topic: 'zigbee2mqtt/bridge/devices', payload: JSON.stringify(devices) };
+}
 
 function generator(seed: number, oddRate: number) {
   const random = seededRandom(seed);
@@ -213,7 +223,13 @@ describe('plans', () => {
       // Another device or kind of topic with the same payload may adopt a template, or must not.
       const [[topic], [, form]] = [pick([...PLANNED, ...TRICKY]), pick(forms)];
       forms.push([topic.replace(/\b[dtz](?=\d)/, `$&${below(9)}`), form]);
+      if (round % 3 === 0) forms.push([`zigbee2mqtt/z${5 + below(2)}`, '{"pressure":<large>}']);
       const messages = Array.from({ length: 1 + below(60) }, () => message(pick(forms)));
+      if (round % 6 === 0) {
+        const [at, units] = [below(messages.length), ['hPa', 'mmHg', 'kPa']];
+        const list = declaring({ z5: pick(units), z6: pick(units) });
+        messages.splice(at, 0, { ...list, receivedMs: messages[at]?.receivedMs ?? NOW_MS });
+      }
       if (below(5) === 0) messages.push(...messages.slice(-3));
       expect(planned.decode(messages)).toEqual(general.decode(messages));
       const shards = new Set([below(64)]);
@@ -268,6 +284,22 @@ describe('plans', () => {
       'DS18B20-1.temperature',
       'temperature',
     ]);
+  });
+
+  it("use each device's declared unit, until it changes", () => {
+    const { decode, calls } = gateway();
+    const states = ['a', 'b', 'a', 'b'].map((name) => ({ topic: `zigbee2mqtt/${name}`, payload: '{"pressure":200}' }));
+    const pressuresAt = (receivedMs: number) =>
+      decode(states.map((state) => ({ ...state, receivedMs }))).readings.map(({ metrics }) => metrics['pressure']);
+    decode([declaring({ a: 'kPa', b: 'hPa' })]);
+    expect(pressuresAt(NOW_MS)).toEqual([2_000, 200, 2_000, 200]);
+    calls.general = 0;
+    expect([pressuresAt(NOW_MS + 1), calls.general]).toEqual([[2_000, 200, 2_000, 200], 0]);
+    decode([{ ...declaring({ a: 'hPa', b: 'kPa' }), receivedMs: NOW_MS + 10 }]);
+    expect(pressuresAt(NOW_MS + 20)).toEqual([200, 2_000, 200, 2_000]);
+    // Read again after a failover.
+    expect(pressuresAt(NOW_MS + 1)).toEqual([2_000, 200, 2_000, 200]);
+    expect(pressuresAt(NOW_MS + 30)).toEqual([200, 2_000, 200, 2_000]);
   });
 
   it('are rarely compiled for a topic whose shape changes each time', () => {
