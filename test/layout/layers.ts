@@ -30,7 +30,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
   gateway: [
     ['series'],
     ['cluster', 'outputs'],
-    ['clock-sync', 'devices', 'inputs', 'jobs'],
+    ['clock-sync', 'devices', 'jobs'],
     ['pipeline'],
     ['admin', 'analytics'],
     ['alerts'],
