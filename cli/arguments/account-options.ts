@@ -17,7 +17,6 @@ export function withGrants(command: Command): Command {
     .option('--deny <filter>', 'forbid both, whatever else allows them (repeatable)', collect);
 }
 
-/** Adds the `acl` subcommand to `device` or `user`. */
 export function defineAcl(parent: Command, example: string): Command {
   const prefix = `  $ lattice ${parent.name()} acl ${example}`;
   const help = `Changes apply to open connections. In a filter, %u is the username and %c the client id.

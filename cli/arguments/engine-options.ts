@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import { STORE_DRIVERS } from '../../server/engines/options.ts';
 
-/** `--store` and `--etcd`, for `up` and `serve`. */
 export function engineOptions(command: Command): Command {
   return command
     .option('--store <url>', 'keep readings in InfluxDB or VictoriaMetrics (default: last used, else `embedded`)')

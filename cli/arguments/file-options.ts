@@ -3,7 +3,6 @@ import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../../core/data-files/o
 
 const collect = (text: string, earlier: string[] = []): string[] => [...earlier, text];
 
-/** The flags for `FileOptions`, and `--device`. */
 export function fileOptions(command: Command): Command {
   return command
     .addOption(

@@ -1,7 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import { ROLES, type Role } from '../../server/roles.ts';
 
-/** Parses a comma-separated list of a node's roles. */
 export function parseRoles(text: string): Role[] {
   const named = new Set(text.split(',').map((name) => name.trim()));
   const roles = ROLES.filter((role) => named.has(role));

@@ -20,13 +20,13 @@ import { transactionAnswerSchema } from '../../gateway/cluster/coordination/driv
 import { callSite } from './gateway-api.ts';
 import { openSite, type Site } from './site.ts';
 
-/** No gateway, or no quorum, has responded. */
+/** Errors that mean that no gateway, or no quorum, responded. */
 const UNHEARD: ReadonlySet<ErrorCode> = new Set(['UNREACHABLE', 'COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
 
 /** Holds one file for each operation that was carried out while the gateways had no quorum. */
 const PENDING_DIRECTORY = 'audit-pending';
 
-/** Enters an operation's audit event under the user's key, and then calls it. */
+/** Writes an operation's audit event, signed with the user's key, and then calls the operation. */
 export function callAudited<Op extends Operation & { audit: string }>(
   { data }: { data: string },
   op: Op,
@@ -42,11 +42,11 @@ export async function entered<T>(site: Site, act: Act, operation: (entry: number
 }
 
 /**
- * The same for actions that must work while the gateways are down, such as locking out a stolen device or draining a broker.
- * The entry then waits in the data folder for enterPending.
+ * Audits an action that must work while the gateways are down, such as locking out a stolen device or draining a broker. The
+ * entry then waits in the data folder for enterPending.
  */
 export async function auditedOrDeferred<T>(data: string, act: Act, operation: () => Promise<T>): Promise<T> {
-  // A mesh without gateways has no ledger.
+  // A mesh without gateways has no audit log.
   if (loadEndpoints(resolve(data)).gateways.length === 0) return operation();
   const site = openSite({ data, json: false });
   let sequence: number;
@@ -109,7 +109,7 @@ async function carriedOut<T>(
     return await operation(sequence);
   } catch (error) {
     const details = { sequence, code: codeOf(error), reason: messageOf(error) };
-    // The user needs the original error, even if it cannot be entered.
+    // The user needs the original error, even if the audit write fails.
     await append(site, { act: `${act.act}.failed`, details }).catch(() => {});
     throw error;
   }

@@ -36,7 +36,6 @@ export async function setCurrentContext(name: string): Promise<void> {
   await writeFileAtomic(currentPath(), `${name}\n`);
 }
 
-/** Throws USAGE. */
 export function assertContext(name: string): void {
   const names = [LOCAL, ...contextNames()];
   if (names.includes(name)) return;

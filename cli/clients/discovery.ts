@@ -61,7 +61,7 @@ export async function discover(urls: readonly string[], account: Credentials): P
   }
 }
 
-/** Writes those files of a context that have changed. */
+/** Writes only the context files that have changed. */
 export async function saveSite(
   dataDir: string,
   { url, description }: Discovered,

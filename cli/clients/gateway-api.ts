@@ -8,7 +8,6 @@ import { countedIssueSchema } from '../../core/protocol/index.ts';
 
 type Gateway = Endpoints['gateways'][number];
 
-/** Calls an operation at the gateways of a data folder or login context. */
 export function callSite<Op extends Operation>({ data }: { data: string }, op: Op, call?: Call<Op>) {
   return callGateways(loadEndpoints(resolve(data)), op, call);
 }

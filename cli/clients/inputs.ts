@@ -4,12 +4,12 @@ import type { InputRule } from '../../core/inputs/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { INPUTS, type InputsView } from '../../core/operations/inputs.ts';
 
-/** For commands that only mention inputs: undefined if no gateway can say. */
+/** For commands that only mention inputs: undefined if no gateway responds. */
 export function inputsIfKnown(site: Endpoints): Promise<InputsView | undefined> {
   return callGateways(site, INPUTS.list, { timeoutMs: 4_000 }).catch(() => undefined);
 }
 
-/** Only a running site knows them. Throws as loadEndpoints does. */
+/** The input rules added at runtime, which only a running site knows. Throws as loadEndpoints does. */
 export async function addedRules(dataDir: string): Promise<InputRule[]> {
   return (await inputsIfKnown(loadEndpoints(resolve(dataDir))))?.rules.map(({ rule }) => rule) ?? [];
 }

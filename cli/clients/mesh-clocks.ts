@@ -4,18 +4,17 @@ import { type ClockStatus, masterOf } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { gatewayTime } from './gateway-api.ts';
 
-/** What a gateway answered of its clock, and when by our own monotonic clock: it read its clock somewhere in between. */
+/** A gateway's clock status, which it read between `askedMs` and `answeredMs` on our monotonic clock. */
 export interface AskedClock {
   id: string;
   askedMs: number;
   answeredMs: number;
-  /** Undefined when the gateway takes no part. */
+  /** Undefined if the gateway does not synchronize its clock. */
   time?: ClockStatus | undefined;
-  /** Why it did not answer. */
   failure?: string;
 }
 
-/** Asks every gateway, all at once, so that what they say can be compared. */
+/** Queries all gateways concurrently, so that their readings are comparable. */
 export async function askClocks(endpoints: Endpoints, clock: Clock): Promise<AskedClock[]> {
   return Promise.all(
     endpoints.gateways.map(async (gateway): Promise<AskedClock> => {
@@ -31,14 +30,14 @@ export async function askClocks(endpoints: Endpoints, clock: Clock): Promise<Ask
   );
 }
 
-/** Mesh time ahead of our monotonic clock, by what one gateway says: it lies between the two. */
+/** Bounds on the offset of mesh time from our monotonic clock, according to one gateway. */
 interface Interval {
   id: string;
   fromMs: number;
   toMs: number;
 }
 
-/** Pairs of gateways of which one must be wrong: what they say of the time has no moment in common, network and uncertainty allowed for. */
+/** Pairs of gateways whose times disagree by more than network delay and uncertainty explain. */
 export function contradictions(asked: readonly AskedClock[]): [string, string][] {
   const intervals = asked.flatMap((clock) => intervalOf(clock) ?? []);
   return intervals.flatMap((one, index) =>
@@ -51,14 +50,14 @@ export function contradictions(asked: readonly AskedClock[]): [string, string][]
 
 export interface MeshNow {
   ms: number;
-  /** With what the way from the gateway adds. */
+  /** Includes the network delay to the gateway. */
   uncertaintyMs: number;
   kind: ClockStatus['kind'];
-  /** Whose clock it is: the master's, or the least uncertain one where none answers. */
+  /** The source gateway: the master or, if that is unreachable, the least uncertain gateway. */
   by: string;
 }
 
-/** Mesh time at a moment of our monotonic clock; undefined while no gateway that answers is synchronised. */
+/** Converts our monotonic time to mesh time; undefined if no reachable gateway is synchronized. */
 export function meshNow(asked: readonly AskedClock[], nowMs: number): MeshNow | undefined {
   const master = masterOf(asked);
   const known = asked.flatMap((clock) => {

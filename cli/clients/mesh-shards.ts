@@ -3,13 +3,12 @@ import type { Endpoints } from '../../core/local-mesh/index.ts';
 import type { GatewayStatus, ShardsView } from '../../core/protocol/index.ts';
 import { gatewayShards, gatewayStatus } from './gateway-api.ts';
 
-/** What the gateways say of the shards: the newest map, and the status of each that answers. */
 export interface MeshShards {
   map: ShardsView;
   gateways: readonly GatewayStatus[];
 }
 
-/** By the gateway that has the newest map. Throws UNREACHABLE when none answers or none has one. */
+/** Uses the newest shard map of any gateway. Throws UNREACHABLE if no gateway returns a map. */
 export async function meshShards(endpoints: Endpoints): Promise<MeshShards> {
   const [views, statuses] = await Promise.all([
     Promise.allSettled(endpoints.gateways.map((gateway) => gatewayShards(endpoints, gateway))),

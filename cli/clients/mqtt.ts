@@ -6,7 +6,6 @@ import { hostOf } from '../../core/net/index.ts';
 import { trustCa } from '../../core/tls/index.ts';
 import { isContext } from './contexts.ts';
 
-/** How a client command finds its broker: the mesh of a data folder, or an address and an account given outright. */
 export interface ConnectionOptions {
   data: string;
   broker?: string | undefined;
@@ -18,7 +17,7 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const DEFAULT_PORT = 1_883;
 const DEFAULT_TLS_PORT = 8_883;
 
-/** Connects as the options say. Throws UNREACHABLE, AUTH_FAILED. */
+/** Throws UNREACHABLE, AUTH_FAILED. */
 export function connectClient(options: ConnectionOptions): Promise<MqttClient> {
   let connection = connectTo(addressOf(options));
   if (options.broker !== undefined || !isContext(options.data)) return connection;
@@ -37,7 +36,7 @@ export function connectToBroker(endpoints: Endpoints, broker: Endpoints['brokers
   return connectTo({ url: commandBrokerUrl(broker), http: broker.http, username, password });
 }
 
-/** One try: a command says at once what is wrong instead of trying for ever. */
+/** Does not retry, so that a command reports a failure at once. */
 async function connectTo({ url, http, username, password }: Address): Promise<MqttClient> {
   try {
     const client = await mqtt.connectAsync(
@@ -49,10 +48,10 @@ async function connectTo({ url, http, username, password }: Address): Promise<Mq
         ...(username === undefined ? {} : { username }),
         ...(password === undefined ? {} : { password }),
       },
-      // Without retries a broker that closes the connection before CONNACK is an error; else it would be waited for for ever.
+      // Disables retries, so that a close before CONNACK is an error instead of an endless wait.
       false,
     );
-    // 'close' follows every error, and is what the commands look at.
+    // Commands handle 'close', which follows every error.
     client.on('error', () => {});
     return client;
   } catch (cause) {
@@ -73,7 +72,7 @@ function isAcceptingClients(http: string): Promise<boolean> {
     .catch(() => false);
 }
 
-/** Rejects with UNREACHABLE when the connection ends; for races with what needs it. */
+/** Rejects with UNREACHABLE when the connection ends; for use in Promise.race. */
 export function connectionLost(client: MqttClient): Promise<never> {
   const lost = new Promise<never>((_resolve, reject) => {
     let reason = 'The broker closed the connection.';
@@ -82,12 +81,12 @@ export function connectionLost(client: MqttClient): Promise<never> {
     });
     client.once('close', () => reject(new LatticeError('UNREACHABLE', reason)));
   });
-  // It may end when nobody races any more.
+  // Avoids an unhandled rejection once the race is over.
   lost.catch(() => {});
   return lost;
 }
 
-/** Subscribes. Throws TOPIC_FORBIDDEN naming what the broker refused, and UNREACHABLE when the connection ends meanwhile. */
+/** Throws TOPIC_FORBIDDEN naming the refused filters, and UNREACHABLE if the connection ends first. */
 export async function subscribe(client: MqttClient, filters: readonly string[], qos: 0 | 1 | 2): Promise<void> {
   try {
     await Promise.race([client.subscribeAsync([...filters], { qos }), connectionLost(client)]);
@@ -107,7 +106,7 @@ export async function subscribe(client: MqttClient, filters: readonly string[], 
 
 const THIS_MACHINE = ['localhost', '127.0.0.1', '::1'];
 
-/** The data folder's mesh, if the broker at that address is one of it. Any other must not be told the operator's password. */
+/** The data folder's mesh, if the broker at `url` belongs to it. No other broker may receive the operator's password. */
 export function meshOf(url: string, data: string): Endpoints | undefined {
   if (!URL.canParse(url)) return undefined;
   const { port, protocol } = new URL(url);
@@ -130,7 +129,6 @@ export function meshOf(url: string, data: string): Endpoints | undefined {
 
 interface Address {
   url: string;
-  /** The broker's HTTP address, where known. */
   http?: string | undefined;
   username: string | undefined;
   password: string | undefined;

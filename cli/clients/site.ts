@@ -9,19 +9,18 @@ import {
   type HttpTarget,
 } from '../../gateway/cluster/coordination/drivers/http/index.ts';
 
-/** How a command finds the gateways: those of a data folder, or addresses given outright. The account is that of the environment, or of the folder. */
+/** Selects the gateways of a data folder, or explicit addresses. Credentials come from the environment or the folder. */
 export interface SiteOptions {
   data: string;
   gateway?: string[] | undefined;
   json: boolean;
 }
 
-/** A site's gateways, as the operator asks them. */
 export interface Site {
   target: HttpTarget;
   caller: GatewaysCaller;
   coordinator: HttpCoordinator;
-  /** Whose name stands in the ledger. */
+  /** The author name for audit entries. */
   operator: string;
   dataDir: string;
 }
@@ -48,7 +47,7 @@ function targetIn(dataDir: string, gateway: string[] | undefined): HttpTarget {
   return { gateways: gateway ?? gateways.map(({ http }) => http), username, password };
 }
 
-/** Aborts on Ctrl-C and SIGTERM, for a command that then ends in good order. */
+/** Aborts on SIGINT, SIGTERM or a stdout error, so that a command can exit cleanly. */
 export function untilToldToEnd(): AbortSignal {
   const told = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => told.abort());

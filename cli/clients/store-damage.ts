@@ -7,12 +7,12 @@ const READ_TIMEOUT_MS = 5_000;
 /** Accepting a loss rewrites the damaged file, which may be large. */
 const ACCEPT_TIMEOUT_MS = 3_600_000;
 
-/** What the embedded stores of all nodes have lost to damaged files. */
+/** The data losses from damaged files that the embedded stores of all nodes report. */
 export async function storeDamage(endpoints: Endpoints): Promise<string[]> {
   return (await eachStore(endpoints, READ_TIMEOUT_MS, (http) => readStoreDamage(http))).flat();
 }
 
-/** Has every store that reports a loss give it up. Rejects with STORE_REFUSED, STORE_UNREACHABLE. */
+/** Accepts the data loss at every store that reports one. Rejects with STORE_REFUSED, STORE_UNREACHABLE. */
 export async function acceptStoreDamage(endpoints: Endpoints): Promise<void> {
   const found = await eachStore(endpoints, READ_TIMEOUT_MS, (http) => readStoreDamage(http));
   await eachStore(endpoints, ACCEPT_TIMEOUT_MS, async (http, at) => {

@@ -5,8 +5,8 @@ import { queryOnce, type Series } from '../../core/store-client/index.ts';
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /**
- * Asks the mesh's store as Grafana would: one InfluxQL statement over HTTP, times in epoch ms. Waits 10 s at most, or less
- * when told so. Throws STORE_UNREACHABLE, STORE_AUTH, QUERY_SYNTAX.
+ * Runs one InfluxQL statement over HTTP, with times in epoch ms. The timeout is capped at 10 s. Throws STORE_UNREACHABLE,
+ * STORE_AUTH, QUERY_SYNTAX.
  */
 export async function queryStore(
   endpoints: Pick<Endpoints, 'username' | 'password' | 'stores'> & { store: Pick<Endpoints['store'], 'url' | 'db'> },
@@ -22,7 +22,7 @@ export async function queryStore(
     return { status, ...result };
   };
   let answer = ask(store.url);
-  // Each of them answers for all.
+  // Any store can serve the query, so fall back to the others.
   for (const { url } of stores) if (url !== store.url) answer = answer.catch(() => ask(url));
   const { status, error, series } = await answer;
   if (status === 401) throw new LatticeError('STORE_AUTH', `${store.url} rejected the operator's credentials.`);

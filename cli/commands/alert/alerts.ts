@@ -44,7 +44,7 @@ export async function addRule(options: AddOptions): Promise<number> {
     replace,
     destinations: destinationsOf(options),
   };
-  // A faulty condition is reported even while the site is down.
+  // Validates the condition locally, so that a mistake is reported even while the site is down.
   settingsOf(request);
   return print(options, await callSite(options, ALERTS.add, { body: request }), addedText);
 }

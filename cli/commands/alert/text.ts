@@ -7,7 +7,7 @@ const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 };
 
 const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
 
-/** As `--for` takes it. */
+/** Formats a duration in the syntax of `--for`. */
 function span(ms: number): string {
   const [unit, unitMs] = Object.entries(UNITS_MS).find(([, each]) => ms > 0 && ms % each === 0) ?? ['s', 1_000];
   return `${ms / unitMs}${unit}`;

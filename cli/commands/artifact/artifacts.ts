@@ -110,7 +110,7 @@ export async function removeArtifact({ data, json, artifact }: Options & { artif
   return EXIT.ok;
 }
 
-/** Prints the public key that devices have to trust. Throws REFUSED_FOR_SAFETY when others can read the private one. */
+/** Prints the public key that devices must trust. Throws REFUSED_FOR_SAFETY if other users can read the private key. */
 export async function showArtifactKey(options: Options & { file?: string }): Promise<number> {
   const publicKey =
     options.file === undefined

@@ -1,8 +1,6 @@
 import type { Command } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
 
-/* The commands about artifacts. What carries them out is loaded when one is called. */
-
 const load = () => import('./artifacts.ts');
 
 export function addArtifactCommands(program: Command): void {

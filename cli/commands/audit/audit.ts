@@ -12,14 +12,14 @@ import { enterPending, revokeAuthor } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 
-/** A gateway that has not begun to answer by then is left for the next. */
+/** Time to first byte, after which the next gateway is tried. */
 const ANSWER_WITHIN_MS = 3_000;
 
 export interface AuditOptions extends SiteOptions {
   file?: string | undefined;
 }
 
-/** Prints the entries of the ledger; with --json as they are kept, which is the form that `audit verify --file` takes. */
+/** With --json, prints the entries as stored, which is the format that `audit verify --file` reads. */
 export async function auditList(options: AuditOptions): Promise<number> {
   if (options.file === undefined && options.gateway === undefined) {
     await enterPending(openSite(options)).catch((error: unknown) => {
@@ -55,9 +55,9 @@ export async function auditRevoke({ name, ...options }: SiteOptions & { name: st
 }
 
 export interface VerifyOptions extends AuditOptions {
-  /** That the ledger was begun with, in hexadecimal; what follows from the site's key in the data folder when left out. */
+  /** The log's root public key, in hex. Defaults to the key derived from the site key. */
   rootKey?: string | undefined;
-  /** The hash of the newest entry, where it is known: else a ledger that was cut short looks whole. */
+  /** The expected hash of the newest entry. Without it, truncation goes undetected. */
   headHash?: string | undefined;
 }
 
@@ -84,7 +84,7 @@ async function verifyOwn(options: AuditOptions, trust: Trust) {
   return verifyAuditLogBytes(body as AsyncIterable<Uint8Array>, trust);
 }
 
-/** Of the first gateway that answers. */
+/** Streams the log from the first gateway that responds. */
 async function openAuditLog(options: AuditOptions): Promise<Response> {
   const { caller, target } = openSite(options);
   for (let asked = 1; ; asked++) {

@@ -77,7 +77,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   return missing.size === 0 ? EXIT.ok : EXIT.failed;
 }
 
-/** From the first gateway that can take one. */
+/** Streams a snapshot from the first gateway that can take one. */
 async function openSnapshot(endpoints: Endpoints): Promise<AsyncIterable<Uint8Array>> {
   const errors: unknown[] = [];
   for (const at of endpoints.gateways) {

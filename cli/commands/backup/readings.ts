@@ -56,7 +56,7 @@ export async function statusesOf(endpoints: Endpoints): Promise<GatewayStatus[]>
   );
 }
 
-/** By journal and shard: in the totals, new readings of one shard would hide another that is stuck. */
+/** Progress per journal and shard: in the totals, new readings of one shard would hide another that is stuck. */
 function shardViews(statuses: Views) {
   const origins = statuses.flatMap(({ delivery }) => delivery?.origins ?? []).filter(({ state }) => state === 'up');
   return origins.flatMap(({ broker, incarnation, shards = [] }) =>
@@ -80,7 +80,7 @@ export async function* exportStore(endpoints: Endpoints, store: StoreRemote): As
   }
 }
 
-/** Of a duration such as 168h0m0s. */
+/** Parses a duration such as 168h0m0s. */
 function secondsOf(duration: string): number {
   const part = (unit: string): number => Number(new RegExp(`([\\d.]+)${unit}`).exec(duration)?.[1] ?? 0);
   return Math.ceil(part('h') * 3_600 + part('m') * 60 + part('s'));

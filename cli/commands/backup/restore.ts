@@ -27,7 +27,7 @@ interface RestoreOptions {
 /** Verifies the whole backup before it writes anything. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
 export async function restore(path: string, options: RestoreOptions): Promise<number> {
   const [file, dataDir] = [resolve(path), resolve(options.data)];
-  // The folder gets the key that was named, or else the one that an encrypted backup needed.
+  // The restored folder uses the given key, or else the key that decrypted the backup.
   let key = options.encryptionKeyFile === undefined ? undefined : readKeyFile(options.encryptionKeyFile);
   const keyOf = (): EncryptionKey | undefined => (key ??= keyToRead(file));
   const summary = new Summary();

@@ -14,7 +14,7 @@ export interface ChaosOptions extends Omit<PlanOptions, 'seed'> {
   json: boolean;
 }
 
-/** Runs a drill and prints its result. Exit code 1 if a check fails. */
+/** Exit code 1 if a check fails. */
 export async function chaos({
   seed = String(Date.now()),
   tempDir = tmpdir(),

@@ -43,7 +43,7 @@ export async function statusChecks(
   const damaged = nodeDamage(mesh.dataDir).length;
   const losses = lostJournals + damaged;
   if (losses > 0) await runCommand(mesh, 'gap', 'ack', '--all');
-  // A lost journal takes its latest counts with it.
+  // A broker's latest counts are lost with its journal.
   const uncounted = Number(status.storePoints) - (counts.stored - storedRetries);
   const isCounted = uncounted === 0 || (uncounted > 0 && losses > 0);
   const checks = [

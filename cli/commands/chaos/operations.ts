@@ -19,7 +19,6 @@ export interface LocalMesh {
   readonly entry: string;
 }
 
-/** Runs a `lattice` command against the mesh, as an operator would. */
 export function runCommand(
   { entry, dataDir }: LocalMesh,
   ...args: string[]

@@ -34,7 +34,7 @@ export interface PlanOptions {
   clockEvery: number;
 }
 
-/** The faults of a drill. The same options give the same plan. */
+/** The same options give the same plan. */
 export function planFaults({ seed, faults, wipeEvery, freezeEvery, damageEvery, clockEvery }: PlanOptions): Fault[] {
   const random = seededRandom(seed);
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { meshOptions, run, whole } from '../../../core/command/options.ts';
 
-/* The commands about what stores refused. What carries them out is loaded when one is called. */
 export function addDeadLetterCommands(program: Command): void {
   const letters = program
     .command('dead-letter')

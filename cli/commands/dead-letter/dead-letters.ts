@@ -25,7 +25,6 @@ const outcomeSchema = z.object({
   discarded: z.number().default(0),
 });
 
-/** Prints the rejected messages and points, gateway by gateway. Throws UNREACHABLE. */
 export async function listDeadLetters({ data, json, limit }: Options & { limit: number }): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
   const { gateways } = endpoints;
@@ -58,7 +57,6 @@ export async function listDeadLetters({ data, json, limit }: Options & { limit: 
   return exitCode;
 }
 
-/** Replays or discards dead letters. Throws USAGE, UNREACHABLE. */
 export async function actOnDeadLetters(
   act: 'replay' | 'discard',
   { data, json, ids, all }: Options & { ids: string[]; all: boolean },

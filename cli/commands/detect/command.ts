@@ -2,7 +2,6 @@ import type { Command } from 'commander';
 import { dataOption, run } from '../../../core/command/options.ts';
 import { fileOptions } from '../../arguments/file-options.ts';
 
-/* The command that looks for what is unusual in recorded readings. What carries it out is loaded when it is called. */
 export function addDetectCommand(program: Command): void {
   fileOptions(program.command('detect'))
     .addOption(dataOption())
