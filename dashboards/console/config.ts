@@ -9,7 +9,6 @@ const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits,
 const target = storeTargetSchema.shape;
 const port = z.int().min(0).max(65_535);
 
-/** The configuration of the console's process. */
 const fieldsSchema = z.strictObject({
   site: meshName.describe('Site name, as used in topics.'),
   listen: z

@@ -27,14 +27,11 @@ import { topicRoutes } from './http/topics.ts';
 import type { Instant } from './model/devices.ts';
 import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
 
-/** Each costs a query. Further quiet devices get their interval when a page shows them. */
+/** Each quiet device costs a query. The rest get their interval when a page shows them. */
 const QUIET_DEVICES_MAX = 1_000;
 const IMPORTED_WAIT_MS = 1_000;
 
-/**
- * Starts a console: feeds, model and server wired together. Resolves once it listens; the parts of the mesh need not be
- * there yet. Rejects with PORT_TAKEN. The service's detail is { url }.
- */
+/** Resolves once the console listens, even if the mesh is still down. Rejects with PORT_TAKEN. */
 export async function startConsole(config: ConsoleConfig, ports: { clock: Clock; log: Logger }): Promise<Service> {
   const { site, listen, tls } = config;
   trustConfigured(tls);

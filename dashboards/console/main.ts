@@ -5,7 +5,7 @@ import { systemClock } from '../../core/time/index.ts';
 import { consoleConfigSchema } from './config.ts';
 import { startConsole } from './console.ts';
 
-/** Runs the web console as this process until it is told to stop. Resolves with the exit code. */
+/** Runs the console until the process is stopped. Resolves with the exit code. */
 export function runConsole(configFile: string): Promise<number> {
   return hostService(async () => {
     const config = loadConfig(configFile, consoleConfigSchema);

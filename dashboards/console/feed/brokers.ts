@@ -6,7 +6,7 @@ import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
 
-/** What the console listens to. Cheap to lose (QoS 0): the next message says it again, and history is in the store. */
+/** Subscribed at QoS 0: the next message replaces a lost one, and history is in the store. */
 const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'deadletter', 'removed'];
 /** These come with every reading, so the console subscribes only while it is in use. */
 const READING_KINDS: readonly TopicKind[] = ['state', 'decoded'];
@@ -16,19 +16,17 @@ const KEEPALIVE_S = 15;
 const SUBSCRIBE_RETRY_MS = 5_000;
 
 export interface BrokerFeedEvents {
-  /** A connection came or went. */
   connection(id: string, up: boolean): void;
-  /** The broker that messages come from now; null when there is none. */
+  /** The broker that holds the subscription, or null. */
   listeningTo(id: string | null): void;
   message(topic: string, payload: Uint8Array): void;
-  /** The reason of a failed attempt, for the log. */
+  /** A connection attempt failed. */
   fault(id: string, reason: string): void;
 }
 
 export interface BrokerFeedOptions {
   site: string;
   brokers: readonly { id: string; host: string; port: number }[];
-  /** Of the account `console`. */
   tls?: TlsConfig | undefined;
   password: string;
   clock: Clock;
@@ -41,10 +39,7 @@ interface Line {
   up: boolean | undefined;
 }
 
-/**
- * One connection to every broker, so that the page knows which are there, and the subscription on one of them: the first
- * that is up, until it goes; then the next.
- */
+/** Connects to every broker to track which are up, but subscribes on only one, failing over to the next. */
 export class BrokerFeed {
   readonly #options: BrokerFeedOptions;
   #lines: Line[] = [];
@@ -63,7 +58,7 @@ export class BrokerFeed {
         username: 'console',
         password: this.#options.password,
         clean: true,
-        // Subscribing is ours to do: only one line carries the messages.
+        // Only the active connection subscribes.
         resubscribe: false,
         reconnectPeriod: RECONNECT_MS,
         connectTimeout: CONNECT_TIMEOUT_MS,
@@ -146,7 +141,7 @@ export class BrokerFeed {
     });
   }
 
-  /** Tries the next line that is up, in turn, so that one broker that refuses does not hide the others. */
+  /** Round robin, so that a broker that refuses the subscription cannot block the others. */
   #listenToNext(after: Line): void {
     if (this.#stopped || this.#active !== undefined) return;
     const start = this.#lines.indexOf(after) + 1;

@@ -6,12 +6,12 @@ export const LINGER_MS = 60_000;
 const READY_TIMEOUT_MS = 2_000;
 
 export interface Running {
-  /** Resolves once the first data is in. Never rejects. */
+  /** Resolves once the first data has arrived. Never rejects. */
   ready: Promise<unknown>;
   stop(): void;
 }
 
-/** Runs feeds only while someone uses them. */
+/** Runs feeds only while they are in use. */
 export class Demand {
   readonly #clock: Clock;
   readonly #start: () => Running;

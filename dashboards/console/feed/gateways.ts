@@ -11,7 +11,6 @@ export interface UserRequest {
   method: string;
   /** Path and query, as `URL` normalizes them. */
   url: string;
-  /** JSON. */
   body?: Buffer | string | undefined;
   /** The id of the only gateway to ask. */
   gateway?: string | undefined;
@@ -21,7 +20,7 @@ export interface UserRequest {
 export interface GatewayClientOptions {
   gateways: readonly { id: string; http: string }[];
   keys: KeySource;
-  /** Of the account `console`. */
+  /** For the `console` account. */
   password: string;
 }
 
@@ -51,7 +50,7 @@ export class GatewayClient {
     }).catch((error: unknown) => unavailable ?? Promise.reject(error));
   }
 
-  /** GETs JSON with the console's own read-only rights. Rejects as `send` does, and with the gateway's error. */
+  /** GETs JSON as the read-only console user. Rejects as `send` does, or with the gateway's error. */
   async read(url: string): Promise<unknown> {
     const user = { username: 'console', role: 'reader', isLocal: false } as const;
     return readResponse(await this.send({ user, method: 'GET', url }));
@@ -74,7 +73,7 @@ export class GatewayClient {
   }
 }
 
-/** Asked first, because a change that gets no response cannot be repeated elsewhere. */
+/** Probes the gateway first, because a change that gets no response cannot be retried elsewhere. */
 async function responds(http: string): Promise<boolean> {
   try {
     await (await gatewayRequest(new URL('/health', http), { timeoutMs: PROBE_TIMEOUT_MS })).arrayBuffer();

@@ -3,7 +3,7 @@ import type { LastReadingsOptions } from './last-readings.ts';
 import type { StoreReader } from './store.ts';
 
 const POLL_MS = 10_000;
-/** A device that was looked up is looked up again after so many polls, for a later import. */
+/** Devices are looked up again after this many polls, to pick up later imports. */
 const POLLS_PER_REFRESH = 30;
 
 /** Lists the devices that have only imported history, from when `after` resolves until the timer is cancelled. */

@@ -6,7 +6,7 @@ import type { DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const RETRY_MS = 1_000;
-/** A gateway that has just started may still be catching up. The pause doubles, as the response holds the whole fleet. */
+/** Polling repeats because a gateway may still be catching up. The pause doubles, as each response holds the whole fleet. */
 const PAUSE_MS_MIN = 5_000;
 const PAUSE_MS_MAX = 600_000;
 
@@ -27,10 +27,7 @@ export interface LastReadingsOptions {
   clock: Clock;
 }
 
-/**
- * Fills the device list with what the gateways remember from before the console subscribed, until the timer is cancelled.
- * `ready` resolves after the first attempt.
- */
+/** Restores last readings from the gateways until the timer is cancelled. `ready` resolves after the first attempt. */
 export function followLastReadings(options: LastReadingsOptions): Timer & { ready: Promise<void> } {
   const { clock } = options;
   let dueMs = Number.NEGATIVE_INFINITY;
@@ -44,7 +41,7 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
   return { ready, ...repeat(clock, RETRY_MS, () => ready.then(attempt)) };
 }
 
-/** False if it has to be repeated. */
+/** Returns false if a retry is needed. */
 async function restore({ site, directory, gateways, devices, clock }: LastReadingsOptions): Promise<boolean> {
   const { removals } = devices;
   const entries = await gateways.read('/devices?all=true').catch(() => undefined);
@@ -54,7 +51,7 @@ async function restore({ site, directory, gateways, devices, clock }: LastReadin
   for (const each of entries) {
     const entry = entrySchema.safeParse(each).data;
     if (entry?.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
-    // Without a reading, only a decoded device is news: the others announce themselves on retained topics.
+    // Of the devices without a reading, only decoded ones need restoring: the others have retained topics.
     if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
     devices.restore(entry.device, { ...entry, values: entry.metrics }, now);
   }

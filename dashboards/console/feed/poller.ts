@@ -32,7 +32,6 @@ export class Poller {
     this.#options = options;
   }
 
-  /** Polls until the timer is cancelled. */
   follow(): Timer {
     return repeat(this.#options.clock, POLL_MS, () => this.refresh(0));
   }

@@ -14,12 +14,12 @@ export interface RosterOptions {
   clock: Clock;
 }
 
-/** Adds to the device list what no device publishes: the accounts that have not reported yet, and labels and locations. */
+/** Adds labels, locations and accounts that have not reported yet to the device list. */
 export class DeviceRoster {
   readonly #options: RosterOptions;
   #labels = new Map<string, DeviceLabel>();
   #revision = -1;
-  /** What each device of the list was last described with. */
+  /** The label last applied to each listed device. */
   readonly #applied = new Map<string, DeviceLabel>();
   #isPolling = false;
 
@@ -37,7 +37,6 @@ export class DeviceRoster {
     for (const name of directory.records.keys()) this.#describe(name);
   }
 
-  /** Polls the labels until the timer is cancelled. */
   follow(): Timer {
     return repeat(this.#options.clock, POLL_MS, () => void this.poll());
   }

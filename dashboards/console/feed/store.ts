@@ -16,26 +16,26 @@ import type { History } from '../model/types.ts';
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;
 
-/** Steps that a person reads easily on an axis, s. */
+/** Round bucket widths for a time axis. */
 const BUCKETS_S = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 43_200, 86_400];
 
-/** The smallest easy step with which a span fits into so many points; ms. */
+/** The smallest round bucket width that fits the span into `points` points. */
 export function bucketMsOf(spanMs: number, points: number): number {
   const bucketS = BUCKETS_S.find((step) => step * 1_000 * points >= spanMs) ?? Math.ceil(spanMs / points / 1_000);
   return bucketS * 1_000;
 }
 
 export interface StoreReaderOptions extends Omit<ReadTarget, 'url' | 'driver' | 'timeoutMs'> {
-  /** Each of them has everything, or answers for those that have. */
+  /** Each URL can serve a query over all the data. */
   urls: readonly [string, ...string[]];
   /** Default: embedded. */
   driver?: ReadTarget['driver'];
 }
 
-/** Reads history from the site's store, whichever engine it is. */
+/** Reads history from the site's store, with any driver. */
 export class StoreReader {
   readonly #stores: { target: ReadTarget; ping: HttpClient }[];
-  /** The one that is asked; the next one after a failure. */
+  /** Index of the store in use; advances after a failure. */
   #current = 0;
 
   constructor({ urls, driver = 'embedded', ...options }: StoreReaderOptions) {
@@ -47,8 +47,8 @@ export class StoreReader {
   }
 
   /**
-   * Means of one metric of a device, [wall ms, value], in order of time; from rollups where raw readings have expired.
-   * Throws STORE_UNREACHABLE, STORE_AUTH, STORE_MISCONFIGURED, QUERY_SYNTAX or QUERY_UNSUPPORTED.
+   * Bucket means as [wall ms, value], oldest first; from rollups where raw readings have expired. Throws STORE_UNREACHABLE,
+   * STORE_AUTH, STORE_MISCONFIGURED, QUERY_SYNTAX or QUERY_UNSUPPORTED.
    */
   async history(request: {
     site: string;
@@ -83,13 +83,12 @@ export class StoreReader {
     return importedDevices(async (text) => reader.query?.(text) ?? [], site, isWanted).finally(() => reader.close());
   }
 
-  /** What the embedded stores have lost to damaged files. */
+  /** Describes data lost to damaged files in the embedded stores. */
   async damage(signal: AbortSignal): Promise<string[]> {
     const embedded = this.#stores.filter(({ target }) => target.driver === 'embedded');
     return (await Promise.all(embedded.map(({ ping }) => readStoreDamage(ping, signal)))).flat();
   }
 
-  /** Whether the store answers. */
   async ping(signal: AbortSignal): Promise<boolean> {
     try {
       const response = await this.#stores[this.#current]!.ping.send({ method: 'GET', path: '/ping' }, signal);

@@ -9,7 +9,7 @@ export interface TopicRow {
   topic: string;
   /** Messages since the watch began. */
   count: number;
-  /** Of the latest message, as are the other fields. */
+  /** This field and the following describe the latest message. */
   atMs: number;
   bytes: number;
   isRetained: boolean;
@@ -27,9 +27,9 @@ export interface TopicMessage {
 /** The latest message of each topic, within limits. */
 export class TopicLog {
   readonly #entries = new Map<string, { row: TopicRow; payload: Buffer; isBinary: boolean }>();
-  /** Topics with only a retained message, which give way to live ones. */
+  /** Topics with only a retained message; evicted to make room for live topics. */
   readonly #idle = new Set<string>();
-  /** Messages that were left out, because of too many topics or too long a topic. */
+  /** Messages dropped because of the topic count or length limit. */
   omitted = 0;
 
   add(topic: string, whole: Buffer, isRetained: boolean, atMs: number): void {

@@ -31,10 +31,10 @@ const SETTINGS_MS = 5_000;
 const siteSchema = z.object({ settings: z.object({ inputs: inputsSchema }) });
 
 export interface TopicsView {
-  /** `input`: the decoder or rule that stores the topic; null if none does; absent if no gateway has said. */
+  /** `input`: the decoder or rule that stores the topic; null if none does; absent if unknown. */
   topics: (TopicRow & { input?: string | null })[];
   omitted: number;
-  /** Messages come faster than a watch takes them, so it samples. */
+  /** The message rate exceeds the watch's budget. */
   isSampled: boolean;
   isConnected: boolean;
   /** Why the broker refused the subscription. */
@@ -45,13 +45,13 @@ export interface TopicsView {
 export interface TopicWatchesOptions {
   /** URLs. */
   brokers: readonly string[];
-  /** Of the account `console`. */
+  /** For the `console` account. */
   password: string;
   gateways: Pick<GatewayClient, 'read'>;
   clock: Clock;
 }
 
-/** One subscription for each user and filter, for as long as a page asks for it. The broker applies the user's ACL. */
+/** One subscription per user and filter, kept while a page polls it. The broker applies the user's ACL. */
 export class TopicWatches {
   readonly #options: TopicWatchesOptions;
   readonly #watches = new Map<string, { watch: Watch; expiry: Timer; username: string }>();
@@ -79,7 +79,7 @@ export class TopicWatches {
     return { topics, omitted: log.omitted, isSampled, isConnected, refusal, message };
   }
 
-  /** Forgets what a user's watches have collected, since the user's ACL may have changed. */
+  /** Ends a user's watches and discards their messages, since the user's ACL may have changed. */
   endFor(username: string): void {
     for (const [key, each] of this.#watches) if (each.username === username) this.#end(key);
   }

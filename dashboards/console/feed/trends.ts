@@ -2,7 +2,7 @@ import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 import type { StoreReader } from './store.ts';
 
-/** The first covers a sparkline; the second is for devices that report less often than every few minutes. */
+/** The first range covers a sparkline; the second suits devices that report less than every few minutes. */
 const RANGES = [
   { spanMs: 480_000, bucketMs: 1_000 },
   { spanMs: 86_400_000, bucketMs: 60_000 },
@@ -18,7 +18,7 @@ export interface TrendsOptions {
   clock: Clock;
 }
 
-/** Reads from the store the sparklines and intervals that the console missed while nobody used it; once for each device. */
+/** Backfills sparklines and intervals from the store after the console was idle, once per device. */
 export class Trends {
   readonly #options: TrendsOptions;
   readonly #requested = new Set<string>();

@@ -11,7 +11,6 @@ import { delegationOf } from './login.ts';
 
 const PREFIX = '/api/gateway';
 const BODY_BYTES_MAX = 64 * 1024;
-/** Requests in flight; further ones are refused. */
 const IN_FLIGHT_MAX = 128;
 
 const gatewayFault = errorSchema.extend({ message: z.string() }).partial();
@@ -61,7 +60,7 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
   };
 }
 
-/** A gateway's error in the form of the console's own. */
+/** Converts a gateway's error response to the console's format. */
 async function faultOf(response: Response): Promise<ApiFault> {
   const fault = gatewayFault.safeParse(await response.json().catch(() => undefined)).data ?? {};
   const code = fault.code ?? (response.status === 404 ? 'NOT_FOUND' : 'UNREACHABLE');

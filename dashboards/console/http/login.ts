@@ -14,17 +14,17 @@ export type User = Pick<Delegation, 'username' | 'role'>;
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** Who is logged in; undefined on the open routes. */
+    /** Undefined on routes that need no login. */
     user: User | undefined;
   }
 }
 
-/** The user of a request that needed a login, as a gateway is told. */
+/** The logged-in user, as delegated to a gateway. */
 export function delegationOf({ user, ip, socket }: FastifyRequest): Delegation {
   return { ...(user as User), isLocal: isLoopback(ip) || ip === socket.localAddress };
 }
 
-/** Devices and gateways have accounts too, but no business here. */
+/** Device and gateway accounts may not log in. */
 const ROLES: readonly string[] = ['operator', 'reader', 'console'];
 
 const BUILT_IN_ROLES = new Map([
@@ -32,7 +32,6 @@ const BUILT_IN_ROLES = new Map([
   ['console', 'reader'],
 ]);
 
-/** AUTH_THROTTLED, and how long to wait. */
 export class LoginThrottled extends LatticeError {
   readonly retryAfterS: number;
 
@@ -42,7 +41,7 @@ export class LoginThrottled extends LatticeError {
   }
 }
 
-/** Who may see the mesh: a session's cookie, the token of the login link, or a user name and a password. */
+/** Authenticates by session cookie, login link token, or username and password. */
 export class Login {
   readonly #options: { authenticator: Authenticator; sessions: Sessions; accessToken: string };
 
@@ -50,7 +49,7 @@ export class Login {
     this.#options = options;
   }
 
-  /** The user behind a request; undefined when it has neither a session nor HTTP Basic. Throws as withPassword does. */
+  /** Undefined without a session or HTTP Basic credentials. Throws as `withPassword` does. */
   async userOf(request: FastifyRequest): Promise<User | undefined> {
     const { sessions, authenticator } = this.#options;
     const { cookie } = request.headers;
@@ -71,7 +70,7 @@ export class Login {
     return role === 'operator' || role === 'reader' ? { username, role } : undefined;
   }
 
-  /** Checks a user name and a password and returns the name. Throws AUTH_FAILED or LoginThrottled. */
+  /** Returns the username. Throws AUTH_FAILED or LoginThrottled. */
   async withPassword({ ip, socket }: FastifyRequest, username: string, password: string): Promise<string> {
     const result = await this.#options.authenticator.login({ address: ip, socket, username, password });
     if (result.outcome === 'throttled') throw new LoginThrottled(result.retryAfterS);
@@ -81,7 +80,7 @@ export class Login {
     return result.identity.username;
   }
 
-  /** Whether this is the token of the login link. It has 128 bits, so guessing it needs no throttle. */
+  /** The login link's token has 128 bits, so attempts need no throttling. */
   isToken(token: string): boolean {
     return equalSecrets(token, this.#options.accessToken);
   }

@@ -4,9 +4,8 @@ import { isWildcard, parseHost } from '../../../core/net/index.ts';
 const LOCAL_NAMES = ['localhost', '127.0.0.1', '[::1]'];
 
 /**
- * Whether a Host header names this console. A page elsewhere can point its own name at 127.0.0.1 (DNS rebinding) and then
- * reads what it likes; the browser still sends that name here. A wildcard address among `names` admits every IP address:
- * the machine's addresses can change, and rebinding needs a name.
+ * Checks the Host header, against DNS rebinding. A wildcard address in `names` admits every IP address: the machine's addresses
+ * can change, and rebinding needs a name.
  */
 export function isKnownHost(hostHeader: string | undefined, names: readonly string[]): boolean {
   const host = hostNameOf(hostHeader ?? '');
@@ -15,10 +14,7 @@ export function isKnownHost(hostHeader: string | undefined, names: readonly stri
   return [...LOCAL_NAMES, ...names.map((name) => name.toLowerCase())].includes(host);
 }
 
-/**
- * Whether a request that changes something comes from a page of ours. Browsers send Origin with every POST; programs such
- * as curl send none, and carry no cookie that somebody else could misuse.
- */
+/** CSRF check. Browsers send Origin with every POST; clients such as curl send none, and carry no cookie to abuse. */
 export function isSameOrigin(originHeader: string | undefined, hostHeader: string | undefined): boolean {
   if (originHeader === undefined) return true;
   return URL.canParse(originHeader) && new URL(originHeader).host === (hostHeader ?? '').toLowerCase();

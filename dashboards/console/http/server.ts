@@ -34,7 +34,7 @@ const ROWS_DEFAULT = 200;
 /** Stores count time in 64-bit nanoseconds, which end in the year 2262. */
 const HISTORY_MS_MAX = 9e12;
 
-/** What the login page itself needs, and what a supervisor asks. */
+/** The login page, its assets and the health check need no login. */
 const OPEN_PATHS: readonly string[] = ['/health', '/login', '/style.css', '/icon.svg'];
 
 export const listQuery = z.object({
@@ -73,7 +73,7 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
 
 export interface ConsoleServerOptions {
   site: string;
-  /** Host names besides localhost under which people come. */
+  /** Accepted Host names besides localhost. */
   names: readonly string[];
   model: MeshModel;
   store: StoreReader;
@@ -87,7 +87,6 @@ export interface ConsoleServerOptions {
   log: Logger;
 }
 
-/** The console's HTTP server, not yet listening. */
 export function consoleServer(options: ConsoleServerOptions): { app: FastifyInstance; streams: StreamHub } {
   const { model, demand, trends, login, sessions, clock, log } = options;
   const assets = loadAssets();
@@ -100,7 +99,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   };
   const csrfTokenOf = ({ user, headers }: FastifyRequest): string =>
     sessions.csrfToken((user as User).username, headers.cookie);
-  // Requests are not logged: the address of the login link holds its token.
+  // Requests are not logged: the login link's URL contains its token.
   const app = Fastify({ logger: false, bodyLimit: BODY_BYTES_MAX, forceCloseConnections: true });
   app.addContentTypeParser('application/x-www-form-urlencoded', { parseAs: 'string' }, (_request, body, done) => {
     done(null, Object.fromEntries(new URLSearchParams(String(body))));
@@ -232,7 +231,7 @@ function pathOf(request: FastifyRequest): string {
   return request.url.split('?', 1)[0] as string;
 }
 
-/** The page that was asked for before the login. */
+/** The page requested before the login. */
 function nextPageOf(request: FastifyRequest): string {
   return pageUrlOf(pathOf(request) === '/login' ? (request.query as { next?: unknown }).next : request.url);
 }
@@ -258,7 +257,7 @@ function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 }
 
-/** Nothing from elsewhere, nothing inline, no frames. OWASP Secure Headers Project. */
+/** Forbids external resources, inline code and framing (OWASP Secure Headers Project). */
 function securityHeaders(): Record<string, string> {
   const policy = [
     "default-src 'none'",
@@ -274,7 +273,7 @@ function securityHeaders(): Record<string, string> {
     'content-security-policy': policy.join('; '),
     'x-content-type-options': 'nosniff',
     'x-frame-options': 'DENY',
-    // With no-referrer browsers send `Origin: null`, and the login form could not be told from a foreign one.
+    // With no-referrer, browsers send `Origin: null` and the login form would fail the origin check.
     'referrer-policy': 'same-origin',
     'cross-origin-opener-policy': 'same-origin',
     'cross-origin-resource-policy': 'same-origin',

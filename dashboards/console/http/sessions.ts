@@ -10,9 +10,7 @@ const SECURE_PREFIX = '__Host-';
 
 const sessionSchema = z.object({ username: z.string(), expiresMs: z.number(), credential: z.string().optional() });
 
-/**
- * Sessions that live in a signed cookie alone, so that a console that was killed and started again knows its people.
- */
+/** Stateless sessions in a signed cookie, so that they survive a console restart. */
 export class Sessions {
   readonly cookieName: string;
   readonly #key: string;
@@ -24,12 +22,12 @@ export class Sessions {
     this.#accessToken = options.accessToken;
     this.#users = options.users;
     this.#key = derivedPassword(options.secret, 'console', 'session-key');
-    // Cookies know no ports: two meshes on one machine must not overwrite each other's.
+    // Cookies ignore ports, so two meshes on one machine need different cookie names.
     this.cookieName = `lattice_${derivedPassword(options.secret, 'console', 'cookie-name').slice(0, 8)}`;
     this.#clock = options.clock;
   }
 
-  /** The Set-Cookie of a new session. */
+  /** Returns the Set-Cookie header for a new session. */
   open(username: string, isTls = false): string {
     const expiresMs = this.#clock.wallMs() + SESSION_MS;
     const body = Buffer.from(
@@ -43,7 +41,7 @@ export class Sessions {
     return [false, true].map((isTls) => this.#setCookie('', 0, isTls));
   }
 
-  /** Who sent this Cookie header; undefined when nobody that we know. */
+  /** Undefined without a valid session cookie. */
   usernameOf(cookieHeader: string | undefined): string | undefined {
     return this.#find(cookieHeader)?.username;
   }
@@ -57,13 +55,13 @@ export class Sessions {
       const session = sessionSchema.parse(JSON.parse(Buffer.from(body, 'base64url').toString('utf8')));
       if (session.credential !== this.#credentialOf(session.username)) continue;
       const leftMs = session.expiresMs - this.#clock.wallMs();
-      // One that was opened while the clock was far ahead would last that much longer.
+      // Rejects sessions opened while the clock was far ahead, which would last too long.
       if (leftMs > 0 && leftMs <= 2 * SESSION_MS) return { username: session.username, mac };
     }
     return undefined;
   }
 
-  /** What a page sends with each change. It is tied to the user and, unless they use HTTP Basic, to the session. */
+  /** Tied to the user and, except with HTTP Basic, to the session. */
   csrfToken(username: string, cookieHeader: string | undefined): string {
     return this.#sign(`csrf ${this.#credentialOf(username)} ${this.#find(cookieHeader)?.mac ?? ''} ${username}`);
   }

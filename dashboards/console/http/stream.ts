@@ -5,18 +5,18 @@ import type { DeviceRow, DeviceView, MeshDelta } from '../model/types.ts';
 
 /** Two deltas per second at most. */
 const TICK_MS = 500;
-/** Pages that are open at once; further ones are refused. */
+/** Further streams are refused. */
 export const STREAMS_MAX = 64;
-/** A page that does not read gets nothing new until it has; after this long it is cut off and reconnects. */
+/** A stream with this much unread data is paused; after STALLED_MS_MAX it is closed and the page reconnects. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 const STALLED_MS_MAX = 30_000;
-/** Proxies close connections on which nothing moves. */
+/** Proxies close idle connections. */
 const HEARTBEAT_MS = 15_000;
-/** Silence and ages change without an event. */
+/** A device can turn silent without any event. */
 const RECHECK_MS = 2_000;
 
 export interface StreamView extends DeviceView {
-  /** A device that is sent besides the list, since its charts are open. */
+  /** A device whose charts are open; sent even if it is not in the list. */
   device: string | undefined;
 }
 
@@ -32,7 +32,7 @@ interface Stream {
   writtenMs: number;
 }
 
-/** The open event streams (https://html.spec.whatwg.org/multipage/server-sent-events.html) and what each knows already. */
+/** Sends deltas to open pages as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html). */
 export class StreamHub {
   readonly #model: MeshModel;
   readonly #clock: Clock;
@@ -57,9 +57,9 @@ export class StreamHub {
     return this.#streams.size >= STREAMS_MAX;
   }
 
-  /** Serves one page until it goes. The headers must not have been sent. */
+  /** Streams until the client disconnects. The headers must not have been sent. */
   open(response: ServerResponse, view: StreamView, headers: Record<string, string>): void {
-    // Who went while the password was checked is not told of again, and would keep the place for ever.
+    // A client that disconnected during the password check emits no further `close`, and would leak its slot.
     if (response.destroyed) return;
     response.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' });
     const stream: Stream = {
@@ -133,7 +133,7 @@ export class StreamHub {
     return Object.keys(delta).length > 1 ? delta : undefined;
   }
 
-  /** A row that the page has not seen in this form: it was not in the list before, or it has changed since. */
+  /** Whether the row is new to this stream or has changed since it was sent. */
   #isNew(stream: Stream, row: DeviceRow): boolean {
     return stream.states.get(row.id) !== row.state || this.#model.devices.revisionOf(row.id) > stream.revision;
   }

@@ -12,7 +12,7 @@ export class ClockOffsetLog {
     const points = this.#points.get(id) ?? [];
     const lastMs = points.at(-1)?.[0] ?? Number.NEGATIVE_INFINITY;
     if (kind === 'none' || Math.abs(wallMs - lastMs) < SAMPLE_MS_MIN) return;
-    // Samples after now are from before the wall clock was set back.
+    // Drops future samples, left over from before the wall clock was set back.
     const kept = points.filter(([atMs]) => atMs > wallMs - WINDOW_MS && atMs < wallMs);
     this.#points.set(id, [...kept, [wallMs, -behindMs]]);
   }

@@ -11,15 +11,15 @@ import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
 
-/** How many devices the console keeps in memory; beyond it the one that was silent longest is forgotten and counted. */
+/** Beyond this, the longest-silent device is evicted and counted. */
 export const DEVICES_MAX = 20_000;
 
-/** A device counts as silent after five of its own intervals, but not before this. */
+/** A device is silent after SILENT_INTERVALS reporting intervals, and at least this long. */
 const SILENT_MS_MIN = 60_000;
 const SILENT_INTERVALS = 5;
 /** Until the interval is known: twice Tasmota's default of five minutes. */
 const SILENT_MS_UNKNOWN = 600_000;
-/** The weight of the newest interval in the mean. */
+/** Weight of the newest interval in the moving average. */
 const INTERVAL_WEIGHT = 0.2;
 
 export interface Instant {
@@ -33,7 +33,7 @@ export interface DeviceDetails {
   location?: string | undefined;
 }
 
-/** What the gateways remember of a device. */
+/** A device's last state, as cached by the gateways. */
 export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta'> {
   lastSeenMs?: number | undefined;
   tsMs?: number | undefined;
@@ -45,30 +45,30 @@ interface Device {
   meta: DeviceMeta | undefined;
   availability: 'online' | 'offline' | undefined;
   seen: Instant | undefined;
-  /** When anything at all was heard of it, monotonic ms; decides who is forgotten first. */
+  /** Monotonic time of the last message of any kind; sets the eviction order. */
   heardMs: number;
   tsMs: number | undefined;
   intervalMs: number | undefined;
   readings: number;
   /** The metrics that have arrived since the console last subscribed to readings; undefined before the first reading. */
   liveMetrics: Set<string> | undefined;
-  /** Whether an availability or meta has arrived since then. */
+  /** Whether an availability or meta message has arrived since that subscription. */
   hasLiveReport: boolean;
   values: Record<string, MetricValue | null>;
   /** The values of the last reading alone. */
   lastValues: Decoded['values'];
   units?: Record<string, string>;
-  /** Shown until its first reading. */
+  /** Shown until the device's first live reading. */
   imported?: ImportedDevice;
   sparkMetric: string | undefined;
   spark: Spark;
-  /** Lower case text that a search looks into. */
+  /** Lowercase search text. */
   text: string;
-  /** Number of the last change, so that a stream sends what is new. */
+  /** Revision of the last change; streams use it to send only changed rows. */
   revision: number;
 }
 
-/** All devices that were heard of, and their last values. */
+/** All known devices and their last values. */
 export class DeviceTable {
   readonly #devices = new Map<string, Device>();
   #rate = new RateMeter();
@@ -94,7 +94,7 @@ export class DeviceTable {
     return this.#removals;
   }
 
-  /** Call it before subscribing to readings: what the table holds may be outdated. */
+  /** Call before resubscribing to readings: marks the table's values as possibly stale. */
   resume(): void {
     this.#rate = new RateMeter();
     for (const device of this.#devices.values()) {
@@ -129,7 +129,7 @@ export class DeviceTable {
     if (typeof sparkValue === 'number') device.spark.add(sparkValue, now.monotonicMs);
   }
 
-  /** Adds what the console has not seen itself; live messages take precedence. */
+  /** Merges a gateway's cached state; live messages take precedence. */
   restore(id: string, { lastSeenMs, tsMs, values, units, availability, meta }: LastReading, now: Instant): void {
     if (!this.#devices.has(id) && this.#devices.size >= this.#max) return;
     const device = this.#device(id, now);
@@ -154,7 +154,7 @@ export class DeviceTable {
     device.heardMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
 
-  /** Lists a device for its history; that is no sign of life. */
+  /** Lists a device that has imported history, without marking it as seen. */
   imported(history: ImportedDevice, now: Instant): void {
     if (this.#devices.has(history.device) || this.#devices.size < this.#max)
       this.#device(history.device, now).imported = history;
@@ -185,7 +185,7 @@ export class DeviceTable {
     device.revision = ++this.#revision;
   }
 
-  /** The devices whose state depends on their interval. */
+  /** Devices quiet for long enough that their interval decides whether they count as silent. */
   quiet(now: Instant): string[] {
     const isQuiet = ({ availability, seen }: Device): boolean =>
       availability !== 'offline' && seen !== undefined && now.monotonicMs - seen.monotonicMs > SILENT_MS_MIN;
@@ -219,7 +219,7 @@ export class DeviceTable {
     this.#revision++;
   }
 
-  /** One page of the rows that match. Ties are in order of their ids (numbers in them by value). */
+  /** One page of matching rows. Ties are in natural id order. */
   list({ query, ids, show, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView, now: Instant): DeviceList {
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
@@ -232,7 +232,6 @@ export class DeviceTable {
     return { matched: matches.length, rows: matches.slice(offset, offset + limit).map((device) => rowOf(device, now)) };
   }
 
-  /** One row; undefined when the device was never heard of. */
   row(id: string, now: Instant): DeviceRow | undefined {
     const device = this.#devices.get(id);
     return device === undefined ? undefined : rowOf(device, now);
@@ -248,7 +247,6 @@ export class DeviceTable {
     return this.#rate.perS(now.monotonicMs);
   }
 
-  /** The number of the last change of a device, to compare with a number read from `revision`. */
   revisionOf(id: string): number {
     return this.#devices.get(id)?.revision ?? 0;
   }
@@ -368,7 +366,7 @@ function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDe
     .toLowerCase();
 }
 
-/** An account that never published, such as a hub's, is listed but has not gone silent. */
+/** Accounts that never published, such as a hub's, are listed but do not count as silent. */
 function wasHeard({ seen, meta, availability }: Device): boolean {
   return (seen ?? meta ?? availability) !== undefined;
 }

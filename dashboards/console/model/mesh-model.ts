@@ -25,7 +25,6 @@ import { CounterRate } from './rates.ts';
 import { timeOf } from './time.ts';
 import type { BrokerRow, GatewayRow, Overview, StoreRow } from './types.ts';
 
-/** Everything that can happen to the model. */
 export type MeshEvent =
   | { type: 'message'; topic: string; payload: Uint8Array; count?: number }
   | { type: 'brokerConnection'; id: string; up: boolean }
@@ -48,23 +47,19 @@ interface Gateway {
   row: GatewayRow;
   rate: CounterRate;
   polledMs: number;
-  /** From its health reports, which also arrive while nobody uses the console. */
+  /** From the gateway's health reports, which also arrive while the console is idle. */
   reported?: { health: GatewayHealth; atMs: number; receivedPerS: number | null; storedPerS: number | null };
-  /** What it said last of its part of the account. */
+  /** The gateway's last reported delivery accounting. */
   told?: Pick<GatewayStatus, 'account' | 'sharding' | 'delivery' | 'deadLetters'>;
-  /** How its clock goes; undefined while it does not answer or takes no part. */
+  /** Undefined while the gateway is unreachable or has clock sync off. */
   time?: ClockStatus | undefined;
 }
 
-/** Health that is older than this says nothing about now. */
 const HEALTH_STALE_MS = 3 * HEALTH_INTERVAL_MS;
-/** Brokers that are not in the configuration but speak in the mesh; more than these are not shown. */
+/** Limits how many brokers are shown, since unconfigured ones can also publish health. */
 const BROKERS_MAX = 64;
 
-/**
- * The state of a mesh, folded from what the brokers publish and what the parts answer. No I/O and no clock: each event
- * comes with its instant, so a recorded run replays exactly.
- */
+/** Mesh state, folded from broker messages and polled statuses. It has no I/O or clock, so a recorded run replays exactly. */
 export class MeshModel {
   readonly devices = new DeviceTable();
   readonly clockOffsets = new ClockOffsetLog();
@@ -147,7 +142,7 @@ export class MeshModel {
     return { ...parts, ...stateInWords(parts) };
   }
 
-  /** The gateways' rate, until the console has counted readings for as long as that covers. */
+  /** Uses the gateways' reported rate until the console has counted for a full health interval. */
   #readingsPerS(now: Instant): number {
     const counted = this.devices.readingsPerS(now);
     if (now.monotonicMs - this.#resumedMs >= HEALTH_INTERVAL_MS) return counted;
@@ -198,7 +193,7 @@ export class MeshModel {
           return;
       }
     } catch {
-      // Gateways write the dead letter that tells the sender; the console only shows that there was something.
+      // Only counted here: the gateways publish the dead letter.
       this.#unreadable++;
     }
   }
@@ -211,7 +206,7 @@ export class MeshModel {
   }
 
   #availability(id: string, text: string, now: Instant): void {
-    // A broker or a gateway may say that it is there, but it is no device.
+    // Brokers and gateways publish availability too, but are not devices.
     if (this.#brokers.has(id) || this.#gateways.has(id)) return;
     if (text === 'online' || text === 'offline') this.devices.availability(id, text, now);
     else this.#unreadable++;
@@ -248,7 +243,7 @@ export class MeshModel {
       receivedPerS: perS('receivedTotal'),
       storedPerS: perS('storedTotal'),
     };
-    // Its status says more, but is polled only while the console is in use.
+    // A recent status poll has more detail, but polling stops while the console is idle.
     if (now.monotonicMs - gateway.polledMs < HEALTH_INTERVAL_MS) return;
     this.clockOffsets.add(
       { id: health.node, kind: health.timeKind ?? 'none', behindMs: health.timeBehindMs ?? 0 },
@@ -323,7 +318,7 @@ function newBroker(id: string, address: string): Broker {
 function brokerRow(broker: Broker, now: Instant): BrokerRow {
   const fresh = now.monotonicMs - broker.healthAtMs < HEALTH_STALE_MS;
   const { health } = broker;
-  // Our own connection is the quicker witness; health is all there is for a broker that we do not connect to.
+  // The console's own connection detects failure sooner; health reports cover the brokers it does not connect to.
   const state = broker.connection ?? (fresh ? 'up' : health === undefined ? 'unknown' : 'down');
   return {
     id: broker.id,
@@ -347,7 +342,7 @@ function brokerRow(broker: Broker, now: Instant): BrokerRow {
           },
     links: (health?.links ?? []).map((link) => ({
       peer: link.peer,
-      // What a broker said before it went is no longer so.
+      // The link states of a stale or down broker are outdated.
       state: fresh && state === 'up' ? link.state : 'down',
       roundTripMs: link.roundTripMs,
       backlogMessages: link.backlogMessages,

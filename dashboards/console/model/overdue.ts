@@ -1,17 +1,17 @@
-/** How long a reading may be on its way: a link that comes back delivers within seconds. */
+/** How long a reading may be in flight: a restored link delivers within seconds. */
 const WINDOW_MS = 15_000;
 
-/** The least of a count over the last seconds: what is missing all the time is not on its way. Times are monotonic ms. */
+/** Sliding-window minimum of the missing count, which excludes readings that are merely in flight. Times are monotonic ms. */
 export class Overdue {
   #samples: { atMs: number; count: number }[] = [];
 
   add(count: number, nowMs: number): void {
     this.#samples.push({ atMs: nowMs, count });
-    // One sample older than the window stays, so that the window is covered from its start.
+    // Keeps one sample from before the window, to cover its start.
     while ((this.#samples[1]?.atMs ?? nowMs) < nowMs - WINDOW_MS) this.#samples.shift();
   }
 
-  /** 0 until the window has been watched for its whole length. */
+  /** 0 until a full window has been sampled. */
   count(nowMs: number): number {
     const first = this.#samples[0];
     if (first === undefined || nowMs - first.atMs < WINDOW_MS) return 0;

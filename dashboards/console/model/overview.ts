@@ -1,7 +1,7 @@
 import type { ClockFault, ReadingAccount } from '../../../core/protocol/index.ts';
 import type { AccountRow, GatewayRow, Overview, Problem } from './types.ts';
 
-/** The account of the whole mesh, as its gateways told it last. `overdue` comes from the course of the sums. */
+/** Mesh-wide delivery accounting from the gateways' last reports. */
 export function accountOf(sum: ReadingAccount, gateways: readonly GatewayRow[], overdue: number): AccountRow {
   return {
     ...sum,
@@ -14,7 +14,7 @@ export function accountOf(sum: ReadingAccount, gateways: readonly GatewayRow[], 
 
 type Parts = Omit<Overview, 'tone' | 'words' | 'problems'>;
 
-/** What a person should know of the mesh, the worst first. */
+/** Summarizes the mesh's problems, worst first. */
 export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'problems'> {
   const bad = [
     ...downWords('broker', parts.brokers),
@@ -75,7 +75,7 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
   return { tone: 'ok', words: ['Everything is running'], problems };
 }
 
-/** Of those that answer: a gateway alone knows of no leader when it is the one that is cut off. */
+/** Reports no leader only if all reachable gateways agree: a single one may be partitioned. */
 function agreementWords(gateways: readonly GatewayRow[]): string[] {
   const told = gateways.flatMap(({ id, state, status }) =>
     state === 'up' && status?.agreement ? [{ id, ...status.agreement }] : [],
@@ -97,7 +97,7 @@ function downWords(kind: string, rows: readonly { id: string; state: string }[])
   return [`${down.map((id) => named(kind, id)).join(', ')} ${down.length === 1 ? 'is' : 'are'} down`];
 }
 
-/** `Gateway g1`, but `gateway-1` where the id says already what it is. */
+/** `Gateway g1`, but just `gateway-1` if the id already names the kind. */
 function named(kind: string, id: string): string {
   return id.toLowerCase().startsWith(kind) ? id : `${kind[0]?.toUpperCase()}${kind.slice(1)} ${id}`;
 }
@@ -107,7 +107,7 @@ function linkWords({ brokers }: Parts): string[] {
   const words: string[] = [];
   for (const broker of brokers) {
     for (const link of broker.links) {
-      // A broker that is down explains its links.
+      // Skips the links of a broker that is already reported down.
       if (link.state === 'up' || down.has(broker.id) || down.has(link.peer)) continue;
       words.push(`Link ${broker.id} to ${link.peer} is ${link.state}`);
     }

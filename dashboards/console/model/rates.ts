@@ -19,7 +19,7 @@ export class RateMeter {
     this.#advance(bucket);
     const seconds = Math.min(BUCKETS, bucket - this.#firstBucket);
     if (seconds === 0) return 0;
-    // The bucket that is still filling does not count.
+    // Skips the incomplete current bucket.
     const current = bucket % this.#counts.length;
     let sum = 0;
     for (const [slot, count] of this.#counts.entries()) if (slot !== current) sum += count;
@@ -38,12 +38,12 @@ export class RateMeter {
   }
 }
 
-/** The rate of a counter that somebody else keeps and that starts again at 0 when its process does. */
+/** The rate of a remote counter that resets to 0 when its process restarts. */
 export class CounterRate {
   #last: { total: number; atMs: number } | undefined;
   #perS: number | null = null;
 
-  /** Takes a new reading of the counter and returns the rate per second since the last one; null when there is none. */
+  /** Returns the rate per second since the previous sample; null for the first sample or after a reset. */
   update(total: number, atMs: number): number | null {
     const last = this.#last;
     if (last !== undefined && atMs <= last.atMs) return this.#perS;

@@ -1,11 +1,10 @@
-/** Points that a spark line holds. */
 const POINTS_MAX = 32;
 const SPACING_MS_FIRST = 1_000;
 const SPACING_MS_LAST = 16_000;
 
 /**
- * A short course of one value in constant space. It starts with a point per second; whenever it is full, the spacing
- * doubles and every second point goes, until it covers some eight minutes; from there on it slides.
+ * A sparkline in constant space. It starts at one point per second and halves its resolution whenever it is full, until it spans
+ * about eight minutes; then it slides.
  */
 export class Spark {
   #values: number[] = [];
@@ -23,7 +22,7 @@ export class Spark {
     if (this.#values.length <= POINTS_MAX) return;
     if (this.#spacingMs < SPACING_MS_LAST) {
       this.#spacingMs *= 2;
-      // The newest point stays, whichever parity it has.
+      // Always keeps the newest point.
       const parity = (this.#values.length - 1) % 2;
       this.#values = this.#values.filter((_, index) => index % 2 === parity);
     } else {

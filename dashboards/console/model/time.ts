@@ -7,7 +7,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { TimeOverview } from './types.ts';
 
-/** How the clocks of the gateways that answer go; null when none takes part in the time of the mesh. */
+/** Clock sync status of the reachable gateways; null if none takes part. */
 export function timeOf(clocks: readonly NamedClock[]): TimeOverview | null {
   const rows = clockRows(clocks);
   if (rows.length === 0) return null;

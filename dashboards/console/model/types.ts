@@ -8,10 +8,7 @@ import type {
   TimeReferenceStatus,
 } from '../../../core/protocol/index.ts';
 
-/**
- * What the console's server tells the page: plain JSON, the same types on both sides. Durations and ages are in the unit
- * that the name ends in; `atMs` and `lastSeenMs` are wall ms of the server.
- */
+/** JSON types shared by the console's server and page. `atMs` and `lastSeenMs` are the server's wall time. */
 export type PartState = 'up' | 'down' | 'unknown';
 
 export interface LinkRow {
@@ -20,7 +17,7 @@ export interface LinkRow {
   roundTripMs: number | null;
   backlogMessages: number;
   backlogBytes: number;
-  /** Of the oldest that waits. */
+  /** Age of the oldest queued message. */
   backlogAgeMs: number;
   sent: number;
   received: number;
@@ -31,7 +28,7 @@ export interface BrokerRow {
   id: string;
   address: string;
   state: PartState;
-  /** Null until the broker has told its health. */
+  /** Null until the broker's first health report. */
   health: {
     uptimeS: number;
     rssBytes: number;
@@ -41,7 +38,7 @@ export interface BrokerRow {
     refusedTotal: number;
     commitP99Ms: number;
     publishedPerS: number | null;
-    /** It takes no clients any more. */
+    /** The broker accepts no new clients. */
     isDraining: boolean;
     /** An error code while its journal refuses writes. */
     journalFault: string | null;
@@ -54,7 +51,7 @@ export interface GatewayRow {
   id: string;
   address: string;
   state: PartState;
-  /** Null until the gateway has answered once; afterwards the last that is known. */
+  /** The last known status; null until the gateway's first response. */
   status: {
     uptimeS: number;
     brokerUp: boolean;
@@ -63,22 +60,21 @@ export interface GatewayRow {
     storedPerS: number | null;
     bufferReadings: number;
     bufferBytes: number;
-    /** It has no room on its disk, and takes nothing in. */
+    /** The gateway's disk is full, so it has stopped ingesting. */
     isFull: boolean;
-    /** Why it is unhealthy. */
     problems: string[];
     latencyP50Ms: number;
     latencyP99Ms: number;
     account: ReadingAccount;
-    /** How it agrees with the others of the site; null when it takes no part. */
+    /** Consensus status; null if the gateway does not take part. */
     agreement: AgreementStatus | null;
   } | null;
 }
 
-/** The time of the mesh, as the gateways that answer tell it. */
+/** Mesh time, as reported by the reachable gateways. */
 export interface TimeOverview {
   master: { id: string; term: number; round: number } | null;
-  /** Where the master has UTC from; null when it has no reference outside. */
+  /** The master's external UTC source, or null. */
   reference: TimeReferenceStatus | null;
   rows: ClockRow[];
   faults: ClockFault[];
@@ -88,22 +84,22 @@ export interface StoreRow {
   address: string;
   state: PartState;
   roundTripMs: number | null;
-  /** What the embedded stores have lost to damaged files. */
+  /** Data lost to damaged files in the embedded stores. */
   problems?: string[];
 }
 
 export interface AccountRow extends ReadingAccount {
   /** sent = stored + buffered + rejected + dropped, with nothing missing or lost. */
   closed: boolean;
-  /** Of the missing, those that have been so for too long to be on their way. */
+  /** Readings missing for too long to be in flight. */
   overdue: number;
-  /** Gateways that did not answer; their last known figures are in the sums. */
+  /** Unreachable gateways; the sums include their last known figures. */
   silent: string[];
-  /** Gateways that have never answered, so that their figures are not in the sums. */
+  /** Gateways that have never responded; the sums exclude them. */
   unknown: string[];
 }
 
-/** Delivery accounting from the brokers on. */
+/** Delivery accounting from broker to store. */
 export interface DeliveryRow {
   counts: DeliveryCounts;
   /** A journal is lost or unreachable, so more may have been received. */
@@ -136,7 +132,6 @@ export interface ClockOffsets {
   gateways: { id: string; points: [number, number][] }[];
 }
 
-/** Something that needs an operator's attention. */
 export interface Problem {
   tone: 'warn' | 'bad';
   text: string;
@@ -147,19 +142,19 @@ export interface Problem {
 export interface Overview {
   site: string;
   tone: 'ok' | 'warn' | 'bad';
-  /** The state of the mesh in words, the worst first. */
+  /** A summary of the mesh's state, worst first. */
   words: string[];
-  /** The worst first. */
+  /** Worst first. */
   problems: Problem[];
   devices: { total: number; online: number; silent: number; offline: number; forgotten: number };
   readingsPerS: number;
-  /** Messages that were no reading, since the console started. */
+  /** Unparsable messages since the console started. */
   unreadable: number;
-  /** The broker that the console listens to; null while there is none. */
+  /** The broker that the console subscribes on, or null. */
   listeningTo: string | null;
   brokers: BrokerRow[];
   gateways: GatewayRow[];
-  /** Null when no gateway takes part in it. */
+  /** Null if no gateway takes part in clock sync. */
   time: TimeOverview | null;
   store: StoreRow;
   account: AccountRow;
@@ -175,28 +170,28 @@ export interface DeviceRow {
   name: string;
   /** The location, or else the area that the device reports. */
   area: string | null;
-  /** As an operator set them. */
+  /** Set by an operator. */
   label?: string;
   location?: string;
   model: string | null;
   source: 'simulated' | 'replay' | 'sensor' | 'unknown';
   state: DeviceState;
   lastSeenMs: number | null;
-  /** The device's own stamp of its last reading. */
+  /** The device's timestamp on its last reading. */
   tsMs: number | null;
   /** Mean time between readings. */
   intervalMs: number | null;
-  /** Those that arrived while the console was in use. */
+  /** Readings received while the console was in use. */
   readings: number;
   /** By metric; null while its sensor is unavailable. */
   values: Readonly<Record<string, number | boolean | string | null>>;
-  /** The end of its history, while it has only imported readings. */
+  /** End of the device's history, if it has only imported readings. */
   importedUntilMs?: number;
   /** The metrics whose value is not known to be from the last reading. */
   older?: string[];
-  /** Of metrics outside the metric table. */
+  /** Units of the metrics that are not in the metric table. */
   units?: Readonly<Record<string, string>>;
-  /** The course of one metric over the last minutes, oldest first. */
+  /** One metric's values over the last minutes, oldest first. */
   spark: { metric: string; values: number[] } | null;
 }
 
@@ -220,7 +215,7 @@ export interface DeviceView {
 }
 
 export interface DeviceList {
-  /** Devices that match, of which rows holds one page. */
+  /** Total matches; `rows` holds one page of them. */
   matched: number;
   rows: DeviceRow[];
 }
@@ -231,7 +226,7 @@ export interface MeshSnapshot extends DeviceList {
   overview: Overview;
 }
 
-/** One event of GET /api/stream. Whatever is left out has not changed. */
+/** One event of GET /api/stream. Omitted fields are unchanged. */
 export interface MeshDelta {
   atMs: number;
   overview?: Overview;
@@ -248,11 +243,11 @@ export interface History {
   bucketMs: number;
   /** [wall ms, mean] in order of time. */
   points: [number, number][];
-  /** From the store, such as that data in the range is damaged. */
+  /** Store warnings, such as damaged data in the range. */
   warnings?: string[];
 }
 
-/** What every refusal of the API looks like. */
+/** The body of an API error response. */
 export interface ApiFault {
   code: string;
   message: string;
