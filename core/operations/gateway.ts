@@ -8,7 +8,7 @@ import {
   timeTargetSchema,
 } from '../protocol/index.ts';
 
-/** Commands ask every gateway for its state, and should not wait long for one that is down. */
+/** A read that the console may forward. Commands send it to every gateway, so they wait only briefly for each. */
 export const QUICK_READ = { console: true, timeoutMs: 3_000 } as const;
 const weight = z.strictObject({ weight: z.number().min(0).max(SHARD_WEIGHT_MAX) });
 
