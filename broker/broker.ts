@@ -46,7 +46,7 @@ import { createFeed, type Feed } from './wiring/feed.ts';
 import { fireOrphanedWills } from './wiring/orphaned-wills.ts';
 
 export interface BrokerDeps extends BrokerDataDeps {
-  /** Joins the broker with others. Default: the links of broker/federation/. */
+  /** Default: createFederation. */
   federate?: (options: FederationOptions) => LinkFederation;
 }
 
@@ -61,27 +61,26 @@ export interface BrokerAddresses {
 }
 
 export interface Broker {
-  /** Where it listens; known once start() has resolved. */
+  /** Valid once start() has resolved. */
   readonly addresses: BrokerAddresses;
-  /** The other brokers that can be reached now. */
+  /** Ids of the other reachable brokers. */
   reachable(): readonly string[];
   /** Replaces `links.peers` without disconnecting clients. Messages that wait for a `removed` broker are discarded. */
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void;
   /** Serves MQTT on a stream from this process, as on a socket. Undefined unless the broker is listening. */
   acceptInProcess(stream: Duplex): LocalFeed | undefined;
-  /** What its bridges do, in the order of the configuration. */
+  /** In configuration order. */
   bridges(): BridgeState[];
   /** Throws PORT_TAKEN, DATA_LOCKED or DISK_FAILED. */
   start(): Promise<void>;
-  /** Closes every connection, syncs and writes a checkpoint. Safe twice. */
+  /** Closes every connection, syncs and writes a checkpoint. Idempotent. */
   stop(): Promise<void>;
 }
 
 const SWEEP_INTERVAL_MS = 60_000;
-/** A record that does not fit would empty the journal. */
+/** An oversized record would evict the whole journal. */
 const PACKETS_IN_JOURNAL_MIN = 4;
 
-/** Opens the broker's data and makes it ready to start. */
 export async function createBroker(config: BrokerConfig, deps: BrokerDeps): Promise<Broker> {
   // Logs show the id that the client sent, not its session key.
   const serializers = { clientId: (key: unknown) => (typeof key === 'string' ? clientIdOf(key) : key) };
@@ -153,7 +152,7 @@ class RunningBroker implements Broker {
       brokerId: config.id,
       incarnation,
       renewIncarnation: () => {
-        // The journal is older than a peer knows it, so its offsets were used before too.
+        // A peer has seen a newer journal than this one, so feed offsets would be reused too.
         store.state.feed.epoch = undefined;
         return renewIncarnation(config.dataDir, deps.random);
       },
@@ -324,7 +323,7 @@ class RunningBroker implements Broker {
       remember: (isDraining) => drainMark.set(isDraining),
     });
     if (config.metrics !== undefined) {
-      // A page asks at moments of its own, so it has a meter of its own.
+      // Scrapes have their own schedule, so they need a separate meter.
       const sources = { ...this.#healthSources, loopBusy: loopBusyMeter() };
       this.#metrics = new MetricsServer({
         tls: config.tls,
@@ -378,7 +377,7 @@ class RunningBroker implements Broker {
     await fireOrphanedWills({ store: this.#store, ingress: this.#ingress, offline: this.#offline, policy });
     try {
       await this.#bridges.start();
-      // Before the first client: what it publishes waits for the brokers that this one links to.
+      // Start links before accepting clients, so that their messages are queued for the peers.
       await this.#startLinks();
       await this.#metrics?.start();
       this.#listeners = await openListeners({
@@ -426,7 +425,7 @@ class RunningBroker implements Broker {
     this.#linkGaps.tell();
     await this.#bridges.stop();
     await this.#server.stop();
-    // Those whom the server does not know, since they never sent a CONNECT, would hold the listeners open.
+    // Also closes sockets that never sent CONNECT, which the server does not track.
     await this.#listeners?.close();
     await this.#feed.stop();
     this.#watch.stop();

@@ -3,7 +3,7 @@ import * as hdr from 'hdr-histogram-js';
 const US_PER_MS = 1_000;
 const COMMIT_US_MAX = 60_000_000;
 
-/** What a broker counts of itself since it started. */
+/** Totals since process start. */
 export class Counters {
   published = 0;
   delivered = 0;
@@ -11,7 +11,7 @@ export class Counters {
   dropped = 0;
   readonly #windows: hdr.Histogram[];
 
-  /** Commit latency is kept over the windows given, of which the oldest is cleared by each rotate(). */
+  /** `windows`: the number of commit latency histograms; rotate() clears the oldest. */
   constructor(windows: number) {
     this.#windows = Array.from({ length: windows }, () =>
       hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: COMMIT_US_MAX, numberOfSignificantValueDigits: 2 }),

@@ -23,12 +23,12 @@ export interface BridgeOptions {
   log: Logger;
 }
 
-/** A connection that lasted this long was a good one, and the wait before the next attempt is short again. */
+/** A connection that lasts this long resets the reconnect backoff. */
 const STABLE_MS = 5_000;
 const DISCONNECT_TIMEOUT_MS = 1_000;
 const DROP_LOG_INTERVAL_MS = 60_000;
 
-/** Keeps one other broker connected: out of a session of this broker's own, and into its journal. */
+/** Connects to one remote broker. Outgoing messages come from a local session; incoming ones go into the journal. */
 export class Bridge {
   readonly sessionId: string;
   readonly #options: BridgeOptions;
@@ -44,7 +44,7 @@ export class Bridge {
   #state: BridgeState['state'] = 'connecting';
   #reason: string | undefined;
   #saysBridge: boolean;
-  /** Since the process began; before, the routes may have been others. */
+  /** Since process start: an earlier process may have had different routes. */
   #wasSubscribed = false;
   #hasSentRetained = false;
   #running: Promise<void> | undefined;
@@ -67,7 +67,7 @@ export class Bridge {
     });
   }
 
-  /** From here on what is to go out waits in the session, until start() brings it away. Rejects when the disk does not take it. */
+  /** Opens the session, which queues outgoing messages until start(). Rejects on a disk error. */
   async open(): Promise<void> {
     const { port, breaker, clock } = this.#options;
     const session = await port.openSession(this.sessionId, this.#routes.localSubscriptions);
@@ -88,7 +88,7 @@ export class Bridge {
     this.#running ??= this.#run();
   }
 
-  /** Waits for what is in flight, for a second at most. Safe twice. */
+  /** Waits up to a second for in-flight messages. Idempotent. */
   async stop(): Promise<void> {
     if (this.#stopping.signal.aborted) return this.#running;
     this.#stopping.abort();
@@ -131,7 +131,7 @@ export class Bridge {
     }
   }
 
-  /** One connection from its attempt to its end. Resolves with whether it was ever up. */
+  /** Runs one connection until it ends. Resolves with whether it connected. */
   async #serve(): Promise<boolean> {
     let secrets: BridgeSecrets;
     try {
@@ -179,7 +179,7 @@ export class Bridge {
         this.#log.info('bridge connected');
         this.#outbox?.open(channel);
         this.#sendRetained();
-        // The other broker answers with what it retains. Were that older than what waits here, each end would get the other's value.
+        // Subscribe after the backlog: otherwise a stale remote retained value could swap places with a newer queued one.
         this.#outbox?.afterBacklog(subscribe);
       },
       onReplay: (hasBacklog) => this.#inbox.expectReplay(hasBacklog),
@@ -192,7 +192,7 @@ export class Bridge {
     });
   }
 
-  /** The session holds those of QoS 1 and 2 since it subscribed. The others are sent once: later ones follow as they come. */
+  /** Sends retained QoS 0 messages, once. The session already queues those of QoS 1 and 2. */
   #sendRetained(): void {
     if (this.#hasSentRetained || this.#outbox === undefined) return;
     this.#hasSentRetained = true;
@@ -201,7 +201,7 @@ export class Bridge {
     }
   }
 
-  /** A line in the log for each change, and none for what was said last. */
+  /** Logs only when the state or reason changes. */
   #note(state: BridgeState['state'], error: unknown): void {
     const reason = messageOf(error);
     const isNews = state !== this.#state || reason !== this.#reason;
@@ -210,7 +210,7 @@ export class Bridge {
     if (isNews) this.#log.warn({ code: codeOf(error), reason }, 'bridge error');
   }
 
-  /** The first one of each kind, and then one in a minute at most; the counters have them all. */
+  /** Logs at most once a minute per cause. */
   #logDropped(cause: 'loop' | 'refused', topic: string, reason: string): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - (this.#droppedLoggedMs.get(cause) ?? Number.NEGATIVE_INFINITY) < DROP_LOG_INTERVAL_MS) return;

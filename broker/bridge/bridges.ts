@@ -15,7 +15,6 @@ export interface BridgesOptions {
   log: Logger;
 }
 
-/** All bridges of one broker. */
 export class Bridges {
   readonly #port: BridgePort;
   readonly #bridges: readonly Bridge[];
@@ -28,14 +27,14 @@ export class Bridges {
     });
   }
 
-  /** Subscribes the bridges, before clients may publish, and lets them connect. Rejects when the disk does not take it. */
+  /** Call before clients may publish, so that the bridges miss nothing. Rejects on a disk error. */
   async start(): Promise<void> {
     await this.#port.endSessionsExcept(this.#bridges.map(({ sessionId }) => sessionId));
     for (const bridge of this.#bridges) await bridge.open();
     for (const bridge of this.#bridges) bridge.start();
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     await Promise.all(this.#bridges.map((bridge) => bridge.stop()));
   }

@@ -14,45 +14,44 @@ export interface ConnectionOptions {
   config: BridgeConfig;
   secrets: BridgeSecrets;
   clientId: string;
-  /** Whether a CONNECT of MQTT 3.1.1 says that this is a bridge. */
+  /** Whether an MQTT 3.1.1 CONNECT sets the bridge bit. */
   saysBridge: boolean;
-  /** Outlives the connection, since the other broker may keep what comes back while the bridge is down. */
+  /** Outlives the connection, because the remote broker may queue echoes while the bridge is down. */
   echoes: EchoMemory;
-  /** The largest packet to be taken. */
   packetBytesMax: number;
   subscriptions: readonly StoredSubscription[];
-  /** Whether the session that the other broker may have kept is known to hold the subscriptions. */
+  /** Whether the remote persistent session, if any, is known to hold the subscriptions. */
   isSubscribed: boolean;
   take: (message: InMessage, echoes: EchoMemory | undefined) => Promise<void>;
-  /** `subscribe` is to be called once. */
+  /** The callee must call `subscribe` once. */
   onUp: (channel: Channel, subscribe: () => void) => void;
   onSubscribed: () => void;
   /** Called before a SUBSCRIBE that makes the remote broker send its retained messages. */
   onReplay: (isSessionResumed: boolean) => void;
-  /** The other broker does not grant some of the subscriptions; the others work. */
+  /** The remote broker refused some subscriptions; the rest work. */
   onWithheld: (error: LatticeError) => void;
-  /** There may be room on the lane again. */
+  /** The socket may be writable again. */
   onRoom: () => void;
-  /** Told once; an attempt that failed ends like a connection that broke. Nothing is told after it. */
+  /** The last callback, called once, also after a failed connection attempt. */
   onEnd: (error: LatticeError) => void;
 }
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Messages that were taken and wait for their sync; at the bound nothing more is read. */
+/** Received messages awaiting fsync. Reading pauses at the limit. */
 const INBOUND_MAX = 1_000;
 const FOR_EVER_S = 0xff_ff_ff_ff;
 /** Fixed header, length of the topic, packet id, and the path. */
 const PACKET_BYTES_EXTRA = 1_024;
 
-/** One connection to the other broker, from the attempt to the end. MQTT.js neither reconnects nor sends again; the bridge does. */
+/** One connection to the remote broker. The bridge, not MQTT.js, reconnects and resends. */
 export class BridgeConnection {
   readonly #options: ConnectionOptions;
   readonly #client: MqttClient;
-  /** Whether the other broker has been asked for what it retains, or need not be. */
+  /** True once SUBSCRIBE was sent or is unnecessary. */
   #hasAsked = false;
   #hasEnded = false;
 
-  /** Throws what MQTT.js does not accept, such as a certificate that is none. */
+  /** Throws if MQTT.js rejects the options, such as an invalid certificate. */
   constructor(options: ConnectionOptions) {
     this.#options = options;
     const { config, saysBridge, echoes, take } = options;
@@ -75,12 +74,11 @@ export class BridgeConnection {
     client.connect();
   }
 
-  /** If it is up: waits until nothing is outstanding, and says DISCONNECT. */
+  /** Waits for outstanding messages, then sends DISCONNECT. */
   async disconnect(): Promise<void> {
     if (this.#client.connected) await this.#client.endAsync();
   }
 
-  /** Cuts the connection, if it is not cut already. */
   cut(): void {
     this.#end(new LatticeError('BRIDGE_DOWN', 'stopped.'));
   }
@@ -132,7 +130,7 @@ export class BridgeConnection {
       bytesMax: (properties?.maximumPacketSize ?? Number.POSITIVE_INFINITY) - PACKET_BYTES_EXTRA,
       carriesPath: isV5,
       echoesOf: (retain) => {
-        // With MQTT 5 a message says where it has been. Whoever understands the bridge bit sends back only what it is asked for.
+        // MQTT 5 messages carry their path. A broker that honours the bridge bit echoes only retained messages, on SUBSCRIBE.
         const comesBack = !saysBridge && (this.#hasAsked || sessionPresent);
         return !isV5 && (comesBack || (retain && !this.#hasAsked)) ? echoes : undefined;
       },

@@ -6,13 +6,13 @@ const UNACCEPTABLE_VERSION = [1, 0x84];
 const BAD_CREDENTIALS = [4, 5, 0x86, 0x87];
 const BAD_CLIENT_ID = [2, 0x85];
 
-/** Why there is no connection: BRIDGE_REFUSED when the other broker said no, else BRIDGE_DOWN. */
+/** BRIDGE_REFUSED if the remote broker rejected the CONNECT, otherwise BRIDGE_DOWN. */
 export function connectFault(error: Error, { url, protocolVersion, username }: BridgeConfig): LatticeError {
   const code = 'code' in error ? error.code : undefined;
   const refused = (what: string): LatticeError =>
     new LatticeError('BRIDGE_REFUSED', `${url} ${what}`, { cause: error });
   if (typeof code !== 'number') {
-    // Node gives an AggregateError without a text when every address of a host refused.
+    // Node's AggregateError has no message when every address of a host refuses.
     const reason = messageOf(error) || String(code ?? 'no response');
     return new LatticeError('BRIDGE_DOWN', `${url}: ${reason}.`, { cause: error });
   }
@@ -25,7 +25,7 @@ export function connectFault(error: Error, { url, protocolVersion, username }: B
   return refused(`refused the connection: ${error.message}.`);
 }
 
-/** BRIDGE_REFUSED because of the protocol's version, which a bridge of MQTT 3.1.1 can answer by leaving the bridge bit out. */
+/** The protocol version was refused. An MQTT 3.1.1 bridge can retry without the bridge bit. */
 export class UnacceptableVersion extends LatticeError {
   constructor(url: string, protocolVersion: 4 | 5, cause: Error) {
     const spoken = protocolVersion === 5 ? 'MQTT 5; set protocolVersion: 4' : 'MQTT 3.1.1';

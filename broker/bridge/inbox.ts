@@ -7,7 +7,6 @@ import { fromPacketProperties, type PacketProperties } from './properties.ts';
 import { ReplayWindow } from './replay-window.ts';
 import type { Routes } from './routes.ts';
 
-/** A message as it came from the other broker. */
 export interface InMessage {
   topic: string;
   payload: Buffer;
@@ -27,7 +26,7 @@ export interface InboxOptions {
   wallMs: () => number;
 }
 
-/** Takes what the other broker sends, unless it has been here before. */
+/** Imports messages from the remote broker, dropping echoes and loops. */
 export class Inbox {
   readonly #options: InboxOptions;
   readonly #replays = new ReplayWindow();
@@ -41,11 +40,11 @@ export class Inbox {
     this.#replays.open(this.#options.monotonicMs(), hasBacklog);
   }
 
-  /** Resolves when the message may be acknowledged: it is durable here, or of no use here. Rejects when the disk does not take it. */
+  /** Resolves when the message may be acknowledged: it is durable or was discarded. Rejects on a disk error. */
   async take({ topic: remoteTopic, ...rest }: InMessage, echoes: EchoMemory | undefined): Promise<void> {
     const { clientId, port, routes, breaker, counters, monotonicMs } = this.#options;
     const topic = routes.toLocal(remoteTopic);
-    // MQTT.js takes any text for a topic; one with a wildcard would end each link that it comes to.
+    // MQTT.js accepts any topic; a wildcard in one would close every link that it reaches.
     const isTopic = topic !== undefined && !topic.startsWith('$') && !/[+#\0]/.test(topic);
     const properties = rest.properties && fromPacketProperties(rest.properties, this.#options.wallMs());
     if (

@@ -1,17 +1,16 @@
 import { createHash } from 'node:crypto';
 
-// What keeps a message from going in circles where it cannot carry its path, since MQTT 3.1.1 has no properties. Both look at
-// topic and payload only, and are bounded in number and time.
+// Loop detection for MQTT 3.1.1, where messages cannot carry their path. It compares only topic and payload.
 
 const ENTRIES_MAX = 10_000;
 const ECHO_MS_MAX = 60_000;
-/** As often as this within the window, in and out, the same message is a loop; a retained one when it goes out as often. */
+/** A message is looping if it passes this often in each direction within the window (if retained: outbound alone). */
 export const LOOP_PASSES = 8;
-/** The same for a message that came over a link and cannot carry its path, whether it comes in or not. */
+/** Outbound limit for a message that arrived over a link and cannot carry its path. */
 export const FLOOD_PASSES = 100;
 export const LOOP_WINDOW_MS = 10_000;
 
-/** Messages that were sent to a broker which sends each of them back, so that the one that comes back is known. */
+/** Remembers messages sent to a broker that echoes them, so that the echoes can be recognized. */
 export class EchoMemory {
   readonly #sent = new Map<string, { count: number; sinceMs: number }>();
 
@@ -23,7 +22,7 @@ export class EchoMemory {
     this.#sent.set(key, { count, sinceMs: nowMs });
   }
 
-  /** Whether a message is what was sent; each that was sent answers once. */
+  /** Each sent message matches one echo. */
   isEcho(topic: string, payload: Uint8Array | string, nowMs: number): boolean {
     const key = contentKey(topic, payload);
     const entry = this.#sent.get(key);
@@ -38,7 +37,7 @@ export interface Leaving {
   topic: string;
   payload: Uint8Array | string;
   retain: boolean;
-  /** It was published at this broker, or carries its path: however often it leaves, it does not come from a circle. */
+  /** The message was published here or carries its path, so FLOOD_PASSES does not apply. */
   mayFlood: boolean;
 }
 
@@ -49,25 +48,23 @@ interface Passes {
 }
 
 /**
- * The last resort, for circles that no end can see: two brokers of a mesh that bridge to the same broker of MQTT 3.1.1, or
- * two others that are bridged to each other. The same message going out again and again while it also comes in again and
- * again is stopped; nobody publishes like that at both ends at once. Where it goes out at one broker of the mesh and comes
- * in at another, each sees one half of that: a retained message that goes out again and again says nothing new, and for others
- * there is a higher bound.
+ * Last resort for loops that neither end can see, such as two mesh brokers bridged to the same MQTT 3.1.1 broker. Stops a message
+ * that repeatedly goes both out and in. If it leaves at one mesh broker and enters at another, each sees only one direction, so
+ * repeated outbound messages are stopped too: after LOOP_PASSES if retained, otherwise after FLOOD_PASSES.
  */
 export class LoopBreaker {
   readonly #passes = new Map<string, Passes>();
-  /** By topic, the retained message that was the last to leave. */
+  /** The last outbound retained message of each topic. */
   readonly #retained = new Map<string, Passes>();
 
   cameIn(topic: string, payload: Uint8Array | string, nowMs: number): void {
     this.#at(topic, payload, nowMs).in += 1;
   }
 
-  /** Whether a message may leave. Asked for each that is about to. */
+  /** Call for every outbound message. */
   mayLeave({ topic, payload, retain, mayFlood }: Leaving, nowMs: number): boolean {
     const passes = this.#at(topic, payload, nowMs);
-    // What is switched on and off says something new each time.
+    // A toggling retained value is not a repeat.
     const isSame = retain && this.#retained.get(topic) === passes;
     if (retain) this.#noteRetained(topic, passes);
     const isLoop = passes.out >= LOOP_PASSES && (isSame || passes.in >= LOOP_PASSES);
@@ -75,7 +72,7 @@ export class LoopBreaker {
       passes.out += 1;
       return true;
     }
-    // As long as it keeps coming it stays stopped.
+    // Extend the window while the message keeps arriving.
     passes.sinceMs = nowMs;
     return false;
   }

@@ -15,19 +15,18 @@ import type { BridgeCounters, BridgePort } from './port.ts';
 import { type PacketProperties, toPacketProperties } from './properties.ts';
 import type { Routes } from './routes.ts';
 
-/** A connection to the other broker, as far as the outbox needs it. */
+/** The outbox's view of a connection to the remote broker. */
 export interface Channel {
-  /** Messages that it may have unacknowledged. */
   readonly inflightMax: number;
-  /** The largest payload, with its topic, that the other broker takes. */
+  /** The remote broker's limit on payload plus topic. */
   readonly bytesMax: number;
-  /** Whether a message says which brokers it has passed. */
+  /** Whether messages list the brokers that they have passed. */
   readonly carriesPath: boolean;
-  /** Where to note a message that comes back, if a subscription of the bridge at the other broker fits; undefined when it does not. */
+  /** Undefined if the remote broker will not echo the message. */
   echoesOf(retain: boolean): EchoMemory | undefined;
-  /** Whether more should wait until the outbox is woken again. */
+  /** If true, sending pauses until the next wake(). */
   isFull(): boolean;
-  /** `done` is called once, when it is acknowledged (or written, at QoS 0) or refused, and never after the lane was closed. */
+  /** Calls `done` once, on acknowledgement (on write at QoS 0) or refusal, and never after the connection has closed. */
   publish(message: OutMessage, done: (refusal?: Error) => void): void;
 }
 
@@ -49,13 +48,12 @@ export interface OutboxOptions {
   counters: BridgeCounters;
   monotonicMs: () => number;
   wallMs: () => number;
-  /** Told of each message that the other broker refused, or that goes in a circle. */
   onDropped: (cause: 'loop' | 'refused', topic: string, reason: string) => void;
 }
 
 /**
- * Brings what waits in the bridge's session to the other broker, in order: first what was in flight when the last connection
- * ended, then the queue. A message leaves the session once the other broker has acknowledged it.
+ * Sends the bridge session's messages in order: first those in flight at the last disconnect, then the queue. A message leaves
+ * the session when the remote broker acknowledges it.
  */
 export class Outbox implements SessionConsumer {
   readonly session: Session;
@@ -64,10 +62,9 @@ export class Outbox implements SessionConsumer {
   #channel: Channel | undefined;
   #isHeld = false;
   #isSending = false;
-  /** Messages that were sent over the lane and are not acknowledged. */
+  /** Unacknowledged messages on this connection. */
   #outstanding = 0;
   #again: Delivery[] = [];
-  /** How many are still to be sent before somebody is told. */
   #backlog: { left: number; onSent: () => void } | undefined;
 
   constructor(options: OutboxOptions) {
@@ -82,13 +79,13 @@ export class Outbox implements SessionConsumer {
     this.wake();
   }
 
-  /** Calls back, unless the connection ends before, when all that waits now has been sent. */
+  /** Calls back once everything now queued has been sent, unless the connection ends first. */
   afterBacklog(onSent: () => void): void {
     this.#backlog = { left: this.#again.length + this.session.queue.waiting, onSent };
     this.#lookAtBacklog();
   }
 
-  /** Ends with the connection. What is in flight and queued stays in the session; QoS 0 is not kept. */
+  /** Call on disconnect. In-flight and queued messages stay in the session, except for QoS 0. */
   close(): void {
     this.#channel = undefined;
     this.#again = [];
@@ -96,7 +93,7 @@ export class Outbox implements SessionConsumer {
     this.#shed();
   }
 
-  /** Nothing more is sent; acknowledgements of what was sent still count. */
+  /** Stops sending but still processes acknowledgements. */
   hold(): void {
     this.#isHeld = true;
   }
@@ -112,14 +109,13 @@ export class Outbox implements SessionConsumer {
     return dropped;
   }
 
-  /** Sends as much as may be sent now. */
   wake(): void {
     const channel = this.#channel;
     if (channel === undefined) {
       this.#shed();
       return;
     }
-    // QoS 0 is done before publish() returns, and would call back in here once for each message.
+    // QoS 0 completes inside publish(), which would re-enter here for every message.
     if (this.#isSending) return;
     this.#isSending = true;
     try {
@@ -132,14 +128,14 @@ export class Outbox implements SessionConsumer {
 
   #lookAtBacklog(): void {
     const { left, onSent } = this.#backlog ?? {};
-    // Some of it may have been dropped at the bound of the queue.
+    // Part of the backlog may have been dropped at the queue limit.
     const hasMore = this.#again.length + this.session.queue.waiting > 0;
     if (left === undefined || (left > 0 && hasMore)) return;
     this.#backlog = undefined;
     onSent?.();
   }
 
-  /** False when there is nothing to be sent now. */
+  /** False if nothing can be sent now. */
   #sendNext(channel: Channel): boolean {
     const { queue } = this.session;
     const next = this.#again[0] ?? queue.peek();
@@ -156,7 +152,7 @@ export class Outbox implements SessionConsumer {
     const { message, topic } = delivery;
     const { payload, marks } = message;
     const remoteTopic = routes.toRemote(topic);
-    // The routes were others when it was queued.
+    // The routes have changed since the message was queued.
     if (remoteTopic === undefined) {
       counters.invalid += 1;
       this.#settle(delivery);
@@ -201,7 +197,7 @@ export class Outbox implements SessionConsumer {
     });
   }
 
-  /** Where it has been, this broker included. */
+  /** The brokers that the message has passed, including this one. */
   #pathOf({ message: { marks } }: Delivery): string[] {
     const { port } = this.#options;
     const path = [...(marks?.path ?? [])];

@@ -1,10 +1,9 @@
 /**
- * The brokers that a message has passed, in a user property of MQTT 5. A broker that finds itself in it, or finds it too
- * long, drops the message: it has gone in a circle.
+ * MQTT 5 user property listing the brokers that a message has passed. A broker drops the message as a loop if the list includes
+ * it or is too long.
  */
 export const PATH_PROPERTY = 'lattice-path';
 
-/** Brokers that a message may pass. */
 export const HOPS_MAX = 16;
 const PATH_CHARS_MAX = 4_096;
 
@@ -14,7 +13,6 @@ export function formatPath(path: readonly string[]): UserProperties {
   return { [PATH_PROPERTY]: path.join(' ') };
 }
 
-/** The path that a message says it took; empty when it says nothing. */
 export function parsePath(properties: UserProperties | undefined): string[] {
   const value = properties?.[PATH_PROPERTY];
   const text = (Array.isArray(value) ? value.join(' ') : (value ?? '')).slice(0, PATH_CHARS_MAX);

@@ -4,7 +4,7 @@ import { checkProperties } from '../mqtt/validation/index.ts';
 import { forwardedProperties, type MessageProperties, remainingS, varintEnd } from '../properties/index.ts';
 import { PATH_PROPERTY } from './path.ts';
 
-/** As MQTT.js has them. Its codec works on whole packets only, so both conversions use an empty QoS 0 PUBLISH. */
+/** MQTT.js's form of properties. Its codec handles only whole packets, so both conversions use an empty QoS 0 PUBLISH. */
 export type PacketProperties = NonNullable<IPublishPacket['properties']>;
 
 const MQTT5 = { protocolVersion: 5 };

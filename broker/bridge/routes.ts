@@ -4,13 +4,11 @@ import type { StoredSubscription } from '../persistence/state/index.ts';
 
 type Side = 'localPrefix' | 'remotePrefix';
 
-/** Which topics cross a bridge and what they are called at the other end, as Mosquitto's `topic` lines say it. */
+/** Selects and maps the topics that cross a bridge, like Mosquitto's `topic` lines. */
 export class Routes {
   readonly #out: readonly BridgeRoute[];
   readonly #in: readonly BridgeRoute[];
-  /** What the bridge subscribes to here. */
   readonly localSubscriptions: readonly StoredSubscription[];
-  /** What it subscribes to at the other broker. */
   readonly remoteSubscriptions: readonly StoredSubscription[];
 
   constructor(routes: readonly BridgeRoute[]) {
@@ -20,17 +18,17 @@ export class Routes {
     this.remoteSubscriptions = subscriptionsOf(this.#in, 'remotePrefix');
   }
 
-  /** The topic at the other broker; undefined when it does not go there. */
+  /** Undefined if no outbound route matches. */
   toRemote(topic: string): string | undefined {
     return mapped(this.#out, topic, 'localPrefix', 'remotePrefix');
   }
 
-  /** The topic here of what the other broker sent; undefined when it does not come here. */
+  /** Undefined if no inbound route matches. */
   toLocal(topic: string): string | undefined {
     return mapped(this.#in, topic, 'remotePrefix', 'localPrefix');
   }
 
-  /** Whether the other broker sends a topic to this bridge, whoever published it. */
+  /** Whether the bridge's remote subscriptions match the topic. */
   comesIn(remoteTopic: string): boolean {
     return this.#in.some((route) => filterMatches(route.remotePrefix + route.filter, remoteTopic));
   }
@@ -46,10 +44,7 @@ function mapped(routes: readonly BridgeRoute[], topic: string, from: Side, to: S
   return undefined;
 }
 
-/**
- * Each filter once, with the highest QoS that a route gives it, and none that another covers: many brokers send a message
- * once for each filter that it matches.
- */
+/** Merges duplicate filters at their highest QoS and omits covered ones, because many brokers send one copy per matching filter. */
 function subscriptionsOf(routes: readonly BridgeRoute[], side: Side): StoredSubscription[] {
   const found = new Map<string, StoredSubscription>();
   for (const route of routes) {

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
 
-/** What a bridge proves itself with, and knows the other broker by. Never logged. */
+/** Never log these. */
 export interface BridgeSecrets {
   password?: string;
   ca?: Buffer;
@@ -10,7 +10,7 @@ export interface BridgeSecrets {
   key?: Buffer;
 }
 
-/** Reads them from their files, so that a new password or certificate counts from the next connection on. Throws CONFIG_UNREADABLE. */
+/** Called for each connection, so changed files need no restart. Throws CONFIG_UNREADABLE. */
 export async function readSecrets({ password, passwordFile, tls }: BridgeConfig): Promise<BridgeSecrets> {
   const secrets: BridgeSecrets = password === undefined ? {} : { password };
   if (passwordFile !== undefined) secrets.password = firstLine(await read(passwordFile));

@@ -15,7 +15,7 @@ export interface ClockErasOptions {
   /** Since the machine booted. */
   uptimeMs: number;
   lastNtpSyncMs: () => Promise<number | undefined>;
-  /** Neither fails. */
+  /** Neither method throws or rejects. */
   file: { read(): ClockEra[]; write(eras: readonly ClockEra[]): Promise<void> };
 }
 
@@ -26,7 +26,7 @@ const NTP_AGE_MS_MAX = 3_600_000;
 /** A device may have taken readings for this long before the broker started, and timestamp them once it has the time. */
 const HEAD_START_MS_MAX = 600_000;
 
-/** Records the steps of a broker's clock, so that gateways can correct the receive times that it gave before. */
+/** Records steps of the broker's clock, so that gateways can correct earlier receive times. */
 export class ClockEras {
   /** Called when an era begins, ends or is corrected. */
   onChange: () => void = () => {};
@@ -46,12 +46,12 @@ export class ClockEras {
     this.#timer = repeat(clock, NTP_CHECK_MS, () => this.#closeIfConfirmed());
   }
 
-  /** For a message that is received now. */
+  /** The era tag for a message received now. */
   get tag(): number {
     return this.#current.tag;
   }
 
-  /** Adds all eras to a state, and to a batch those of this run and of its messages' runs. They are on disk by then. */
+  /** Adds all eras to a state response. A batch gets those of the current run and its messages' runs. Waits until they are on disk. */
   async addTo(result: FeedResult): Promise<FeedResult> {
     const eras = this.#eras;
     await this.#saved;

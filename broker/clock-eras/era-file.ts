@@ -8,7 +8,7 @@ import type { ClockErasOptions } from './clock-eras.ts';
 
 const fileSchema = z.object({ version: z.literal(1), eras: z.array(clockEraSchema) });
 
-/** Keeps the eras across a restart, for gateways that have not heard of a step yet. A broker also runs without the file. */
+/** Persists the eras for gateways that have not seen a clock step yet. The file is optional. */
 export function eraFile(dataDir: string, log: Logger): ClockErasOptions['file'] {
   const path = join(dataDir, 'clock-eras.json');
   const warn = (error: unknown, message: string): void => log.warn({ file: path, reason: messageOf(error) }, message);

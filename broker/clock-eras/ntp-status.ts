@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 /** Touched at each synchronization; see systemd-timesyncd.service(8). */
 const TIMESYNCD_FILE = '/run/systemd/timesync/synchronized';
 const CHRONY_FOLDER = '/run/chrony';
-/** The reference id of chrony's `local` directive, which serves whatever the clock shows. */
+/** Reference id of chrony's `local` directive, which serves the unsynchronized system clock. */
 const CHRONY_LOCAL = '7F7F0101';
 const CHRONY_TIMEOUT_MS = 2_000;
 

@@ -11,7 +11,7 @@ const prefix = z
   .refine((text) => !/[+#\0]/.test(text), 'a prefix must not contain wildcards')
   .default('');
 
-/** `#` alone and at the end, `+` alone in its level (MQTT 3.1.1, 4.7.1). */
+/** Wildcards must fill a level, and `#` must be last (MQTT 3.1.1, 4.7.1). */
 const filter = z
   .string()
   .min(1)
@@ -38,7 +38,6 @@ const routeSchema = z
     'remote system topics and shared subscriptions cannot be bridged',
   );
 
-/** A bridge to one broker of another kind, or of another mesh. */
 export const bridgeSchema = z
   .strictObject({
     id: z

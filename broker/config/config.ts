@@ -110,10 +110,8 @@ const limitsSchema = z.strictObject({
     .describe('How long a tombstone stops peers from restoring a deleted retained message.'),
 });
 
-/** A topic filter of MQTT. */
 const filters = z.array(z.string().min(1).max(1_024)).max(1_000);
 
-/** Another broker: an address as a URL, or host and port for plain TCP. */
 const linkPeerSchema = z
   .strictObject({
     id: meshName.describe('Id of the remote broker.'),
@@ -163,7 +161,6 @@ const linksSchema = z.strictObject({
     .describe('How long messages are kept for an offline broker.'),
 });
 
-/** The configuration of one broker process, as YAML. Unknown keys are faults. */
 export const brokerConfigSchema = z.strictObject({
   id: meshName.describe('Broker id, unique in the mesh.'),
   site: meshName.describe('Site name, as used in topics.'),

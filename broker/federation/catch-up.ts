@@ -4,14 +4,14 @@ import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 
 export interface CatchUpOptions {
   brokerId: string;
-  /** Random for each start of the process. */
+  /** Random id of this process run. */
   boot: string;
   clock: Clock;
   reachable: () => readonly string[];
   send: (to: string, kind: string, body: Buffer) => void;
-  /** Where the journal of this broker ends. */
+  /** The end of this broker's journal. */
   position: () => number;
-  /** Whether a broker has acknowledged this one's stream up to a position. */
+  /** Whether `node` has acknowledged this broker's stream up to `position`. */
   hasReached: (node: string, position: number) => boolean;
 }
 
@@ -30,22 +30,22 @@ interface Owed {
 export const CATCH_UP = 'catch-up';
 export const CAUGHT_UP = 'caught-up';
 const RETRY_MS = 200;
-/** A broker that has not come so far within this time is not waited for any more. */
+/** A pending request expires after this long. */
 const OWED_MS_MAX = 10_000;
-/** Questions of others that wait; one more is passed over, and its asker asks again. */
+/** Limit on pending requests. Further ones are ignored, and their senders retry. */
 const OWED_MAX = 4_096;
 
 const questionSchema = z.object({ id: z.string().max(64), node: z.string().max(256) });
 const answerSchema = z.object({ id: z.string().max(64) });
 
 /**
- * Finds out when a broker has all that was published in the mesh until now: each broker notes where its journal ends, and
- * answers once its stream to that broker has been acknowledged up to there.
+ * Detects when a target broker has received everything published in the mesh so far. Each broker notes its journal's end and
+ * responds once the target has acknowledged its stream up to there.
  */
 export class CatchUp {
   readonly #options: CatchUpOptions;
   readonly #questions = new Map<string, Question>();
-  /** By the broker that is to have something, and by question. */
+  /** Pending requests, by target broker and request. */
   readonly #owed = new Map<string, Map<string, Owed>>();
   #asked = 0;
   #owedCount = 0;
@@ -54,7 +54,7 @@ export class CatchUp {
     this.#options = options;
   }
 
-  /** Resolves with true when a broker has all that was published until now at the brokers that can be reached; with false after timeoutMs. */
+  /** Resolves true once `node` has everything published so far at reachable brokers, or false on timeout. */
   caughtUp(node: string, timeoutMs: number): Promise<boolean> {
     const { brokerId, boot, clock, reachable, send } = this.#options;
     const id = `${boot}/${++this.#asked}`;
@@ -78,7 +78,7 @@ export class CatchUp {
     });
   }
 
-  /** Another broker wants to know when a third has caught up with this one. */
+  /** Handles a request to report when a third broker has caught up with this one. */
   onQuestion(from: string, body: Buffer): void {
     const question = tryParseJson(body, questionSchema);
     if (question !== undefined) this.#owe(from, question.id, question.node);
@@ -89,7 +89,7 @@ export class CatchUp {
     if (answer !== undefined) this.#answered(from, answer.id);
   }
 
-  /** A broker has acknowledged more of this one's stream. */
+  /** `node` has acknowledged more of this broker's stream. */
   onAdvanced(node: string): void {
     for (const { from, id, position } of this.#owed.get(node)?.values() ?? []) {
       if (!this.#options.hasReached(node, position)) continue;
@@ -99,7 +99,7 @@ export class CatchUp {
     }
   }
 
-  /** Brokers cannot be reached any more: what they have published is not waited for. */
+  /** Stops waiting for brokers that became unreachable. */
   onLeft(nodes: readonly string[]): void {
     for (const id of [...this.#questions.keys()]) for (const node of nodes) this.#answered(node, id);
   }

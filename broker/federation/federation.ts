@@ -21,14 +21,14 @@ import {
 import { acceptedCodecs, type LinkIdentity, linkKey } from './wire/index.ts';
 
 export interface FederationConfig {
-  /** Where other brokers dial. Port 0 lets the system choose. */
+  /** Port 0 picks a free port. */
   listen?: LinkAddress | undefined;
   tls?: LinkTls | undefined;
-  /** The brokers that this one links to, which name this one in turn; of two the smaller id dials. */
+  /** Peers must list each other; the one with the smaller id dials. */
   peers: LinkPeer[];
-  /** The brokers to which this one is a leaf: it dials them, they need not name it, and it carries nothing between others. */
+  /** Brokers that this one dials as a leaf. They need not list it, and a leaf forwards no transit traffic. */
   uplinks: LinkPeer[];
-  /** Whether leaves that prove the secret of the links may link to this broker. */
+  /** Whether unlisted leaves that know the site key may connect. */
   acceptsLeaves: boolean;
   compresses: boolean;
 }
@@ -36,7 +36,7 @@ export interface FederationConfig {
 export interface FederationOptions {
   port: FederationPort;
   config: FederationConfig;
-  /** The secret that both ends prove to hold; it never crosses the link. */
+  /** Shared secret for the handshake; never sent. */
   siteKey: string;
   clock: Clock;
   random: Random;
@@ -44,24 +44,23 @@ export interface FederationOptions {
   limits?: Partial<LinkLimits>;
 }
 
-/** A running federation also says where it listens, which is news when its port was 0. */
 export interface LinkFederation extends Federation {
   /** Undefined when the broker is unreachable. Without this method, feeds are not relayed. */
   hopTo?(node: string): Hop | undefined;
   /** Replaces `config.peers` after the start. Messages that wait for a `removed` broker are discarded. */
   setPeers?(peers: readonly LinkPeer[], removed: readonly string[]): void;
-  /** Undefined when it does not listen. */
+  /** The bound address; undefined if not listening. */
   listening(): { host: string; port: number } | undefined;
 }
 
-/** Connections that have not proven themselves; one more takes the place of an older one. */
+/** Limit on unauthenticated connections; a new one evicts an older one. */
 const PRE_AUTH_MAX = 64;
 const LEAVES_MAX = 256;
 const STRANGE_LOGS_MAX = 100;
 /** The handshake key of a link whose ends TLS has authenticated by their pins. It survives a change of the site key. */
 const NO_SECRET = Buffer.alloc(32);
 
-/** Joins this broker with others. Throws CONFIG_INVALID when a peer has this broker's own id, two have the same, or a leaf has peers. */
+/** Throws CONFIG_INVALID if a peer has this broker's id, ids repeat, or a leaf has peers. */
 export function createFederation(options: FederationOptions): LinkFederation {
   const { port, config } = options;
   const ids = [...config.peers, ...config.uplinks].map(({ id }) => id);
@@ -249,7 +248,7 @@ class LinkedFederation implements LinkFederation {
     );
   }
 
-  /** `keyPin`: that of the connection, if a peer has it. */
+  /** Why the peer is refused, if it is. `keyPin`: the connection's key pin, if it matches a configured peer. */
   #objectionTo(peer: LinkIdentity, keyPin: string | undefined): string | undefined {
     const { port, config } = this.#options;
     if (peer.node === port.brokerId) return `${peer.node} is this broker's own id.`;
@@ -262,7 +261,7 @@ class LinkedFederation implements LinkFederation {
     return this.#links.size < LEAVES_MAX ? undefined : `${port.brokerId} has reached its limit of ${LEAVES_MAX} links.`;
   }
 
-  /** Leaves that are gone make room for others. */
+  /** Removes disconnected leaves to free link slots. */
   #forgetLeaves(): void {
     const configured = new Set(this.#configured);
     for (const [id, link] of this.#links) {

@@ -7,16 +7,16 @@ export interface ForwarderOptions {
   brokerId: string;
   routes: () => Routes;
   neighbourOf: (peer: string) => Neighbour | undefined;
-  /** The part of a frame that is for this broker, its destination number `index`. */
+  /** Handles a frame whose destination number `index` is this broker. */
   onData: (frame: DataFrame, index: number, from: Neighbour) => Promise<void> | undefined;
   onAck: (ack: Ack) => void;
   onDatagram: (datagram: Datagram) => void;
 }
 
 /**
- * Passes on what is for other brokers. Each hop splits a frame's destinations by their next hop, so there is never more than
- * one copy on its way to each, even while routes change; what goes round in circles meanwhile ends at the hop limit.
- * Nothing waits here for long: what finds the queue of its link full is dropped, and sent again by its origin.
+ * Forwards frames for other brokers. Each hop splits a frame's destinations by next hop, so at most one copy is in flight to
+ * each, even while routes change; the hop limit ends transient loops. A frame is dropped if its link's queue is full, and its
+ * origin resends it.
  */
 export class Forwarder {
   readonly #options: ForwarderOptions;
@@ -25,7 +25,7 @@ export class Forwarder {
     this.#options = options;
   }
 
-  /** Takes a frame from a neighbour. Resolves when what is for this broker is dealt with. */
+  /** Resolves when the messages for this broker have been processed. */
   data(frame: DataFrame, from: Neighbour): Promise<void> | undefined {
     const { brokerId, onData } = this.#options;
     let done: Promise<void> | undefined;
@@ -77,7 +77,7 @@ export class Forwarder {
   }
 }
 
-/** What the filters of a link leave of a frame. What it says is complete stays: the rest is not wanted to cross. */
+/** Applies the link's export filters. The frame's range is unchanged, so filtered messages are not resent. */
 function filtered(frame: DataFrame, { filters, counters }: Neighbour): DataFrame {
   if (filters.letsAllOut) return frame;
   const messages = frame.messages.filter(({ topic }) => filters.letsOut(topic));

@@ -13,17 +13,17 @@ export interface GossipOptions {
   interest: InterestTable;
   follower: InterestFollower;
   neighbours: () => Iterable<Neighbour>;
-  /** What this broker's own clients want. */
+  /** This broker's subscription filters. */
   ownSnapshot: () => InterestFrame[];
-  /** Others have heard of an earlier life of this broker, so many times by now. */
+  /** A peer holds an advertisement from an earlier incarnation of this broker. `count` is the running total. */
   onOutbid: (count: number) => void;
-  /** Who is linked with whom has changed. */
+  /** The topology changed. */
   onRoutes: () => void;
-  /** Something that others say of themselves or want has changed. */
+  /** Another broker's advertisement or filters changed. */
   onLearned: () => void;
 }
 
-/** Floods what brokers say of themselves and of what their clients want, and takes in what comes. */
+/** Floods and receives link-state advertisements and subscription filters. */
 export class Gossip {
   readonly #options: GossipOptions;
 
@@ -67,7 +67,7 @@ export class Gossip {
 
   #noteImplausible({ peer }: Neighbour, { node, sequence }: Advertisement): void {
     const count = this.#options.database.implausible;
-    // The first, and then ever fewer: a flood of them is one fault.
+    // Log only at powers of two, to avoid flooding the log.
     if (!Number.isInteger(Math.log2(count))) return;
     const fields = { code: 'LINK_PROTOCOL', peer, node, sequence, count };
     this.#options.log.error(fields, 'link-state advertisement has an impossible sequence number');
@@ -83,13 +83,12 @@ export class Gossip {
     return node === this.#options.port.brokerId ? this.#options.ownSnapshot() : this.#options.interest.snapshot(node);
   }
 
-  /** Says something new of this broker, if it is new. */
+  /** Floods a new advertisement if anything changed. */
   advertise(change: AdvertisementChange): void {
     const advertisement = this.#options.database.advertise(change);
     if (advertisement !== undefined) this.flood({ type: 'advertisement', ...advertisement });
   }
 
-  /** Tells every neighbour, but for the one from whom it came. */
   flood(frame: ControlFrame, except?: Neighbour): void {
     for (const neighbour of this.#options.neighbours()) if (neighbour !== except) neighbour.control(frame);
   }

@@ -8,13 +8,12 @@ export interface InterestAnnouncerOptions {
   port: FederationPort;
   boot: string;
   clock: Clock;
-  /** Tells every neighbour. */
   flood: (frames: readonly InterestFrame[]) => void;
   onChanged: (version: number, hash: string) => void;
   reachable: () => readonly string[];
 }
 
-/** Changes within this time are told together. */
+/** Changes within this time are batched. */
 const DELAY_MS = 1;
 
 const appliedSchema = z.object({ boot: z.string(), version: z.int() });
@@ -25,17 +24,17 @@ interface Waiter {
   timer: Timer;
 }
 
-/** What a broker sends to the owner of an interest that it has applied. */
+/** Acknowledges an interest version to the broker that announced it. */
 export function encodeApplied(boot: string, version: number): Buffer {
   return Buffer.from(JSON.stringify({ boot, version }));
 }
 
-/** Tells the others what this broker's clients want, and knows who has taken it in. */
+/** Announces this broker's subscription filters and tracks which brokers have applied them. */
 export class InterestAnnouncer {
   readonly #options: InterestAnnouncerOptions;
   readonly #cover = new FilterCover();
   readonly #own: OwnInterest;
-  /** By broker, the version by which it routes. */
+  /** The interest version that each broker has applied. */
   readonly #applied = new Map<string, number>();
   readonly #waiters = new Set<Waiter>();
   #timer: Timer | undefined;
@@ -74,13 +73,13 @@ export class InterestAnnouncer {
     this.#check();
   }
 
-  /** Brokers have come or gone. One that comes back says anew what it has applied. */
+  /** A broker that left reports its applied version again when it returns. */
   onReachable(left: readonly string[]): void {
     for (const node of left) this.#applied.delete(node);
     this.#check();
   }
 
-  /** Resolves with true when every reachable broker routes by what the clients want now; with false after timeoutMs. */
+  /** Resolves true once every reachable broker has applied the current filters, or false on timeout. */
   settled(timeoutMs: number): Promise<boolean> {
     const version = this.#own.version + (this.#timer === undefined ? 0 : 1);
     if (this.#isSettled(version)) return Promise.resolve(true);
@@ -91,7 +90,7 @@ export class InterestAnnouncer {
     });
   }
 
-  /** Versions of what the clients want that a broker has not said to route by. */
+  /** The number of interest versions that `node` has not acknowledged. */
   lagOf(node: string): number {
     return this.#own.version - (this.#applied.get(node) ?? 0);
   }
@@ -102,7 +101,7 @@ export class InterestAnnouncer {
     const frames = this.#own.update(this.#cover.takeChanges());
     flood(frames);
     onChanged(this.#own.version, this.#own.hash);
-    // When all that came is covered by what was told before, there is no new version to wait for.
+    // If already announced filters cover all the changes, there is no new version to wait for.
     for (const waiter of this.#waiters) waiter.version = Math.min(waiter.version, this.#own.version);
     this.#check();
   }

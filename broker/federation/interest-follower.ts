@@ -10,13 +10,13 @@ export interface InterestFollowerOptions {
   database: LinkStateDatabase;
   clock: Clock;
   log: Logger;
-  /** The neighbour on the way to a broker. */
+  /** The next hop to `node`. */
   neighbourTo: (node: string) => Neighbour | undefined;
-  /** Tells a broker by which version of what it wants this one routes. */
+  /** Reports to `node` which version of its filters is applied here. */
   tellApplied: (node: string, boot: string, version: number) => void;
 }
 
-/** After so long without an answer a broker's filters are asked for again. */
+/** An unanswered snapshot request is repeated after this long. */
 const PULL_MS = 2_000;
 
 interface Pull {
@@ -24,17 +24,17 @@ interface Pull {
   atMs: number;
 }
 
-/** Keeps up with what the other brokers' clients want: takes what is flooded, and asks for the whole where something is missing. */
+/** Tracks other brokers' subscription filters: applies flooded changes and requests a snapshot after a gap. */
 export class InterestFollower {
   readonly #options: InterestFollowerOptions;
-  /** One question for each broker at a time, since the answer may be large. */
+  /** One request per broker at a time, because snapshots can be large. */
   readonly #pulls = new Map<string, Pull>();
 
   constructor(options: InterestFollowerOptions) {
     this.#options = options;
   }
 
-  /** Whether what is known of a broker's filters is what its advertisement speaks of, or later. */
+  /** Whether the broker's known filters are at least as new as its advertisement. */
   isCurrent(node: string): boolean {
     const advertised = this.#options.database.of(node);
     const known = this.#options.table.version(node);
@@ -43,7 +43,6 @@ export class InterestFollower {
     return known.hash === advertised.interestHash;
   }
 
-  /** An advertisement brought something new. */
   onAdvertisement(neighbour: Neighbour, node: string): void {
     const { database, tellApplied, table } = this.#options;
     if ((database.of(node)?.interestVersion ?? 0) === 0) return;
@@ -51,12 +50,12 @@ export class InterestFollower {
       this.#pull(neighbour, node);
       return;
     }
-    // What was said before may have been lost.
+    // The previous acknowledgement may have been lost.
     const known = table.version(node);
     if (known !== undefined) tellApplied(node, known.boot, known.version);
   }
 
-  /** Takes a frame; says whether it brought something, and is to be passed on. */
+  /** Returns true if the frame was new and should be forwarded. */
   onFrame(neighbour: Neighbour, frame: InterestFrame): boolean {
     const { brokerId, table, tellApplied, log } = this.#options;
     const { node, boot, version } = frame;
@@ -84,7 +83,7 @@ export class InterestFollower {
     }
   }
 
-  /** Brokers can be reached that could not before; they may have forgotten what was said. */
+  /** Newly reachable brokers may have lost earlier acknowledgements, so repeat them. */
   onJoined(nodes: readonly string[]): void {
     const { table, tellApplied } = this.#options;
     for (const node of nodes) {

@@ -1,33 +1,34 @@
-/** Times and bounds of the federation. The defaults are for production; tests make the times short. */
+/** The defaults are for production; tests shorten the times. */
 export interface LinkLimits {
-  /** How often each end asks for a sign of life. */
+  /** Ping interval. */
   keepAliveMs: number;
-  /** Silence after which the link is given up. Below 3 keep-alive periods, ticks and all. */
+  /** The link is closed after this much silence. Under 3 keep-alive periods, including timer granularity. */
   silenceMsMax: number;
-  /** How long a connection may take to prove itself. */
   handshakeMsMax: number;
-  /** First and longest wait before dialing again; it doubles in between, and half of it is random. */
+  /** Range of the exponential reconnect backoff, half of which is jitter. */
   reconnectMsMin: number;
   reconnectMsMax: number;
-  /** How often the retained sets of both ends of a link are compared while it is up. */
+  /** How often the ends of a link compare their retained messages. */
   retainedCompareMs: number;
-  /** How often a broker repeats what it says of itself, so that what was lost heals. */
+  /** How often a broker repeats its advertisement, in case one was lost. */
   refreshMs: number;
-  /** Without progress for so long, a destination is asked how far it came, and sent again from there. */
+  /** After this long without progress, the sender queries a destination's position and resends from there. */
   resendMs: number;
-  /** Bytes sent to one destination that it has not acknowledged; reached, nothing more is read from the journal for it. */
+  /** Unacknowledged bytes per destination. At the limit, journal reads for it pause. */
   windowBytesMax: number;
-  /** Bytes of data that an end of a link may send before the other has granted more. */
+  /** Flow control: data bytes that one end may send before the other grants more. */
   creditBytes: number;
-  /** Bytes of data that wait for one link. Own data is not read above it; what others send through here is dropped, counted, and sent again by its origin. */
+  /**
+   * Queued data bytes per link. At the limit, journal reads pause and transit frames are dropped and counted; their origin
+   * resends them.
+   */
   queueBytesMax: number;
-  /** Volatile (QoS 0) bytes that wait for the links. At the bound a new message is dropped and counted. */
+  /** Queued QoS 0 bytes for the links. At the limit, new messages are dropped and counted. */
   volatileBytesMax: number;
-  /** Bytes of journal that go into one batch. */
+  /** Journal bytes per batch. */
   batchBytes: number;
-  /** A destination that was away for longer loses what it has not acknowledged and is older; counted. */
+  /** Unacknowledged messages older than this are dropped and counted for a destination that was down this long. */
   backlogAgeMsMax: number;
-  /** Brokers that a message may pass. */
   hopsMax: number;
 }
 
@@ -53,36 +54,34 @@ export function linkLimits(given: Partial<LinkLimits> = {}): LinkLimits {
   };
 }
 
-/** What a link has done since the start of the process. */
+/** Totals since process start. */
 export interface LinkCounters {
-  /** Messages of this broker's clients. */
+  /** Messages published at this broker. */
   sent: number;
   received: number;
-  /** Messages of others that passed. */
+  /** Transit messages. */
   forwarded: number;
   duplicates: number;
-  /** Messages that were given up, by cause. */
   dropped: Record<DropCause, number>;
   bytesSent: number;
   bytesReceived: number;
-  /** Times that something was sent again. */
   resends: number;
-  /** Retained messages that a comparison has brought, and that won here. */
+  /** Retained messages updated here by anti-entropy. */
   retainedHealed: number;
 }
 
 export const DROP_CAUSES = [
-  /** The journal's bound took it before the destination had it. */
+  /** Evicted from the journal before the destination received it. */
   'journal-bound',
-  /** Older than the age bound. */
+  /** Older than `backlogAgeMsMax`. */
   'age',
-  /** QoS 0, at the bound of its queue, or when there is no way. */
+  /** QoS 0 with a full queue or no route. */
   'volatile',
-  /** On its way through here, at the bound of a link's queue; its origin sends it again. */
+  /** In transit with a full link queue; the origin resends it. */
   'transit',
-  /** It passed too many brokers, while routes changed; its origin sends it again. */
+  /** Hop limit exceeded while routes changed; the origin resends it. */
   'hops',
-  /** An import or export filter of a link. */
+  /** Excluded by a link's import or export filter. */
   'filtered',
 ] as const;
 export type DropCause = (typeof DROP_CAUSES)[number];

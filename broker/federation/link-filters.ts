@@ -2,15 +2,14 @@ import { filterMatches } from '../../core/protocol/index.ts';
 
 const CACHED_TOPICS_MAX = 10_000;
 
-/** What one end lets out, and what it lets in; everything when left out. */
+/** An omitted list allows every topic. */
 export interface FilterLists {
   exports?: readonly string[] | undefined;
   imports?: readonly string[] | undefined;
 }
 
-/** The filters of one link: what may leave over it, and what may come in. No filters let everything pass. */
+/** The import and export filters of both ends of a link. */
 export class LinkFilters {
-  /** Of this end. */
   readonly own: FilterLists;
   readonly #out: TopicGate;
   readonly #in: TopicGate;
@@ -23,28 +22,28 @@ export class LinkFilters {
     this.#in = new TopicGate(imports);
   }
 
-  /** The other end says what it lets out and in. */
+  /** Sets the remote end's filters. */
   peerHas({ exports, imports }: FilterLists): void {
     this.#peersOut = new TopicGate(exports);
     this.#peersIn = new TopicGate(imports);
   }
 
-  /** Whether there are none, at either end. */
+  /** True if neither end has filters. */
   get isOpen(): boolean {
     return this.#out.isOpen && this.#in.isOpen && this.#peersOut.isOpen && this.#peersIn.isOpen;
   }
 
-  /** Whether both ends let it go from here to there. */
+  /** Whether both ends allow the topic outbound. */
   mayGo(topic: string): boolean {
     return this.#out.lets(topic) && this.#peersIn.lets(topic);
   }
 
-  /** Whether both ends let it come from there. */
+  /** Whether both ends allow the topic inbound. */
   mayCome(topic: string): boolean {
     return this.#in.lets(topic) && this.#peersOut.lets(topic);
   }
 
-  /** The filter lists that a topic must match to come from there. */
+  /** The filter lists that an inbound topic must match. */
   get inbound(): (readonly string[])[] {
     return [this.#in.filters, this.#peersOut.filters].filter((filters) => filters !== undefined);
   }

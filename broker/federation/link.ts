@@ -10,14 +10,13 @@ import type { FederationNode } from './node.ts';
 import { type Connection, dial, type LinkAddress, type LinkTls } from './transport/index.ts';
 import { encodeControl, type LinkIdentity } from './wire/index.ts';
 
-/** Another broker as the configuration names it. */
 export interface LinkPeer {
   id: string;
-  /** Undefined for one that dials by itself. */
+  /** Undefined for a peer that only dials in. */
   address?: LinkAddress | undefined;
   /** Authenticates the peer by its certificate's key instead of the site key. */
   keyPin?: string | undefined;
-  /** What may cross, as filters; everything when left out. */
+  /** Topic filters. Default: all topics. */
   exports?: readonly string[] | undefined;
   imports?: readonly string[] | undefined;
 }
@@ -25,7 +24,6 @@ export interface LinkPeer {
 export interface LinkOptions {
   node: FederationNode;
   peer: LinkPeer;
-  /** Whether this end dials. */
   dials: boolean;
   tls: LinkTls | undefined;
   compresses: boolean;
@@ -33,7 +31,7 @@ export interface LinkOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Proves both ends on a fresh connection; calls one of the two back. */
+  /** Authenticates both ends of a new connection, then calls exactly one callback. */
   shakeHands: (
     connection: Connection,
     onEstablished: (peer: LinkIdentity) => void,
@@ -41,7 +39,7 @@ export interface LinkOptions {
   ) => void;
 }
 
-/** The link to one peer over its connections: dials, tries again, is at most one neighbour at a time, and knows the link's state. */
+/** Manages the link to one peer: dials, reconnects and tracks its state. Has at most one live connection. */
 export class Link {
   readonly #options: LinkOptions;
   readonly #counters = linkCounters();
@@ -92,13 +90,13 @@ export class Link {
     };
   }
 
-  /** Why a connection that names this peer may not become the link now. */
+  /** Why a new connection from this peer must be refused, if it must. */
   objection({ node, incarnation }: LinkIdentity): string | undefined {
     if (this.#neighbour === undefined || this.#incarnation === incarnation) return undefined;
     return `${node} is already linked with another incarnation (${this.#incarnation}); broker ids must be unique.`;
   }
 
-  /** Takes over an authenticated connection. One that is still there broke unseen. */
+  /** Adopts an authenticated connection. Any existing one is assumed dead and closed. */
   attach(connection: Connection, { incarnation, accepts }: LinkIdentity): void {
     const { node, peer, limits, clock, compresses } = this.#options;
     const previous = this.#connection;
@@ -129,7 +127,7 @@ export class Link {
     node.attach(neighbour);
   }
 
-  /** Ends the connection, since what was said of this broker at its start is no longer so. */
+  /** Closes the connection, because its handshake named this broker's previous incarnation. */
   beginAnew(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
@@ -137,7 +135,7 @@ export class Link {
     this.#onClosed(connection, new LatticeError('LINK_DOWN', 'This broker started a new incarnation.'));
   }
 
-  /** Notes that the peer, or this broker, refused a connection between them; a link that is up stays so. */
+  /** Records a connection refused by either end. A link that is up stays up. */
   refused(error: LatticeError): void {
     if (this.#neighbour === undefined) this.#enter('refused', error);
   }
@@ -162,7 +160,7 @@ export class Link {
     );
   }
 
-  /** The neighbour has ended itself; the peer is told why where it is to blame. */
+  /** Handles a neighbour's failure. Protocol errors are reported to the peer. */
   #onFailed(connection: Connection, error: LatticeError): void {
     const isPeersFault = error.code === 'LINK_PROTOCOL';
     connection.close(
@@ -183,14 +181,14 @@ export class Link {
   #onDown(error: LatticeError): void {
     if (this.#isStopped) return;
     const { clock, limits, dials } = this.#options;
-    // A link that breaks as soon as it is up has not recovered, so it goes on backing off.
+    // Reset the backoff only if the link stayed up for a while.
     if (this.#upSinceMs !== undefined && clock.monotonicMs() - this.#upSinceMs > limits.keepAliveMs) this.#attempts = 0;
     this.#upSinceMs = undefined;
     this.#enter(error.code === 'LINK_DOWN' ? 'down' : 'refused', error);
     if (dials) this.#redial = clock.setTimer(this.#backOffMs(), () => this.#dial());
   }
 
-  /** Exponential, with equal jitter: half of it fixed, half random, so that brokers do not dial in step. */
+  /** Exponential with equal jitter, so that brokers do not dial in step. */
   #backOffMs(): number {
     const { limits, random } = this.#options;
     return backoffMs(this.#attempts, random, { firstMs: limits.reconnectMsMin, lastMs: limits.reconnectMsMax });
@@ -204,7 +202,7 @@ export class Link {
     this.#options.node.detach(neighbour);
   }
 
-  /** Logs each change once, however often the same attempt fails. */
+  /** Logs only when the state or reason changes. */
   #enter(state: LinkState['state'], error?: LatticeError): void {
     const reason = error === undefined ? '' : `${error.code}: ${error.message}`;
     if (state === this.#state && reason === this.#reason) return;

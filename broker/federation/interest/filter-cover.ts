@@ -2,18 +2,17 @@ import { parseShareFilter } from '../../../core/protocol/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 import { isPrivate } from '../private-topics.ts';
 
-/** Difference between two sets of filters. */
 export interface FilterChanges {
   add: string[];
   remove: string[];
 }
 
 /**
- * The fewest of the local filters that together match what all of them match: a filter that another one covers is left out
- * (`a/b` beside `a/#`). Filters are counted, so each is removed as often as it was added.
+ * The minimal set of local filters that matches the same topics as all of them: `a/#` replaces `a/b`. Filters are
+ * reference-counted.
  *
- * `$share/{group}/{filter}` is never left out, since its members are found by its very text. A shard's filters are covered
- * by others of that shard and of `$shard/+/`. `$SYS` never enters.
+ * `$share/{group}/{filter}` is always kept, because members are looked up by its exact text. A shard's filters are covered by
+ * others of that shard and of `$shard/+/`. `$SYS` is excluded.
  */
 export class FilterCover {
   readonly #counts = new Map<string, number>();
@@ -22,7 +21,6 @@ export class FilterCover {
   readonly #added = new Set<string>();
   readonly #removed = new Set<string>();
 
-  /** The cover as it is now. */
   get filters(): ReadonlySet<string> {
     return this.#cover;
   }
@@ -42,7 +40,6 @@ export class FilterCover {
     this.#tree.visitCovered(filter, (other) => this.#leave(other));
   }
 
-  /** A filter that is not there is left alone. */
   remove(filter: string): void {
     const count = this.#counts.get(filter);
     if (count === undefined) return;
@@ -60,7 +57,7 @@ export class FilterCover {
     });
   }
 
-  /** How the cover differs from what it was at the last call, or from the empty set at the first. */
+  /** Changes to the cover since the last call. */
   takeChanges(): FilterChanges {
     const changes = { add: [...this.#added], remove: [...this.#removed] };
     this.#added.clear();

@@ -1,9 +1,8 @@
 import { parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 
-/** Who wants a topic. */
 export interface TopicRoute {
-  /** The brokers with a subscriber to the topic, by itself or inside its shard's space. */
+  /** Brokers with a subscriber to the topic, directly or under its shard prefix. */
   readonly nodes: ReadonlySet<string>;
   /** For an ingested topic, the route of a message that is in no feed: it includes the brokers of the shard's gateways. */
   readonly unfed?: TopicRoute;
@@ -14,15 +13,15 @@ export interface TopicRoute {
 const CACHED_TOPICS_MAX = 65_536;
 const NOBODY: TopicRoute = { nodes: new Set(), shares: new Map() };
 
-/** The filters of all brokers together, so that a topic is looked up once and not once for each broker. */
+/** Indexes all brokers' filters together, so that a topic needs only one lookup. */
 export class InterestRoutes {
   readonly #plain = new FilterTree<Set<string>>();
-  /** By the filter inside, since the groups of one filter match the same topics. */
+  /** Keyed by the inner filter, because its groups all match the same topics. */
   readonly #shared = new FilterTree<Map<string, Set<string>>>();
   readonly #cache = new Map<string, TopicRoute>();
   #filters = 0;
 
-  /** A node has a filter once. */
+  /** The node must not have the filter already. */
   add(filter: string, node: string): void {
     this.#filters += 1;
     this.#cache.clear();
@@ -37,7 +36,7 @@ export class InterestRoutes {
     else nodes.add(node);
   }
 
-  /** Only a filter that the node has. */
+  /** The node must have the filter. */
   remove(filter: string, node: string): void {
     this.#filters -= 1;
     this.#cache.clear();

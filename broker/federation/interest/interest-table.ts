@@ -4,11 +4,14 @@ import { FILTERS_MAX, type InterestFrame, type InterestVersion, interestFrames }
 import { InterestRoutes, type TopicRoute } from './interest-routes.ts';
 
 /**
- * What came of a frame. `applied`: its version is in force. `partial`: more frames of the version are to come. Both brought
- * something new and are to be passed on to the other neighbours; the rest is not. `known`: it brought nothing. `foreign`: its
- * boot is not the one that the broker's advertisement shows, so either of the two is old. `pull`: it does not follow what is
- * known, a snapshot is wanted. `damaged`: the filters would not be those of the version, which is not applied, and a snapshot
- * is wanted. `refused`: more than FILTERS_MAX filters.
+ * The result of applying a frame. Only the first two are forwarded to other neighbours.
+ * `applied`: its version is now in force.
+ * `partial`: more frames of the version follow.
+ * `known`: nothing new.
+ * `foreign`: its boot differs from the advertised one.
+ * `pull`: a version is missing; request a snapshot.
+ * `damaged`: hash mismatch; request a snapshot.
+ * `refused`: more than FILTERS_MAX filters.
  */
 export type Application = 'applied' | 'partial' | 'known' | 'foreign' | 'pull' | 'damaged' | 'refused';
 
@@ -22,7 +25,7 @@ interface Pending {
 
 class Interest {
   boot = '';
-  /** 0: nothing is known yet. */
+  /** 0 until the first version is applied. */
   version = 0;
   hash = new SetHash();
   readonly filters = new Set<string>();
@@ -30,11 +33,10 @@ class Interest {
 }
 
 /**
- * What the clients of all other brokers have subscribed to.
+ * The subscription filters of all other brokers.
  *
- * Versions are compared within one boot only, and which boot a broker lives in is what its advertisement says: that one is
- * sorted out by the flooding of advertisements. Until the filters of a new boot are there, the old ones stay in force, so
- * that messages for kept sessions still find their broker.
+ * Versions are compared only within a boot, and a broker's advertisement determines its current boot. The old filters stay in
+ * force until those of a new boot arrive, so that messages for persistent sessions are still routed.
  */
 export class InterestTable {
   readonly #bootOf: (node: string) => string | undefined;
@@ -43,22 +45,22 @@ export class InterestTable {
   #damaged = 0;
   #refused = 0;
 
-  /** bootOf: the boot in a broker's advertisement; frames of a broker without one are not taken, which bounds the table. */
+  /** `bootOf`: a broker's advertised boot. Frames of unadvertised brokers are ignored, which limits the table's size. */
   constructor(bootOf: (node: string) => string | undefined) {
     this.#bootOf = bootOf;
   }
 
-  /** Versions that were not applied since their hash did not fit. */
+  /** Versions rejected for a hash mismatch. */
   get damaged(): number {
     return this.#damaged;
   }
 
-  /** Versions that were not applied since they had too many filters. */
+  /** Versions rejected for too many filters. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** Takes one frame; it has passed the schema. */
+  /** The frame must already be validated. */
   apply(frame: InterestFrame): Application {
     const { node, boot, version, base, hash } = frame;
     if (boot !== this.#bootOf(node)) return 'foreign';
@@ -81,21 +83,20 @@ export class InterestTable {
     return 'damaged';
   }
 
-  /** The version in force; undefined before the first. */
   version(node: string): InterestVersion | undefined {
     const interest = this.#interests.get(node);
     if (interest === undefined || interest.version === 0) return undefined;
     return { boot: interest.boot, version: interest.version, hash: interest.hash.hex };
   }
 
-  /** All filters of a broker, to answer a pull; no frames when nothing is known of it. */
+  /** Empty for an unknown broker. */
   snapshot(node: string): InterestFrame[] {
     const version = this.version(node);
     if (version === undefined) return [];
     return interestFrames({ node, ...version, base: 0 }, { add: this.filtersOf(node), remove: [] });
   }
 
-  /** To be called when the broker's advertisement is forgotten. */
+  /** Call when the broker's advertisement is removed. */
   forget(node: string): void {
     for (const filter of this.filtersOf(node)) this.#routes.remove(filter, node);
     this.#interests.delete(node);
@@ -105,12 +106,12 @@ export class InterestTable {
     return this.#interests.get(node)?.filters ?? new Set();
   }
 
-  /** Who wants a topic. The same object until an interest changes, or until its place in the cache is needed. */
+  /** Returns the same object until a filter changes or the cache evicts it. */
   routeOf(topic: string): TopicRoute {
     return this.#routes.of(topic);
   }
 
-  /** Puts the whole change in force, or nothing of it when the hash does not come out. */
+  /** Applies the change atomically; false on a hash mismatch. */
   #take(node: string, interest: Interest, change: Pending, hash: string): boolean {
     const { filters } = interest;
     const leaving = [...(change.base === 0 ? filters : change.remove)].filter(
@@ -137,8 +138,8 @@ export class InterestTable {
 }
 
 /**
- * Adds a frame to those of its version that came before it; whether it brought anything. Frames of a version may come on
- * several ways and cut in several ways: their filters are gathered as sets, and the hash shows what is missing at the end.
+ * Merges a frame into its pending version and returns whether it added anything. Frames may arrive by several paths and be split
+ * differently, so filters are collected as sets and the final hash detects omissions.
  */
 function gather(interest: Interest, { boot, version, base, add, remove }: InterestFrame): boolean {
   const known = interest.pending;

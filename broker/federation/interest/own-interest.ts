@@ -2,7 +2,7 @@ import { SetHash } from '../set-hash.ts';
 import type { FilterChanges } from './filter-cover.ts';
 import { type InterestFrame, interestFrames } from './frame.ts';
 
-/** What this broker tells the others of its filters. Version 1 is the empty set. */
+/** This broker's announced filters. Version 1 is the empty set. */
 export class OwnInterest {
   readonly #own: { node: string; boot: string };
   readonly #filters = new Set<string>();
@@ -21,7 +21,7 @@ export class OwnInterest {
     return this.#hash.hex;
   }
 
-  /** The frames of a new version, to be flooded; none when the changes change nothing. */
+  /** Returns the new version's frames, or none if nothing changed. */
   update(changes: FilterChanges): InterestFrame[] {
     const remove: string[] = [];
     const add: string[] = [];
@@ -42,7 +42,6 @@ export class OwnInterest {
     return this.#frames(base, { add, remove });
   }
 
-  /** All filters; the answer to a pull. */
   snapshot(): InterestFrame[] {
     return this.#frames(0, { add: this.#filters, remove: [] });
   }
