@@ -60,7 +60,6 @@ Examples:
 Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
 4 refused for safety or lock held, 5 lock lost or card partly written.`;
 
-/** Records an operation in the audit log. */
 const entered: Entered = async (data, act, operation) =>
   (await import('./clients/audit-log.ts')).auditedOrDeferred(data, act, operation);
 

@@ -12,7 +12,6 @@ const hexDigest = (text: string): string => {
   return text;
 };
 
-/* `lattice flash`. What carries it out is loaded when it is called. */
 export function addFlashCommand(program: Command, entered: Entered): void {
   program
     .command('flash')

@@ -3,7 +3,6 @@ import type { Command } from 'commander';
 import { jsonOption, run } from '../../core/command/options.ts';
 import { EXIT } from '../../core/errors/index.ts';
 
-/** `lattice shim`. What carries it out is loaded when it is called. */
 export function addShimCommand(program: Command): void {
   program
     .command('shim')

@@ -1,7 +1,7 @@
 import { count, duration, table } from '../../core/command/output.ts';
 import type { AgreementStatus } from '../../core/protocol/index.ts';
 
-/** What several gateways say of how they agree. The leader knows most; else the one that has heard of the newest term. */
+/** The most informed status: the leader's, or else the one with the newest term. */
 export function bestAgreement<T extends AgreementStatus>(statuses: readonly T[]): T | undefined {
   return statuses.toSorted((a, b) => rank(b) - rank(a) || b.term - a.term)[0];
 }
@@ -10,7 +10,7 @@ function rank({ role, leader }: AgreementStatus): number {
   return (role === 'leader' ? 2 : 0) + (leader === undefined ? 0 : 1);
 }
 
-/** Who leads, and the members with their state; undefined when no gateway takes part in an agreement. */
+/** The leader and a table of members; undefined if no gateway reports a consensus status. */
 export function agreementText(statuses: readonly AgreementStatus[]): string | undefined {
   const best = bestAgreement(statuses);
   if (best === undefined) return undefined;
@@ -37,7 +37,7 @@ export function agreementText(statuses: readonly AgreementStatus[]): string | un
 
 type Member = AgreementStatus['members'][number];
 
-/** What the gateways hold of a member counts, and the connection where they hold nothing or hold it for alive. */
+/** Uses the failure detector's verdict, or the connection state if the member is considered alive. */
 function stateOf({ name, isUp, seems = 'alive' }: Member, leader: string | undefined): string {
   switch (seems) {
     case 'suspect':
@@ -47,12 +47,12 @@ function stateOf({ name, isUp, seems = 'alive' }: Member, leader: string | undef
     case 'left':
       return 'STOPPED';
     case 'alive':
-      // The member that tells it is connected with all others but itself.
+      // The reporting member has no connection to itself.
       return isUp === undefined ? (name === leader ? 'up' : '–') : isUp ? 'up' : 'UNREACHABLE';
   }
 }
 
-/** When voters are missing: how many more may go until nothing can be agreed on. */
+/** When voters are offline, reports how many more failures the quorum survives. */
 function roomLine(members: readonly Member[], leader: string | undefined): string[] {
   const voters = members.filter(({ role }) => role === 'voter');
   const there = voters.filter((member) => ['up', '–'].includes(stateOf(member, leader))).length;
@@ -67,7 +67,7 @@ function roomLine(members: readonly Member[], leader: string | undefined): strin
   return [`${count(there)} of ${count(voters.length)} voters online: ${room}.`];
 }
 
-/** Why gateways take no part in what the others agree on, a line each. */
+/** One line for each gateway that is not participating in consensus, with the reason. */
 export function absences(gateways: readonly { id: string; agreement?: AgreementStatus | undefined }[]): string[] {
   return gateways.flatMap(({ id, agreement }) => {
     if (agreement?.role === 'failed') {

@@ -7,10 +7,7 @@ interface Waiting {
   backlogAgeMs: number;
 }
 
-/**
- * The ways between brokers: every link, the streams to brokers that are no neighbours, and the bridges to other brokers.
- * Undefined when there are none.
- */
+/** Broker links, streams to non-adjacent brokers, and bridges. Undefined if there are none. */
 export function linksTable(brokers: readonly BrokerHealth[]): string | undefined {
   const rows = brokers.flatMap((broker) => [...linkRows(broker), ...streamRows(broker), ...bridgeRows(broker)]);
   return rows.length === 0 ? undefined : table(['FROM', 'TO', 'STATE', 'RTT', 'BACKLOG', 'DROPPED'], rows);
@@ -32,7 +29,7 @@ function streamRows({ node, links, streams }: BrokerHealth): string[][] {
   return streams.flatMap((stream) => {
     const { to, isReachable, path } = stream;
     const drops = dropsText(stream.droppedBy);
-    // A neighbour has its link's row, which has no room for what was lost while there was no way at all.
+    // A neighbour already has a link row, so it needs a stream row only to show drops.
     if (neighbours.has(to) && drops === '') return [];
     const state = isReachable ? (path.length > 1 ? `via ${path.slice(0, -1).join(', ')}` : 'reachable') : 'no route';
     return [[node, to, state, '–', waitingText(stream), drops]];

@@ -2,8 +2,8 @@ import type { AgreementStatus } from '../../core/protocol/index.ts';
 import { bestAgreement } from './cluster-table.ts';
 
 /**
- * What a person has to do when a mesh runs with other gateways than its group has agreed on, as after `--force-layout`. A start alone
- * changes no members: a gateway that is not there may be away for a moment only.
+ * Advice for when the running gateways differ from the Raft membership, as after `--force-layout`. Startup never changes the
+ * membership, since a missing gateway may only be down briefly.
  */
 export function memberWarnings(
   gateways: readonly { id: string; address: string }[],

@@ -2,15 +2,14 @@ import { bytes, count, table } from '../../core/command/output.ts';
 import type { ShardsView } from '../../core/protocol/index.ts';
 import type { MeshShards } from '../clients/mesh-shards.ts';
 
-/** One shard, with what its owner says of it. */
 export interface ShardRow {
   shard: number;
   owner: string;
   standBy: string | null;
   next: string | null;
-  /** Null while the owner does not answer, or does not know yet that it is. */
+  /** Null while the owner is unreachable or has not applied the assignment. */
   devices: number | null;
-  /** Readings that its owner has, and the store has not. */
+  /** Readings that the owner has not written to the store yet. */
   lag: number | null;
 }
 
@@ -29,7 +28,7 @@ export function shardRows({ map, gateways }: MeshShards): ShardRow[] {
   });
 }
 
-/** The gateways with their parts, and the shards: those with the same gateways in one line, or each in its own. */
+/** Tables of gateways and shards. Shards with the same assignment share a row, unless `each` is set. */
 export function shardsText(shards: MeshShards, each: boolean): string {
   const rows = shardRows(shards);
   return [
@@ -64,10 +63,10 @@ function gatewaysTable({ map, gateways }: MeshShards, rows: readonly ShardRow[])
   );
 }
 
-/** `epoch`: of the map that the gateway goes by, when it answers. */
+/** `epoch` is the gateway's shard map epoch; undefined if the gateway is unreachable. */
 function remark(epoch: number | undefined, name: string, map: ShardsView): string {
   if (epoch === undefined) return 'unreachable';
-  // It cannot hear the others, or is about to.
+  // The gateway is partitioned, or has not received the new map yet.
   if (epoch < map.epoch) return `stale epoch ${count(epoch)}`;
   return map.members.includes(name) ? '' : 'leaving';
 }
@@ -103,7 +102,7 @@ function eachTable(rows: readonly ShardRow[]): string {
   );
 }
 
-/** Numbers in order as 1-3 7 9-12. */
+/** Formats sorted numbers as 1-3 7 9-12. */
 export function ranges(numbers: readonly number[]): string {
   const parts: [number, number][] = [];
   for (const number of numbers) {

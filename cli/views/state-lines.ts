@@ -1,7 +1,7 @@
 import { count } from '../../core/command/output.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 
-/** How the gateways are with the state that they share: one line when all is well, and one for each that is not. */
+/** A summary of the shared state, and a line for each problem of a gateway. */
 export function stateLines(gateways: readonly Pick<GatewayStatus, 'id' | 'state'>[]): string[] {
   const sharing = gateways.flatMap(({ id, state }) => (state === undefined ? [] : [{ id, state }]));
   const [most] = sharing.toSorted((one, other) => other.state.docs - one.state.docs);

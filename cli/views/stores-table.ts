@@ -6,7 +6,7 @@ type StoreStatus = NonNullable<GatewayStatus['stores']>[number];
 
 const REWRITES = { overwrites: 'overwritten', 'keeps-both': 'COUNTED TWICE', unknown: 'unknown' };
 
-/** The stores that the gateways copy to, each as all of them see it; undefined when they do not tell. */
+/** The output stores, aggregated over all gateways; undefined if none is reported. */
 export function storesTable(gateways: readonly Pick<GatewayStatus, 'stores'>[]): string | undefined {
   const byName = Map.groupBy(
     gateways.flatMap(({ stores }) => stores ?? []),
@@ -61,7 +61,7 @@ function faultLine({ name, fault }: StoreStatus): string[] {
   return [`${name} is down (${fault.code}): ${fault.reason} ${remedy}`.trimEnd()];
 }
 
-/** What the leader found when it compared stores: a line for each two of which one lacked something, or that are being compared. */
+/** One line for each pair of stores whose repair copied points, failed or is still running. */
 export function repairLines(gateways: readonly Pick<GatewayStatus, 'repairs'>[]): string[] {
   return gateways
     .flatMap(({ repairs }) => repairs ?? [])

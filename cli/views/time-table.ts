@@ -10,7 +10,7 @@ import type { AskedClock, MeshNow } from '../clients/mesh-clocks.ts';
 
 const HEADINGS = ['GATEWAY', 'ROLE', 'KIND', 'BEHIND', '±', 'PPM', 'RTT', 'SAMPLES', 'VERDICT', 'REJECTED'] as const;
 
-/** Mesh time, where it comes from, and how the clock of each gateway goes. */
+/** Mesh time, its source, and each gateway's clock. */
 export function timeText(asked: readonly AskedClock[], now: MeshNow | undefined): string {
   const rows = new Map(clockRows(asked).map((row) => [row.id, cellsOf(row)]));
   return [
@@ -97,7 +97,7 @@ function cellsOf(row: ClockRow): string[] {
   ];
 }
 
-/** One line per gateway, for the state of the whole mesh; undefined when none takes part. */
+/** One line per gateway for `status`; undefined if no gateway synchronizes its clock. */
 export function clockLines(clocks: Parameters<typeof clockRows>[0]): string | undefined {
   const rows = clockRows(clocks);
   if (rows.length === 0) return undefined;

@@ -32,7 +32,7 @@ export async function listAccounts(site: AccountSite): Promise<Output<typeof ADM
   return { configured: site.accounts, records: [...directory.records], lockOuts: [...directory.lockOuts] };
 }
 
-/** Pairs of device and key id; brokers replicate them, so one is asked. */
+/** Pairs of device and key id. Brokers replicate them, so one broker is enough. */
 export function listKeyUse(site: AccountSite): Promise<[string, string][]> {
   return withBrokers(site, ([client]) => readKeyUse(client as MqttClient, site.site));
 }

@@ -8,7 +8,7 @@ import type { Coordinator } from '../cluster/coordination/index.ts';
 const PREFIX = 'lattice/labels/devices/';
 /** '0' follows '/'. */
 const END = 'lattice/labels/devices0';
-/** Written with each change, so that a poll reads one key. */
+/** Written with each change, so that a poll needs to read only this key. */
 const CHANGED_KEY = 'lattice/labels/changed';
 const PAGE_KEYS = 1_000;
 const ATTEMPTS_MAX = 5;

@@ -27,14 +27,14 @@ export interface SiteInputsOptions {
   feed: Pick<FeedClient, 'request'>;
   /** Its wall time is mesh time. */
   clock: Clock;
-  /** Brokers cannot judge the topics of an account that announces them, so each gateway lists those of its shards. */
+  /** Brokers cannot classify the topics of an account that announces them, so each gateway lists the unread topics of its shards. */
   unreadAtGateways: (sampled: string | undefined) => Promise<UnreadList[]>;
   fieldsOf: DraftContext['fieldsOf'];
   explain: (message: { topic: string; payload: Buffer; account: string }, added: readonly InputRule[]) => Explanation;
 }
 
 type User = InputsQuery['user'];
-/** Enters a change in the audit log, and then makes it. */
+/** Writes an audit entry, and then makes the change. */
 type Audited = <T>(rule: InputRule, change: () => Promise<T>) => Promise<T>;
 
 const TIMEOUT_MS = 3_000;
@@ -48,7 +48,6 @@ export class SiteInputs {
     this.#options = options;
   }
 
-  /** Throws UNREACHABLE. */
   async list(user: User): Promise<InputsView> {
     const { config } = this.#options;
     const { seen, ...view } = await this.#gather({ user });

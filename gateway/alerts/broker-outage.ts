@@ -36,7 +36,8 @@ export class BrokerOutage {
         notified.some((each) => isDeepStrictEqual(each, own)),
       );
     } catch {
-      // The delivery reports an unknown key.
+      // While every broker is down, every device is silent. Suppresses `silent` alerts for destinations that are notified of the
+      // broker outage.
       return false;
     }
   }

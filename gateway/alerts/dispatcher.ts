@@ -27,7 +27,7 @@ export interface DispatcherOptions {
 /** Delivers the queue while this gateway leads: in order for each destination of a rule, and no destination delays another. */
 export class Dispatcher {
   readonly #options: DispatcherOptions;
-  /** By lane. */
+  /** In-flight deliveries by lane, which is one destination of a rule. */
   readonly #sending = new Map<string, Promise<void>>();
   readonly #failing = new Map<string, { attempts: number; nextMs: number }>();
 

@@ -5,7 +5,7 @@ import { anomaliesConfigSchema, Detector } from '../../../gateway/analytics/anom
 import type { HistoryOptions } from '../../clients/csv-history.ts';
 import { recordedReadings } from './recording.ts';
 
-/** Stands in for the receive time, which a recording may lack. */
+/** Substitutes for the receive time, which a recording may lack. */
 const UNTIMED = { startMs: Date.UTC(2000, 0, 1), stepMs: 1_000 };
 
 /**

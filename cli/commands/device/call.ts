@@ -12,17 +12,17 @@ export interface DeviceCallOptions extends ConnectionOptions {
   method: string;
   /** JSON. */
   params?: string | undefined;
-  /** That of the data folder when left out. */
+  /** Default: the data folder's site. */
   site?: string | undefined;
-  /** Of an earlier call that is asked again; left out: a new one. */
+  /** Idempotency key of an earlier call to retry. Default: random. */
   id?: string | undefined;
   timeoutS: number;
   json: boolean;
 }
 
 /**
- * Asks a device to do something and prints its answer. Throws USAGE, UNREACHABLE, AUTH_FAILED, PUBLISH_REFUSED when the account may not,
- * and as DeviceCaller does.
+ * Calls a method on a device and prints the result. Throws USAGE, UNREACHABLE, AUTH_FAILED, PUBLISH_REFUSED and DeviceCaller's
+ * errors.
  */
 export async function deviceCall(options: DeviceCallOptions): Promise<number> {
   const { device, method, json, timeoutS, id = randomUUID() } = options;
@@ -32,7 +32,7 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
   try {
     let isAsked = false;
     const lost = connectionLost(client).catch((cause: unknown) => {
-      // A broker that refuses a message closes the connection: MQTT 3.1.1 has no other way to say so.
+      // In MQTT 3.1.1, a broker can refuse a publish only by closing the connection.
       if (!isAsked) throw cause;
       throw new LatticeError('PUBLISH_REFUSED', 'The broker closed the connection before acknowledging the call.');
     });
@@ -68,7 +68,7 @@ function paramsIn(text = '{}'): Record<string, unknown> {
   throw new LatticeError('USAGE', `Arguments must be a JSON object such as '{"lines":20}', not ${text}.`);
 }
 
-/** As a person reads it: texts and lines without their quotes. */
+/** Prints strings and string arrays without quotes, and other values as JSON. */
 function textOf(result: unknown): string {
   if (typeof result === 'string') return result;
   if (Array.isArray(result) && result.every((line) => typeof line === 'string')) return result.join('\n');

@@ -24,7 +24,7 @@ export interface DeviceCertificate {
   ca: string;
   fingerprint: string;
   expiresAt: string;
-  /** Where to write them; undefined to print them. */
+  /** Undefined to print the PEM text instead of writing files. */
   files: CertificateFiles | undefined;
 }
 

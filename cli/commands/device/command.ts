@@ -3,7 +3,6 @@ import { connectionOptions, jsonOption, meshOptions, run, whole } from '../../..
 import { addDeviceAccountCommands } from './account-commands.ts';
 import type { Entered } from './lock-out.ts';
 
-/** The commands about one device. What carries them out is loaded when one is called. */
 export function addDeviceCommands(program: Command, entered: Entered): void {
   const device = program.command('device').description('add, inspect, call and remove devices');
   addDeviceAccountCommands(device, entered);

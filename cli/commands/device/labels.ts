@@ -21,7 +21,6 @@ export async function deviceSet(device: string, options: AccountOptions & Device
   return EXIT.ok;
 }
 
-/** Adds each device's label and location, or warns that they are not available. */
 export async function withLabels<T extends { device: string }>(
   endpoints: Endpoints,
   devices: Promise<T[]>,

@@ -15,7 +15,7 @@ interface Device extends LiveDevice, DeviceLabel {
   /** `derived`: flashed or simulated, with a password derived from the site key and no record. `none`: published by another account. */
   account: 'none' | 'registered' | 'derived' | 'locked-out';
   topic: string;
-  /** The end of its history, while it has only imported readings. */
+  /** The time of the last imported reading, for a device with no live readings. */
   importedUntilMs?: number;
 }
 
@@ -57,7 +57,7 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
   });
 }
 
-/** By id, or else by label. Throws ACCOUNT_NOT_FOUND, USAGE. */
+/** Finds a device by id, or else by label. Throws ACCOUNT_NOT_FOUND, USAGE. */
 function named(devices: Device[], name: string): Device {
   const exact = devices.filter(({ device }) => device === name);
   const found =
@@ -97,7 +97,7 @@ function detailsOf({
   ];
 }
 
-/** Whether the name is that of a registered device or of one that has published. Asks the gateways only as a last resort. */
+/** Whether a device is registered or has published. Queries the gateways only as a last resort. */
 export async function isDevice(admin: AccountAdmin, name: string): Promise<boolean> {
   if (admin.directory.users.has(name)) return false;
   if (admin.directory.records.get(name)?.isRemoved === false) return true;
@@ -120,7 +120,7 @@ function notFound(name: string): LatticeError {
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 
-/** Registered and locked-out devices, and those that the gateways have live state of, by name. */
+/** Registered, locked-out and live devices, sorted by name. */
 export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device[]> {
   const { site, gateways } = endpoints;
   const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway)));

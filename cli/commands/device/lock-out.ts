@@ -5,7 +5,7 @@ import { type DeviceAccess, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { pub } from '../pub/pub.ts';
 
-/** Does something once the ledger of the mesh in a data folder tells of it; see cli/clients/audit-log.ts. */
+/** Runs an operation and records it in the audit log; see cli/clients/audit-log.ts. */
 export type Entered = <T>(
   data: string,
   act: { act: string; details: Record<string, string | number> },
@@ -18,7 +18,7 @@ export interface DeviceOfMesh {
   device: string;
 }
 
-/** All brokers refuse the passwords of a device that were issued before that second (since 1970), and end its connections. Rejects as pub. */
+/** Makes all brokers disconnect the device and refuse its credentials issued before `issuedSince` (Unix seconds). */
 export async function lockOut({ data, site, device }: DeviceOfMesh, issuedSince: number, entered: Entered) {
   const access: DeviceAccess = { issuedSince };
   const act = { act: 'device.lock-out', details: { site, device, issuedSince } };
@@ -27,18 +27,17 @@ export async function lockOut({ data, site, device }: DeviceOfMesh, issuedSince:
 
 export interface LockOutOptions {
   data: string;
-  /** That of the data folder when left out. */
+  /** Default: the data folder's site. */
   site?: string | undefined;
-  /** The second since 1970 from which on passwords of the device count; the next one when left out. */
+  /** Credentials issued from this Unix second on stay valid. Default: the next second. */
   issuedSince?: number | undefined;
-  /** All of them count again. */
   undo: boolean;
   json: boolean;
 }
 
 export async function deviceLockOut(device: string, options: LockOutOptions, entered: Entered): Promise<number> {
   const { data, undo, json, site = loadEndpoints(resolve(data)).site } = options;
-  // Not this second, so that a card that was written just now is out too.
+  // The next second, so that a card flashed just now is locked out too.
   const { issuedSince = Math.floor(systemClock.wallMs() / 1_000) + 1 } = options;
   const target = { data, site, device };
   if (undo) {

@@ -18,12 +18,12 @@ export interface DoctorOptions {
 }
 
 /**
- * Sends a marked reading over every path and says where one stopped. Exit code 1 when one did, the gateways cannot agree, one has a
- * clock that cannot be relied on, a shard has no standby, or a part reports a fault.
+ * Sends a probe over every path and reports where it failed. Exit code 1 for a failed probe, no consensus, an unreliable clock, a
+ * shard without a standby, or an unhealthy part.
  */
 export async function doctor(options: DoctorOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
-  // Where shards never move, or nobody answers, hashing alone says which gateway a probe goes by.
+  // Without a shard map, hashing alone determines a probe's gateway.
   const map = await meshShards(endpoints).catch(() => undefined);
   const [results, mesh] = await Promise.all([
     probePaths(endpoints, systemClock, options.timeoutS * 1000, map),
@@ -41,7 +41,6 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   return ok ? EXIT.ok : EXIT.failed;
 }
 
-/** What keeps the gateways from agreeing, in words. */
 function agreementFaults(statuses: readonly GatewayStatus[]): string[] {
   const faults = absences(statuses);
   const best = bestAgreement(statuses.flatMap(({ agreement }) => agreement ?? []));
@@ -52,7 +51,7 @@ function agreementFaults(statuses: readonly GatewayStatus[]): string[] {
   return faults;
 }
 
-/** Shards whose readings only one gateway has. A mesh of one gateway cannot do better. */
+/** Reports shards without a standby, unless the mesh has only one gateway. */
 function shardFaults(map: ShardsView | undefined): string[] {
   const alone = map?.shards.filter(({ standBy }) => standBy === undefined) ?? [];
   if (map === undefined || alone.length === 0 || map.members.length < 2) return [];

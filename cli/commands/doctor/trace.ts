@@ -21,7 +21,7 @@ import type { MeshShards } from '../../clients/mesh-shards.ts';
 import { connectToBroker } from '../../clients/mqtt.ts';
 import { queryStore } from '../../clients/store-query.ts';
 
-/** The hops of a reading, in order; a probe that fails names the first that it did not pass. */
+/** The hops of a reading, in order. */
 export const HOPS = ['broker', 'rights', 'link', 'gateway', 'store', 'dashboard query'] as const;
 export type Hop = (typeof HOPS)[number];
 
@@ -29,7 +29,7 @@ export interface ProbeResult {
   broker: string;
   gateway: string;
   ok: boolean;
-  /** Where it stopped, and why. */
+  /** The first hop that failed. */
   hop?: Hop;
   code?: string;
   reason?: string;
@@ -53,8 +53,8 @@ class HopFailure extends Error {
 }
 
 /**
- * Sends one marked reading over every path, from each broker by each gateway to the store, all at once. A gateway that answers
- * and owns no shard is on no path. `map`: who owns what; left out where shards never move.
+ * Sends one probe from each broker through each gateway to the store, concurrently. Skips online gateways that own no shard.
+ * `map` is omitted for static sharding.
  */
 export async function probePaths(
   endpoints: Endpoints,
@@ -86,7 +86,7 @@ export async function probePaths(
   );
 }
 
-/** A gateway without room on its disk leaves readings at the broker. */
+/** A gateway with a full disk leaves readings at the broker. */
 async function refusalOf(
   endpoints: Endpoints,
   gateway: Endpoints['gateways'][number],
@@ -96,17 +96,13 @@ async function refusalOf(
   return reason === undefined ? undefined : new HopFailure('gateway', new LatticeError('DISK_FULL', reason));
 }
 
-/** What to tell a person of a path that is not open; undefined for one that is. */
 export function warningOf({ broker, gateway, ok, hop, reason }: ProbeResult): string | undefined {
   if (ok) return undefined;
   const where = `A probe from ${broker} via ${gateway} failed at "${hop}"`;
   return `${where} (${reason?.replace(/\.$/, '')}); readings are buffered on disk until the path recovers.`;
 }
 
-/**
- * Who owns a shard. Of a gateway that has lost all of its shards since it is silent, those that it had by hashing; of many gateways one may
- * have had none, and then those for which it comes next.
- */
+/** Tests shard ownership. An offline gateway that lost all its shards is probed on the shards where it ranks highest by hash. */
 function ownersBy({ gateways }: Endpoints, map: MeshShards | undefined): (shard: number, gateway: string) => boolean {
   const members = gateways.map(({ id }) => id);
   const owners = map?.map.shards.map(({ owner }) => owner);
@@ -118,7 +114,7 @@ function ownersBy({ gateways }: Endpoints, map: MeshShards | undefined): (shard:
       : preferences[shard]?.indexOf(gateway) === bestRanks.get(gateway);
 }
 
-/** A device name that the gateway owns: names are tried until the hash falls on one of its shards. */
+/** Finds a device name that hashes to one of the gateway's shards. */
 function probeDevice(
   site: string,
   broker: string,
@@ -137,7 +133,7 @@ class Probe {
   readonly #gateway: Endpoints['gateways'][number];
   readonly #clock: Clock;
   readonly #deadlineMs: number;
-  /** What tells this reading from those of earlier probes: 32 bits, exact as a float. */
+  /** Distinguishes this probe from earlier ones. 32 bits are exact as a float. */
   readonly #mark = randomBytes(4).readUInt32LE();
   readonly #stampMs: number;
 
@@ -162,7 +158,7 @@ class Probe {
       const sender = await this.#hop('broker', () => this.#connect(from, clients));
       const others = this.#endpoints.brokers.filter(({ id }) => id !== from.id);
       const topic = meshTopic(this.#endpoints.site, this.#device, 'state');
-      // The link is seen by subscribing at the others; one that does not even answer counts as the link's fault.
+      // Tests the link by subscribing at the other brokers. An unreachable broker counts as a link failure.
       const arrivals = await this.#hop('link', () =>
         Promise.all(others.map(async (other) => this.#awaitArrival(await this.#connect(other, clients), topic))),
       );
@@ -194,7 +190,7 @@ class Probe {
     return client;
   }
 
-  /** Subscribed on return. `arrived` resolves when the marked reading comes; in an object, lest `await` waits for it too. */
+  /** Resolves once subscribed. `arrived` is wrapped in an object, so that `await` does not wait for the probe too. */
   async #awaitArrival(client: MqttClient, topic: string): Promise<{ arrived: Promise<void> }> {
     const arrived = new Promise<void>((resolve) => {
       client.on('message', (_topic, payload) => {
@@ -205,10 +201,7 @@ class Probe {
     return { arrived };
   }
 
-  /**
-   * The first reading may have passed the link before the other broker's interest did, so it is sent again while it has not
-   * come: the same point, which the store has already.
-   */
+  /** The first probe may precede the other broker's subscription, so resend until it arrives. The store deduplicates the point. */
   async #awaitAtOthers(arrivals: { arrived: Promise<void> }[], sendAgain: () => Promise<void>): Promise<void> {
     let isEverywhere = false;
     const everywhere = Promise.all(arrivals.map(({ arrived }) => arrived)).then(() => {
@@ -233,7 +226,7 @@ class Probe {
     return device?.metrics['probe'] === this.#mark;
   }
 
-  /** An external store is asked through the gateway, which has its credentials. */
+  /** Queries an external store through the gateway, which has its credentials. */
   async #externalProbes(): Promise<{ marks: number[]; buckets: number }> {
     await delay(this.#clock, EXTERNAL_POLL_MS);
     const timeoutMs = Math.max(this.#leftMs(), EXTERNAL_ANSWER_MS);
@@ -241,7 +234,7 @@ class Probe {
     return callGateways(this.#endpoints, DELIVERY.storeProbes, { at: this.#gateway, query, timeoutMs });
   }
 
-  /** A write-only store cannot be asked; an empty backlog shows that it acknowledged the probe. */
+  /** A write-only store cannot be queried; an empty backlog shows that it acknowledged the probe. */
   async #isWritten(): Promise<boolean> {
     const { stores: [store] = [] } = await gatewayStatus(this.#endpoints, this.#gateway);
     if (store?.fault) throw new LatticeError('STORE_UNREACHABLE', store.fault.reason);
@@ -287,10 +280,7 @@ class Probe {
   }
 }
 
-/**
- * The form of a panel's query. It asks for this mark alone: other probes of this device, of now or of a minute ago, would
- * stand in for it otherwise. 15 minutes are more than a probe may take.
- */
+/** A query like a dashboard panel's, filtered by `mark` so that earlier probes do not match. A probe takes less than 15 minutes. */
 export function dashboardStatement(device: string, mark: number): string {
   return (
     `SELECT max("probe") FROM "${MEASUREMENTS.probe}" WHERE "device" = '${device}' AND "probe" = ${mark} ` +

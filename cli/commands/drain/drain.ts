@@ -11,7 +11,6 @@ import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.t
 
 export interface DrainOptions {
   data: string;
-  /** Id of the broker. */
   broker: string;
   undo: boolean;
   wait: boolean;
@@ -24,8 +23,8 @@ const REPLY_TIMEOUT_MS = 5_000;
 const PROGRESS_INTERVAL_MS = 500;
 
 /**
- * Tells a broker to send its clients to the others (or, with undo, to take clients again), and with wait stays until it has
- * none left. Throws USAGE when there is no such broker, UNREACHABLE, AUTH_FAILED, and COMMAND_INVALID when it refuses.
+ * Drains a broker, or undoes that; `wait` blocks until no clients remain. Throws USAGE for an unknown broker, UNREACHABLE,
+ * AUTH_FAILED, COMMAND_INVALID.
  */
 export async function drain({ data, broker: id, undo, wait, json }: DrainOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
@@ -34,7 +33,7 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
     const known = endpoints.brokers.map((each) => each.id).join(', ');
     throw new LatticeError('USAGE', `There is no broker "${id}"; the mesh has ${known}.`);
   }
-  // At that very broker: only there it is known who gives the command.
+  // Connects to the target broker itself, since only that broker can authenticate the sender.
   const client = await connectToBroker(endpoints, broker);
   try {
     const say = (state: DrainState): unknown =>
@@ -54,7 +53,7 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
   }
 }
 
-/** One broker, asked over MQTT. */
+/** Sends commands to one broker over MQTT. */
 class BrokerRemote {
   readonly #client: MqttClient;
   readonly #clock: Clock;
@@ -79,7 +78,7 @@ class BrokerRemote {
     return remote;
   }
 
-  /** Throws UNREACHABLE without an answer in time, COMMAND_INVALID when the broker refuses. */
+  /** Throws UNREACHABLE on timeout, COMMAND_INVALID if the broker refuses. */
   async ask(method: BrokerCommand['method']): Promise<DrainState> {
     const id = randomUUID();
     const ended = new AbortController();
@@ -91,7 +90,7 @@ class BrokerRemote {
     const late = delay(this.#clock, REPLY_TIMEOUT_MS, ended.signal).then(() => {
       throw new LatticeError('UNREACHABLE', 'The broker did not respond to the command.');
     });
-    // Nobody may wait for it any more.
+    // Avoids an unhandled rejection once the race is over.
     late.catch(() => {});
     try {
       const published = this.#client.publishAsync(this.#commandTopic, JSON.stringify({ id, method }), { qos: 1 });

@@ -30,7 +30,7 @@ Use it with: lattice serve --encryption-key-file ${file}`;
   return EXIT.ok;
 }
 
-/** A file that is not encrypted is printed as it is. */
+/** An unencrypted file is printed unchanged. */
 export async function decryptFile(path: string, options: { encryptionKeyFile?: string }): Promise<number> {
   const file = resolve(path);
   const plain = decryptStream(createReadStream(file), () => keyToRead(file, options.encryptionKeyFile), file);

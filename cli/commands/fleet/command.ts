@@ -6,7 +6,6 @@ const siteOption = (): Option =>
     (name: string, before: string[] | undefined) => [...(before ?? []), name],
   );
 
-/* The commands about what devices are to do. What carries them out is loaded when one is called. */
 export function addFleetCommands(program: Command): void {
   const fleet = program.command('fleet').description('change device settings atomically across sites');
 

@@ -31,7 +31,7 @@ export async function fleetSet({ data, json, site }: FleetOptions, pairs: string
   return EXIT.ok;
 }
 
-/** Prints a device's desired settings at each site. Exit code 1 if one site has none. */
+/** Exit code 1 if a site has no desired settings for the device. */
 export async function fleetGet({ data, json, site }: FleetOptions, device: string): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
   let code: number = EXIT.ok;
@@ -44,7 +44,7 @@ export async function fleetGet({ data, json, site }: FleetOptions, device: strin
   return code;
 }
 
-/** Prints the sites and the pending changes. Exit code 1 while a site cannot be reached or a change is in doubt. */
+/** Exit code 1 while a site is unreachable or a change is in doubt. */
 export async function fleetStatus({ data, json }: FleetOptions): Promise<number> {
   const status = (await callGateways(loadEndpoints(resolve(data)), FLEET.status)) as FleetStatus;
   const { sites, pending, decision } = status;

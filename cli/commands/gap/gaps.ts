@@ -20,7 +20,6 @@ interface Options {
 /** Readings that were written to the store and are missing from it. Their times are unknown. */
 const STORE_GAP = { id: 'store', node: 'store', cause: 'MISSING_FROM_STORE', fromMs: 0, toMs: 0, devices: [] };
 
-/** Throws UNREACHABLE. */
 export async function listGaps({ data, json }: Options): Promise<number> {
   const gaps = gapsOf(await fullStatus(resolve(data)), resolve(data));
   const time = (ms: number): string => (ms > 0 ? new Date(ms).toISOString() : 'unknown');

@@ -13,7 +13,7 @@ import { entered } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type Site, type SiteOptions } from '../../clients/site.ts';
 import { agreementText, bestAgreement } from '../../views/cluster-table.ts';
 
-/** A learner may have to be sent everything, and an election may come in between. */
+/** Allows for a full snapshot transfer to a learner, and an election. */
 const CHANGE_TIMEOUT_MS = 15_000;
 const STATUS_TIMEOUT_MS = 3_000;
 const LOOK_EVERY_MS = 200;
@@ -22,7 +22,7 @@ interface NamedOptions extends SiteOptions {
   name: string;
 }
 
-/** Prints the members of the group and who leads. Exit code 1 when nobody does. */
+/** Exit code 1 if there is no leader. */
 export async function listMembers(options: SiteOptions): Promise<number> {
   const statuses = await statusesOf(openSite(options));
   const best = bestAgreement(statuses) as StatusAnswer;
@@ -31,7 +31,7 @@ export async function listMembers(options: SiteOptions): Promise<number> {
   return best.leader === undefined ? EXIT.failed : EXIT.ok;
 }
 
-/** What each gateway says that answers. Throws UNREACHABLE when none does. */
+/** The statuses of the reachable gateways. Throws UNREACHABLE if there are none. */
 async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
   const answers = await Promise.allSettled(
     target.gateways.map((gateway) =>
@@ -52,14 +52,14 @@ async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
   return statuses;
 }
 
-/** The leader alone knows how far the others are. */
+/** Only the leader knows the replication progress of the other members. */
 async function leadersView(site: Site): Promise<StatusAnswer> {
   return bestAgreement(await statusesOf(site)) as StatusAnswer;
 }
 
 /**
- * It comes in as a learner, and votes once it has what the others have: a voter that cannot be reached, for a typing error perhaps, would
- * count for a majority that may then be out of reach, and could not be taken out again.
+ * Adds a learner, and promotes it once it has caught up. An unreachable voter (a mistyped address, say) could break the quorum
+ * that is needed to remove it.
  */
 export async function addMember(options: NamedOptions & { address: string; learner: boolean }): Promise<number> {
   const { name, address, learner } = options;
@@ -91,7 +91,7 @@ export async function promoteMember(options: NamedOptions): Promise<number> {
   });
 }
 
-/** Resolves when a learner holds all that was agreed on when this began. */
+/** Resolves when the learner has reached the commit index seen at the start. */
 async function caughtUp(site: Site, { name, address }: { name: string; address: string }): Promise<void> {
   const deadlineMs = DEPS.clock.monotonicMs() + CHANGE_TIMEOUT_MS;
   let wanted: number | undefined;
@@ -112,7 +112,7 @@ export async function removeMember(options: NamedOptions): Promise<number> {
   return changeMembers(options, { act: 'gateway.remove', details: { name } }, () => ({ change: 'remove', name }));
 }
 
-/** Resolves when the other leads. */
+/** Resolves when the named gateway is the leader. */
 export async function transferLead({ name, ...options }: NamedOptions): Promise<number> {
   const site = openSite(options);
   await entered(site, { act: 'gateway.transfer', details: { name } }, (entry) =>

@@ -24,8 +24,8 @@ export interface Login {
 }
 
 /**
- * Where Grafana's login comes from. Each Grafana gets an account of its own, and only Grafana keeps the password, so setting up one
- * never locks out another.
+ * Provides Grafana's login. Each Grafana gets its own account and keeps the only copy of the password, so setting up one never
+ * locks out another.
  */
 export interface Accounts {
   /** Whether Grafana may go on using this account. */
@@ -89,7 +89,7 @@ async function externalAccounts(endpoints: Endpoints, data: string): Promise<Acc
   if (status === 200) return { isSuitable: () => false, next: () => undefined, save };
   const managed = status === undefined ? undefined : await influxAccounts(endpoints, resolve(data));
   const next = (): undefined => {
-    // Only Grafana may be able to reach the store.
+    // The store may be reachable only from Grafana.
     if (status !== 401 && status !== 403) return undefined;
     throw new LatticeError(
       'USAGE',

@@ -11,7 +11,6 @@ export class GrafanaApi {
   readonly url: string;
   readonly #token: string;
 
-  /** Throws USAGE. */
   constructor(url: string, token: string) {
     this.url = baseUrl('--url', url, 'http://localhost:3000');
     this.#token = token.trim();

@@ -91,6 +91,6 @@ export function settingsOf(endpoints: Endpoints, { url, ca, serverName }: StoreA
   };
 }
 
-/** The path of the fleet dashboard, where people start. */
+/** The path of the fleet dashboard, which is the home page. */
 export const homePath = (language: Language): string =>
   `/d/${dashboardsOf(language).find(({ uid }) => uid.endsWith('-fleet'))?.uid}`;

@@ -91,7 +91,7 @@ export async function pushDataSource(push: Push): Promise<PushedDataSource> {
     if (login === undefined && isDeepStrictEqual(body, current)) return { username, isChanged: false };
     const secureJsonData = { basicAuthPassword: login?.password, tlsCACert: access.ca };
     await grafana.send(current ? 'PUT' : 'POST', current ? path : '/api/datasources', { ...body, secureJsonData });
-    // Afterwards, so that a token without permission leaves no account behind.
+    // Saved last, so that a token without permission leaves no account behind.
     if (login !== undefined) await accounts.save(login);
     return { username, isChanged: true };
   };

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { meshOptions, run, whole } from '../../../core/command/options.ts';
 
-/* The commands about what the leader of the site does by the clock. What carries them out is loaded when one is called. */
 export function addJobsCommands(program: Command): void {
   const jobs = program
     .command('jobs')

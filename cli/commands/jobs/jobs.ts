@@ -18,7 +18,6 @@ type Run = NonNullable<JobsView['jobs'][number]['last']>;
 
 const POLL_MS = 250;
 
-/** Prints when each job ran and will run. Throws UNREACHABLE. */
 export async function listJobs({ data, json }: Options): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
   const view = await readJobs(endpoints);
@@ -30,7 +29,7 @@ export async function listJobs({ data, json }: Options): Promise<number> {
   return view.jobs.some(({ last }) => last?.outcome === 'failed') ? EXIT.failed : EXIT.ok;
 }
 
-/** Runs a job at the leader and prints its result. Throws UNREACHABLE, COORDINATION_UNAVAILABLE and the leader's errors. */
+/** Throws UNREACHABLE, COORDINATION_UNAVAILABLE and the leader's errors. */
 export async function runJob({ data, json, name, timeoutS }: Options & { name: string; timeoutS: number }) {
   const endpoints = loadEndpoints(resolve(data));
   const engineJob = engineJobs(endpoints).find((job) => job === name);
@@ -59,7 +58,7 @@ export function jobsTable({ leader, jobs }: JobsView): string {
   );
 }
 
-/** The jobs that the site's external store has no use for. */
+/** The jobs that do not apply to the site's external store. */
 function engineJobs({ store }: Endpoints): ('rollups' | 'retention')[] {
   return hasPolicies({ driver: store.driver ?? 'embedded', bucket: store.bucket }) ? [] : ['rollups', 'retention'];
 }

@@ -4,7 +4,7 @@ import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { askNodes } from '../../../server/client.ts';
 import { nodeListSchema } from '../../../server/messages.ts';
 
-/** The keys that each node of a `serve` site, or else each gateway, runs with; none if it does not respond. */
+/** The key state of each node of a `serve` site, or else of each gateway. Undefined for one that does not respond. */
 export async function keyHolders(endpoints: Endpoints): Promise<{ name: string; keyState?: string | undefined }[]> {
   const { nodes, gateways } = endpoints;
   if (nodes !== undefined) {

@@ -22,7 +22,7 @@ export interface GetOptions extends RangeOptions {
   consistency: Consistency;
 }
 
-/** Prints the value of a key, or keys with their values. Exit code 1 when there is none. */
+/** Exit code 1 if no key matches. */
 export async function kvGet({ revision, consistency, ...options }: GetOptions): Promise<number> {
   const { coordinator } = openSite(options);
   const answer = await coordinator.range(rangeOf(options), {
@@ -41,13 +41,13 @@ export async function kvGet({ revision, consistency, ...options }: GetOptions): 
 export interface PutOptions extends SiteOptions {
   key: string;
   value: string | undefined;
-  /** Instead of the value: the file that it stands in; - is the standard input. */
+  /** Reads the value from this file; `-` is standard input. */
   file?: string | undefined;
-  /** Of the key as it has to be; 0 is none. */
+  /** The key's required version; 0 means that the key must not exist. */
   ifVersion?: number | undefined;
 }
 
-/** Exit code 1 when the key has another version than the one that was named. */
+/** Exit code 1 if the key's version differs from `ifVersion`. */
 export async function kvPut({ key, ifVersion, ...options }: PutOptions): Promise<number> {
   const value = await readValue(options);
   const { coordinator } = openSite(options);
@@ -68,7 +68,7 @@ export async function kvPut({ key, ifVersion, ...options }: PutOptions): Promise
 async function readValue({ value, file }: Pick<PutOptions, 'value' | 'file'>): Promise<string> {
   if ((value === undefined) === (file === undefined))
     throw new LatticeError('USAGE', 'Specify either VALUE or --file.');
-  // Bytes of an argument that are no text have been replaced before they come here.
+  // Node.js has already replaced invalid UTF-8 in an argument with U+FFFD.
   if (value !== undefined && !value.includes('\uFFFD')) return value;
   const bytes = file === undefined ? undefined : await readWhole(file);
   if (bytes !== undefined && isUtf8(bytes)) return bytes.toString();
@@ -99,7 +99,7 @@ export interface WatchOptions extends RangeOptions {
   from?: number | undefined;
 }
 
-/** Prints changes until Ctrl-C, over changes of leader and gateway. */
+/** Prints changes until Ctrl-C, surviving leader changes and gateway failovers. */
 export async function kvWatch({ from, ...options }: WatchOptions): Promise<number> {
   const signal = untilToldToEnd();
   const { coordinator } = openSite(options);

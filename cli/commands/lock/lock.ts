@@ -6,15 +6,15 @@ import { delay } from '../../../core/time/index.ts';
 import { type HeldLock, Lock, Session } from '../../../gateway/cluster/coordination/index.ts';
 import { DEPS, openSite, type SiteOptions } from '../../clients/site.ts';
 
-/** How long a command that has lost its lock may take to end before it is killed. */
+/** Grace period before SIGKILL for a command whose lock was lost. */
 const KILL_AFTER_MS = 5_000;
 const LOOK_EVERY_MS = 50;
 /**
- * Without a terminal the command has a process group of its own, so that what it started ends with it. At a terminal that would take
- * the keyboard from it.
+ * A process group lets signals reach the command's children too. Not used at a terminal, where the command would lose keyboard
+ * input.
  */
 const HAS_OWN_GROUP = !process.stdin.isTTY;
-/** What a shell adds to the number of the signal that a command ended by. */
+/** Shell convention: the exit code is 128 + the signal number. */
 const EXIT_BY_SIGNAL = 128;
 
 export interface LockOptions extends SiteOptions {
@@ -25,8 +25,8 @@ export interface LockOptions extends SiteOptions {
 }
 
 /**
- * Runs a command while the lock is held; resolves with its exit code. Throws LOCK_TIMEOUT when the lock was not to be had in time,
- * LOCK_LOST when it was lost while the command ran, which was ended then, and USAGE when there is no such command.
+ * Runs a command while holding the lock, and resolves with its exit code. Throws LOCK_TIMEOUT, LOCK_LOST (after terminating the
+ * command), and USAGE if the command does not exist.
  */
 export async function lock({ name, command, timeoutS, ttlS, ...options }: LockOptions): Promise<number> {
   const interrupts = new Interrupts();
@@ -46,7 +46,7 @@ export async function lock({ name, command, timeoutS, ttlS, ...options }: LockOp
       return await runHolding(held, name, command, interrupts);
     } finally {
       say(held.isHeld() ? 'released' : 'lost', held.fencingToken);
-      // While no gateway answers this takes as long as the session lives.
+      // With no reachable gateway, the release blocks until the session expires.
       await Promise.race([held.release(), interrupts.next()]);
     }
   } finally {
@@ -86,7 +86,7 @@ async function runHolding(held: HeldLock, name: string, command: string[], inter
   }
 }
 
-/** Ctrl-C and its like: they end the wait for the lock, go to the command once it runs, and end what is waited for after it. */
+/** Handles termination signals: they abort waiting for the lock or its release, and are forwarded to the running command. */
 class Interrupts {
   readonly #told = new AbortController();
   #onNext: () => void = () => {};
@@ -97,7 +97,7 @@ class Interrupts {
       process.on(signal, () => {
         this.#told.abort();
         this.#onNext();
-        // Ctrl-C at a terminal reaches the command by itself, and twice would mean something else to many a program.
+        // A terminal sends Ctrl-C to the command itself, and many programs treat a second SIGINT differently.
         if (this.#child !== undefined && (signal !== 'SIGINT' || HAS_OWN_GROUP)) tell(this.#child, signal);
       });
     }
@@ -107,7 +107,7 @@ class Interrupts {
     return this.#told.signal;
   }
 
-  /** Resolves at the next one; of those who wait only the last is told. */
+  /** Resolves on the next signal. Only the latest caller is notified. */
   next(): Promise<void> {
     return new Promise((resolve) => {
       this.#onNext = resolve;
@@ -120,7 +120,7 @@ class Interrupts {
   }
 }
 
-/** Who was told to end may leave others of its group behind, that work on: nobody else gets the lock before they have ended too. */
+/** Waits for the command's whole process group to exit, so that no child process outlives the lock. */
 async function groupEnds(child: ChildProcess): Promise<void> {
   if (!HAS_OWN_GROUP) return;
   const deadlineMs = DEPS.clock.monotonicMs() + KILL_AFTER_MS;
@@ -133,7 +133,7 @@ async function groupEnds(child: ChildProcess): Promise<void> {
   }
 }
 
-/** False when nobody is left to be told. */
+/** False if no process is left to signal. */
 function tell(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
   if (!HAS_OWN_GROUP || child.pid === undefined) return child.kill(signal);
   try {

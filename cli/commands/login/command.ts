@@ -5,7 +5,7 @@ import { jsonOption, run } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
 
-/** Their --data is always a folder of this machine. */
+/** Commands whose --data is always a local folder. */
 const LOCAL_COMMANDS = ['up', 'serve', 'restore', 'config', 'service', 'chaos'];
 
 export function addLoginCommands(program: Command): void {

@@ -10,14 +10,14 @@ export interface PubOptions extends ConnectionOptions {
   retain: boolean;
 }
 
-/** Publishes one message and waits for its acknowledgement. Throws USAGE, UNREACHABLE, AUTH_FAILED, PUBLISH_REFUSED. */
+/** Throws USAGE, UNREACHABLE, AUTH_FAILED, PUBLISH_REFUSED. */
 export async function pub({ topic, message, qos, retain, ...connection }: PubOptions): Promise<number> {
   if (topic === '' || /[+#\0]/.test(topic)) {
     throw new LatticeError('USAGE', `Invalid topic "${topic}": it must be non-empty, with no wildcard.`);
   }
   const client = await connectClient(connection);
   const isRefused = new Promise<boolean>((resolve) => {
-    // A broker that refuses a message closes the connection: MQTT 3.1.1 has no other way to say so.
+    // In MQTT 3.1.1, a broker can refuse a publish only by closing the connection.
     client.once('close', () => resolve(true));
   });
   const published = client.publishAsync(topic, message, { qos, retain }).then(() => false);

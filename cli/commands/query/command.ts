@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
 
-/* The command that asks about the whole fleet. What carries it out is loaded when it is called. */
 export function addQueryCommand(program: Command): void {
   meshOptions(program.command('query'))
     .description('query live fleet-wide aggregates')

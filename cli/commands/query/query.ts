@@ -6,10 +6,10 @@ import { type Answer, GROUPS, parseQuery, type Query, type Row } from '../../../
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
 
-/** Runs a fleet query, and prints the result and how fresh it is. Throws QUERY_INVALID and UNREACHABLE. */
+/** Throws QUERY_INVALID, UNREACHABLE. */
 export async function query(options: { data: string; json: boolean }, words: string[]): Promise<number> {
   const text = words.join(' ');
-  // A syntax error is reported even while the site is down.
+  // Parses locally, so that a syntax error is reported even while the site is down.
   const asked = parseQuery(text);
   const answer = await callSite(options, GATEWAY.query, { query: { q: text } });
   if (options.json) printJson(answer);

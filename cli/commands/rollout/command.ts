@@ -1,8 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { factor, meshOptions, run, whole } from '../../../core/command/options.ts';
 
-/* The commands about roll-outs. What carries them out is loaded when one is called. */
-
 const load = () => import('./rollouts.ts');
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
 

@@ -69,7 +69,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   }
 }
 
-/** Waits until a new node could stand in for the others, or warns that it cannot yet. */
+/** Waits until a new node can take over for the others, or warns that it cannot yet. */
 async function caughtUp(node: SiteNode): Promise<void> {
   for (const deadlineMs = clock.monotonicMs() + JOIN_WAIT_MS; clock.monotonicMs() < deadlineMs; ) {
     const nodes = await node.list();

@@ -3,7 +3,6 @@ import { KEY_CREDENTIAL } from '../../../core/files/index.ts';
 
 export interface UnitOptions {
   user: string;
-  /** The program and its arguments. */
   command: readonly string[];
   dataDir: string;
   /** The encryption key. systemd reads it, so the service's user needs no access. */

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { dataOption, jsonOption, run } from '../../../core/command/options.ts';
 
-/* The commands about device shadows. What carries them out is loaded when one is called. */
 export function addShadowCommands(program: Command): void {
   const shadow = program
     .command('shadow')

@@ -2,7 +2,6 @@ import type { Command } from 'commander';
 import { factor, meshOptions, run } from '../../../core/command/options.ts';
 import { SHARD_WEIGHT_MAX } from '../../../core/protocol/shard-weight.ts';
 
-/* The commands about shards. What carries them out is loaded when one is called. */
 export function addShardsCommands(program: Command): void {
   const shards = program
     .command('shards')

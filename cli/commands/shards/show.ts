@@ -4,7 +4,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { shardRows, shardsText } from '../../views/shards-table.ts';
 
-/** Prints which gateway has which shard. Exit code 1 when a shard has no stand-by and could have. Throws UNREACHABLE. */
+/** Exit code 1 if a shard has no standby although there are several gateways. Throws UNREACHABLE. */
 export async function shards(options: { data: string; each: boolean; json: boolean }): Promise<number> {
   const mesh = await meshShards(loadEndpoints(resolve(options.data)));
   if (options.json) {

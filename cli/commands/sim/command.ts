@@ -6,7 +6,6 @@ import { dataOption, factor, jsonOption, run, whole } from '../../../core/comman
 
 const DEMO_SCENARIO = fileURLToPath(new URL('../../../device-sim/scenarios/demo.yaml', import.meta.url));
 
-/** `lattice sim`. What carries it out is loaded when it is called. */
 export function addSimCommand(program: Command): void {
   const sim = program
     .command('sim')
@@ -84,7 +83,7 @@ Examples:
         const { runSim } = await import('../../../device-sim/index.ts');
         const target = options.dryRun ? {} : await fleetTarget(options);
         const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
-        // Nobody reads the summary of the demo.
+        // The demo skips the final check, since its summary is not shown.
         return runSim({ ...options, ...target, scenarioFile, check: options.check && !options.demo });
       }),
     );

@@ -7,12 +7,12 @@ import { isContext } from '../../clients/contexts.ts';
 import { meshOf } from '../../clients/mqtt.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 
-/** Where a fleet connects to, and as whom: with the site's key each device has an account of its own. */
+/** A fleet's brokers and credentials. With the site key, each device has its own account. */
 export interface FleetTarget {
   brokers: string[];
   site?: string;
   siteKey?: string;
-  /** The operator's, so it is given only for the mesh's own brokers. */
+  /** The operator's login, set only for the mesh's own brokers. */
   dialectLogin?: { username: string; password: string };
   username?: string;
   password?: string;
@@ -29,7 +29,7 @@ interface TargetOptions extends TlsFiles {
   tls?: boolean;
 }
 
-/** Brokers given outright win over those of the mesh in the data folder. Throws UNREACHABLE when there is neither. */
+/** Explicit brokers override those of the data folder. Throws UNREACHABLE if there are none. */
 export async function fleetTarget(options: TargetOptions): Promise<FleetTarget> {
   const { data, tls, caFile, certFile } = options;
   const target = await brokersAndLogin(options);

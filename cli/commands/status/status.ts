@@ -46,48 +46,44 @@ export interface MeshStatus {
   brokersDown: { id: string; reason: string }[];
   gateways: GatewayStatus[];
   gatewaysDown: { id: string; reason: string }[];
-  /** Counted from the brokers on; undefined if no gateway responds. */
+  /** Delivery accounting from the brokers to the store; undefined if no gateway responds. */
   delivery?: MeshDelivery | undefined;
-  /** Counted by the devices' sequence numbers. */
+  /** Delivery accounting by the devices' sequence numbers. */
   account: ReadingAccount;
-  /** Shards that no gateway that answers accounts for, where shards move. */
+  /** With dynamic sharding, the shards that no reachable gateway owns. */
   unownedShards?: number;
-  /** Numbered readings that the store counts; undefined when it was not asked, or does not answer. */
+  /** Numbered readings in the store; undefined if the store was not queried or did not respond. */
   storeCount?: number | undefined;
   /** All readings in the store, numbered or not. */
   storePoints?: number;
   /** How many of `storeLacks` an operator has acknowledged. */
   storeLacksAcknowledged?: number;
-  /** Readings that the gateways have written to the store and that it does not have. */
+  /** Readings that the gateways wrote but the store lacks. */
   storeLacks?: number;
-  /** The store lets old readings go, as it was told to: then fewer than were written say nothing. */
+  /** A retention policy expires readings, so a lower count does not indicate a loss. */
   storeLetsGo?: true;
-  /** The site's store, if it is external. */
   externalStore?: StoreEndpoint;
-  /** It keeps a resent reading twice and is too large to count exactly, so a small loss could be hidden. */
+  /** The store keeps a resent reading twice and is too large to count exactly, so a small loss could be hidden. */
   storeMayCountTwice?: true;
-  /** What the embedded stores of all nodes have lost to damaged files. */
+  /** Losses from damaged files in the embedded stores of all nodes. */
   storeProblems?: string[];
-  /** Queries that a limit of the embedded stores ended, since these started. Absent if none. */
+  /** Queries that the embedded stores aborted at a limit since they started. Absent if none. */
   queriesRefused?: number;
   /** Devices' topics that nothing reads. Absent if there are none. They do not affect `closed`. */
   inputs?: Unread;
-  /** Why the store did not answer. */
   storeError?: string | undefined;
-  /** Whether every reading sent is accounted for: nothing missing, and everybody answered. */
+  /** Every reading is accounted for, and every part responded. */
   closed: boolean;
 }
 
-/**
- * Health is retained, so it comes at once from most brokers that run. One with a full disk retains none, and is heard when it tells the next.
- */
+/** Health reports are retained and usually arrive at once. A broker with a full disk cannot retain, so wait for its next report. */
 const HEALTH_TIMEOUT_MS = HEALTH_INTERVAL_MS + 1_000;
-/** Older health is of a broker that does not run any more. */
+/** An older report means that the broker has stopped. */
 const HEALTH_AGE_MS_MAX = 15_000;
 /** VictoriaMetrics acknowledges a write some seconds before queries see it. */
 const SEARCHABLE_AFTER_MS = 6_000;
 
-/** Prints the state of every part and the account of readings. Exit code 1 when the account is not closed. */
+/** Exit code 1 unless every reading is accounted for. */
 export async function status(options: { data: string; json: boolean }): Promise<number> {
   const mesh = await fullStatus(resolve(options.data));
   process.stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${statusText(mesh)}\n`);
@@ -127,7 +123,7 @@ type StoreAnswer = Pick<
   'storePoints' | 'storeLacksAcknowledged' | 'storeCount' | 'storeLetsGo' | 'storeMayCountTwice' | 'storeError'
 >;
 
-/** The account is closed only when the store, too, has what was written to it, but for what it was told to let go. */
+/** Compares the store's count with the readings written, allowing for retention. */
 export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
   if (store.storeCount === undefined) return { ...parts, ...store, closed: false };
   const { stored, unnumbered } = parts.account;
@@ -138,7 +134,7 @@ export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
   return { ...parts, ...store, storeLacks, closed: parts.closed && storeLacks <= (store.storeLacksAcknowledged ?? 0) };
 }
 
-/** The state of every part but the store, which is asked apart: to count all that it holds is too much for every 2 s. */
+/** The state of every part except the store's count, which is too expensive to query every 2 s. */
 export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<MeshStatus> {
   const [storeProblems, brokers, gateways] = await Promise.all([
     storeDamage(endpoints),
@@ -148,7 +144,7 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
   const gatewaysUp = fulfilled(gateways);
   const brokersUp = fulfilled(brokers);
   const { account, unowned } = meshAccount(gatewaysUp);
-  // Where shards move, others account for the devices of a gateway that is away.
+  // With dynamic sharding, other gateways account for the devices of an offline gateway.
   const isWhole = unowned === 0 && (gatewaysUp.length === endpoints.gateways.length || movesShards(gatewaysUp));
   const mesh: MeshStatus = {
     site: endpoints.site,
@@ -180,7 +176,7 @@ async function brokerHealth(
       client.on('message', (_topic, payload, { retain }) => {
         const told = parseHealth(payload.toString());
         if (told?.kind !== 'broker') return;
-        // Its stamp is mesh time, which may be far from our wall clock; what it tells while we listen is of now all the same.
+        // The timestamp is mesh time, which may differ from our wall clock. A live (non-retained) report is always current.
         if (!retain || Math.abs(clock.wallMs() - told.atMs) < HEALTH_AGE_MS_MAX) resolveHealth(told);
       });
     });
@@ -195,7 +191,7 @@ async function brokerHealth(
   }
 }
 
-/** Undefined for what is no health: anybody with the right to may have published it. */
+/** Undefined for an invalid report, which any authorized client could have published. */
 function parseHealth(text: string): Health | undefined {
   return tryParseJson(text, healthSchema);
 }
@@ -231,7 +227,7 @@ async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promis
   }
 }
 
-/** Whether the default policy, which the readings are in, keeps them for a time only; 0s is for ever. */
+/** Whether the default retention policy expires readings; 0s means unlimited. */
 function letsGo(policies: readonly Series[]): boolean {
   return policies.some(({ columns, values }) =>
     values.some((row) => row[columns.indexOf('default')] === true && row[columns.indexOf('duration')] !== '0s'),
@@ -359,7 +355,7 @@ function outdatedMaps({ gateways }: MeshStatus): string[] {
     );
 }
 
-/** What has become of the devices of gateways that do not answer, where shards move. */
+/** Reports whether the devices of offline gateways have failed over. */
 function takenOver({ gateways, gatewaysDown, unownedShards }: MeshStatus): string[] {
   if (gatewaysDown.length === 0 || !movesShards(gateways)) return [];
   const names = gatewaysDown.map(({ id }) => id).join(', ');

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { TimestampScaler } from './import-sources.ts';
 
-/** A piece of an import: a statement that makes something, or lines for one database and policy. */
+/** Part of an import: a DDL statement, or lines for one database and policy. */
 export type ImportPiece =
   | { type: 'statement'; text: string }
   | {
@@ -20,9 +20,9 @@ const CONTEXT = /^# ?CONTEXT-(DATABASE|RETENTION-POLICY): ?(.*)$/;
 const SECTION = /^# ?(DDL|DML)\s*$/;
 
 /**
- * Cuts the lines of an export into bodies of about a megabyte. Behind `# DDL` stand statements, behind `# DML` points, and
- * comments say where these belong; a file without any is points.
- * The input is single lines without their LF, or batches of lines with their line ends.
+ * Splits an export into request bodies of about 1 MiB. Statements follow `# DDL`, points follow `# DML`, and CONTEXT comments
+ * name their database and policy. A file without markers holds only points. The input is single lines without LF, or batches of
+ * lines with their line ends.
  */
 export async function* bodiesOf(
   input: AsyncIterable<string | string[]>,
@@ -72,7 +72,7 @@ export async function* bodiesOf(
       }
       if (line === '' && !isInText) continue;
       characters += raw.length;
-      // A text may hold line breaks; a body must not end within one.
+      // A string value may contain line breaks; a body must not end inside one.
       isInText = leavesTextOpen(line, isInText);
       lines.push(isInText ? raw : `${scaler?.scale(line, number, isExport) ?? line}\n`);
       if (characters >= BODY_CHARACTERS && !isInText) yield* take();
@@ -83,7 +83,7 @@ export async function* bodiesOf(
   yield* take();
 }
 
-/** Whether a line ends within a text. One begins behind the `=` of a field; a quote in a name or in a tag is a character like others. */
+/** Whether a line ends inside a string value. Only a quote after a field's `=` opens one; quotes in names and tags are literal. */
 function leavesTextOpen(line: string, isInText: boolean): boolean {
   if (!line.includes('"')) return isInText;
   const before = isInText ? /^(?:[^"\\]|\\.)*"/ : /^(?:[^ \\]|\\.)* /;

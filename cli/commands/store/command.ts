@@ -2,7 +2,6 @@ import { type Command, Option } from 'commander';
 import { configOption, dataOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 import { fileOptions } from '../../arguments/file-options.ts';
 
-/* The commands about the embedded store. What carries them out is loaded when one is called. */
 export function addStoreCommands(program: Command): void {
   const store = program
     .command('store')

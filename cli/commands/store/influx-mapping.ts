@@ -34,27 +34,26 @@ type Lines = Extract<ImportPiece, { type: 'lines' }>;
 /** One field of one series, and where it goes. */
 interface Route {
   from: string;
-  /** What can tell it from another series with the same target. */
+  /** The parts that distinguish this series from others with the same target. */
   parts: string[];
   device: string;
   metric: string;
   isText: boolean;
   unit: string;
   convert: Converter | undefined;
-  /** Its field, once assigned. */
   field?: string;
 }
 
 /** Copies InfluxDB series into readings. Two series never share a device's field, unless the user drops the tag that differs. */
 export class InfluxMapping {
-  /** Set when series were left out because of SERIES_MAX. */
+  /** Set when series were skipped because of SERIES_MAX. */
   isFull = false;
   readonly #options: MappingOptions;
   readonly #report: FileReport;
   readonly #site: string;
-  /** Null for a series that is left out. */
+  /** Null for a skipped series. */
   readonly #routes = new Map<string, Route | null>();
-  /** The same by a line's own text, which spares parsing its key. */
+  /** Routes by a line's raw key, to avoid parsing the key again. */
   readonly #cache = new Map<string, Route | null>();
   readonly #rivals = new Map<string, Route[]>();
   readonly #taken = new Set<string>();

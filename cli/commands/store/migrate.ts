@@ -16,7 +16,6 @@ const PAGE_ROWS = 5_000;
 const EXPIRY_MARGIN_MS = 120_000;
 const REASONS_MAX = 5;
 
-/** Points, by what became of them. */
 interface Counts {
   copied: number;
   present: number;
@@ -68,7 +67,7 @@ function storeFolders(dataDir: string): string[] {
 class Migration {
   /** By "raw", or the name of a rollup level or of another retention policy. */
   readonly policies: Record<string, Counts> = {};
-  /** What was left behind, and why. */
+  /** Notes on the data that was not migrated. */
   readonly notes = new Set<string>();
   textsOmitted = 0;
   readonly #target: MigrationTarget;
@@ -87,7 +86,7 @@ class Migration {
   async run(folders: readonly string[]): Promise<void> {
     try {
       for (const folder of folders) await this.#copyStore(folder);
-      // At least the last hour, of which the new store has the rest.
+      // Rolls up the hours that lack a rollup. That includes the last hour, whose remaining readings are in the new store.
       for (const hourMs of [...this.#hours.get('raw')!].filter((each) => !this.#hours.get('1h')?.has(each))) {
         await this.#target.rollUp(hourMs, hourMs + HOUR_MS);
         this.#showProgress(`rolling up ${new Date(hourMs).toISOString().slice(0, 10)}`, 0);

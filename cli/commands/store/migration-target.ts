@@ -25,9 +25,8 @@ export interface SourcePolicy {
   keepMs: number;
 }
 
-/** Where the points of one policy go. */
 export interface Destination {
-  /** How long it keeps them; Infinity if for ever, or if the store does not say. */
+  /** Retention; Infinity if unlimited or unknown. */
   keepMs: number;
   /** Takes consecutive points of one series, with all those of a millisecond in one call. */
   copy(points: Point[]): Promise<Copied>;
@@ -38,7 +37,7 @@ interface Copied {
   present: number;
   /** A reason for each rejected point. */
   rejected: string[];
-  /** How many text values were left out. */
+  /** How many text values were omitted. */
   texts: number;
 }
 
@@ -64,7 +63,7 @@ function withPolicies(config: StoreConfig): MigrationTarget {
   const policies = () => readPolicies(store, database, signal);
   return {
     async open({ name, isDefault, keepMs }) {
-      // A user who may only write cannot create it, and needs no more.
+      // A write-only user cannot create the database, but can still migrate into it.
       await store.ensureDatabase().catch(() => {});
       const found = (await policies()).find((policy) => (isDefault ? policy.isDefault : policy.name === name));
       if (found === undefined) await settlePolicy(store, { database, name, keepMs }, [], signal);
@@ -140,7 +139,7 @@ async function copyToVictoria(given: Point[], store: VictoriaStore, reader: Metr
 const isDeviceText = ([name, value]: [string, unknown]): boolean =>
   typeof value === 'string' && name !== 'tq' && name !== 'boot';
 
-/** As gateways write it to VictoriaMetrics, which counts readings by this field. */
+/** Adds the numeric time quality that gateways write to VictoriaMetrics, where readings are counted by this field. */
 function withQualityCode(point: Point): Point {
   const code = (TIME_QUALITIES as readonly unknown[]).indexOf(point.fields['tq']) + 1;
   return code === 0 ? point : { ...point, fields: { ...point.fields, tq: code } };

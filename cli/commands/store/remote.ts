@@ -18,15 +18,14 @@ const UNAUTHORIZED = 401;
 
 type Account = Pick<StoreConfig, 'username' | 'password' | 'token'>;
 
-/** A store that is asked over HTTP as its operator. It may take as long as it needs: merging a year of readings does. */
+/** An HTTP client for a store, with the operator's credentials. It has no timeout, since merging a year of readings takes long. */
 export class StoreRemote {
   readonly database: string;
-  /** Its name in the mesh. */
   readonly id: string;
   readonly url: string;
-  /** It did not respond to withStores' ping. */
+  /** The store did not respond to withStores' ping. */
   isOffline = false;
-  /** The operator's, or an external store's own. */
+  /** The operator's credentials, or an external store's. */
   readonly account: Account;
 
   constructor(url: string, database: string, account: Account, id = 'store') {
@@ -36,19 +35,19 @@ export class StoreRemote {
     this.database = database;
   }
 
-  /** The answer as JSON. Rejects with STORE_UNREACHABLE, STORE_AUTH, STORE_REFUSED. */
+  /** The response as JSON. Rejects with STORE_UNREACHABLE, STORE_AUTH, STORE_REFUSED. */
   async ask(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<unknown> {
     return JSON.parse(await text(await this.open(method, path, parameters)));
   }
 
-  /** The answer's body, as it comes. */
+  /** Streams the response body. */
   async open(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<IncomingMessage> {
     const answer = await streamRequest({ url: this.url, ...this.account }, { method, path, parameters });
     if ((answer.statusCode as number) < BAD_REQUEST) return answer;
     throw this.#refusal(answer, await text(answer));
   }
 
-  /** Stores lines; resolves with what the store says about those that it refused. */
+  /** Resolves with the store's error message if it rejected lines. */
   async write(lines: string, parameters: Record<string, string>): Promise<string | undefined> {
     const request = { method: 'POST', path: '/write', parameters, body: lines } as const;
     const answer = await streamRequest({ url: this.url, ...this.account }, request);
@@ -67,12 +66,12 @@ export class StoreRemote {
   }
 }
 
-/** The stores of a mesh: each looks after its own files, and the first answers for the data of all. */
+/** A mesh's stores. Each maintains its own files, and the first serves queries for all. */
 export type Stores = readonly [StoreRemote, ...StoreRemote[]];
 
 /**
- * Works with the stores of the mesh in a data folder. When none runs they are started for as long as that takes; one that is alone listens
- * where nobody else looks. Rejects with UNREACHABLE when no mesh has run there, STORE_EXTERNAL when the task is its engine's, and as the work does.
+ * Runs `work` with the stores of a data folder. If none is running, they are started temporarily. Rejects with UNREACHABLE if no
+ * mesh has run there, and STORE_EXTERNAL if the task belongs to an external engine.
  */
 export async function withStores<T>(
   dataDir: string,
@@ -91,7 +90,7 @@ export async function withStores<T>(
   const running = await Promise.all(remotes.map(isRunning));
   for (const [at, remote] of remotes.entries()) remote.isOffline = !running[at];
   if (running.includes(true)) {
-    // One that is away is told of by who asks it.
+    // Online stores come first; the caller reports the offline ones.
     return work([...remotes.filter((_, at) => running[at]), ...remotes.filter((_, at) => !running[at])] as never);
   }
   if (isContext(dataDir) || endpoints.nodes !== undefined)
@@ -123,7 +122,7 @@ async function isRunning(store: StoreRemote): Promise<boolean> {
 
 function startAside(dataDir: string, id: string): Promise<StoreService> {
   const config = loadConfig(join(dataDir, 'config', `${id}.yaml`), storeConfigSchema);
-  // Those that share the data look for each other where they always are.
+  // Replicated stores need their usual ports to find each other; a single store takes a random port.
   const listen = config.group === undefined ? { host: '127.0.0.1', port: 0 } : config.listen;
   return startStore({ ...config, listen }, { clock: systemClock, log: pino({ level: 'silent' }) });
 }

@@ -18,7 +18,7 @@ export interface StoreRepairOptions {
   data: string;
   json: boolean;
   db?: string;
-  /** The other way round. */
+  /** Copies from the local store to the other one, instead of the reverse. */
   give: boolean;
   days?: number;
 }
@@ -59,7 +59,6 @@ function sideOf(target: Partial<StoreConfig>): RepairSide {
   return repairSide(storeTargetSchema.parse({ ...target, timeoutMs: HOUR_MS }), { clock: systemClock }) as RepairSide;
 }
 
-/** Throws USAGE. */
 function addressOf(text: string): { url: string; username?: string; password?: string } {
   const url = URL.parse(text);
   if (url === null || !/^https?:$/.test(url.protocol)) {

@@ -11,7 +11,10 @@ const ATTEMPTS = 10;
 const RETRY_MS = 1_000;
 const DAY_MS = 86_400_000;
 
-/** After writing past the gateways: InfluxDB does not track what has changed, so its rollups are recomputed. Never rejects for that. */
+/**
+ * Recomputes InfluxDB's rollups after a write that bypassed the gateways, since InfluxDB does not track changes. A failure is
+ * only a warning.
+ */
 export async function startExternalRollups(dataDir: string): Promise<void> {
   const endpoints = loadEndpoints(dataDir);
   if (endpoints.store.driver === undefined) return;
@@ -29,7 +32,7 @@ export async function startExternalRollups(dataDir: string): Promise<void> {
   printWarning('the rollups do not include these points yet; run `lattice jobs run rollups`');
 }
 
-/** What becomes of imported readings that are older than the embedded store's retention; undefined if it has none. */
+/** A note on imported readings that are older than the embedded store's retention; undefined if retention is unlimited. */
 export async function retentionNote(store: StoreRemote, database: string): Promise<string | undefined> {
   const q = `SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`;
   const { results } = (await store.ask('GET', '/query', { q })) as { results?: { series?: Series[] }[] };

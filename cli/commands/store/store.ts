@@ -55,7 +55,7 @@ async function storeProblems(stores: Stores): Promise<string[]> {
 export function storeBackup({ data, json }: StoreOptions, folder: string): Promise<number> {
   return withStores(resolve(data), 'backup', async (stores) => {
     const directory = resolve(folder);
-    // Of several stores each has a folder of its own in there.
+    // With several stores, each gets its own subfolder.
     const isOne = stores.length === 1;
     if (!isOne && !isContext(data)) await makePrivateDirectory(directory);
     const done = await maintenance(stores, '/store/backup', ({ id }) => ({
@@ -72,7 +72,7 @@ export function storeExport({ data, db }: { data: string; db?: string }, file?: 
     const [store] = stores;
     const text = await store.open('GET', '/store/export', { db: db ?? store.database });
     const target: Writable = file === undefined ? process.stdout : (await opened(file)).createWriteStream();
-    // The standard output stays open for whoever wrote to it before.
+    // Standard output must stay open.
     await pipeline(text, target, { end: file !== undefined });
     for (const problem of await storeProblems(stores))
       process.stderr.write(`Warning: the export may be incomplete. ${problem}\n`);
@@ -80,7 +80,6 @@ export function storeExport({ data, db }: { data: string; db?: string }, file?: 
   });
 }
 
-/** Rejects with USAGE. */
 async function opened(file: string): Promise<FileHandle> {
   try {
     return await open(resolve(file), 'w');
@@ -103,7 +102,7 @@ async function onlineMaintenance(stores: Stores, path: string): Promise<Maintena
   };
 }
 
-/** Has each store look after its files; what they did, summed. */
+/** Runs a maintenance request on each store and sums the results. */
 async function maintenance(
   stores: readonly StoreRemote[],
   path: string,

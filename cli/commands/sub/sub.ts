@@ -7,12 +7,11 @@ import { printJson } from '../../clients/site.ts';
 export interface SubOptions extends ConnectionOptions {
   filters: readonly string[];
   qos: 0 | 1 | 2;
-  /** Ends after so many messages. */
   count?: number | undefined;
   json: boolean;
 }
 
-/** Prints messages as they come, one line each, until Ctrl-C or the count. */
+/** Prints one line per message, until Ctrl-C or `count` is reached. */
 export async function sub(options: SubOptions): Promise<number> {
   const client = await connectClient(options);
   const ended = new AbortController();

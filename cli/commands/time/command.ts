@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { dataOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 
-/* The commands about the time of the mesh. What carries them out is loaded when one is called. */
 export function addTimeCommands(program: Command): void {
   const time = program
     .command('time')

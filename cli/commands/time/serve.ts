@@ -13,20 +13,17 @@ export interface ServeTimeOptions {
   data: string;
   host: string;
   port: number;
-  /** host:port where gateways answer devices; those of the data folder when left out. */
+  /** The gateways' time servers, as host:port. Default: from the data folder. */
   server?: string[] | undefined;
-  /** The account by which it asks them, with `server`. */
+  /** The device account to authenticate as, with `server`. */
   device: string;
   password?: string | undefined;
 }
 
-/** A follower asks from time to time only: what it is told of holds on that of a gateway. */
+/** This process polls a gateway, so it is one stratum further from the reference. */
 const REFERENCE_STRATUM = 2;
 
-/**
- * Follows the time of the mesh, as a device does, and answers NTP clients with it until it is told to end. Throws UNREACHABLE without a
- * mesh in the folder, USAGE, PORT_TAKEN and PORT_UNUSABLE.
- */
+/** Follows mesh time as a device does, and serves it over NTP until signalled. Throws UNREACHABLE, USAGE, PORT_TAKEN, PORT_UNUSABLE. */
 export async function serveTime(options: ServeTimeOptions): Promise<number> {
   const { servers, device, password } = await sourceOf(options);
   return hostService(async () => {
@@ -71,7 +68,7 @@ async function sourceOf({ data, server, device, password }: ServeTimeOptions) {
   }
   const dataDir = resolve(data);
   const { gateways } = loadEndpoints(dataDir);
-  // A mesh of `lattice up` answers devices on the port numbers of the gateways' HTTP.
+  // Under `lattice up`, gateways serve time on the UDP port with the same number as their HTTP port.
   const servers = gateways.map(({ http }) => ({ host: hostOf(http), port: Number(new URL(http).port) }));
   return { servers, device, password: await siteKeysOf(dataDir).devicePassword(device) };
 }

@@ -12,7 +12,7 @@ export interface SetTimeOptions {
   data: string;
   /** `reference`, `wall`, or an ISO 8601 timestamp with a time zone. */
   to: string;
-  /** Mesh time may go backwards. */
+  /** Confirms that mesh time may go backwards. */
   yes: boolean;
   json: boolean;
 }

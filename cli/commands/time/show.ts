@@ -11,14 +11,13 @@ export interface TimeOptions {
   data: string;
   watch: boolean;
   intervalS: number;
-  /** Ends after so many pictures, when watching. */
   iterations?: number | undefined;
   json: boolean;
 }
 
 /**
- * Prints mesh time and the clock of every gateway, with --watch again and again. Exit code by the last picture: 1 when a clock cannot be
- * relied on, 3 when no gateway answers. Throws UNREACHABLE when no mesh has run in the folder.
+ * The exit code reflects the last refresh: 1 if a clock is unreliable, 3 if no gateway responds. Throws UNREACHABLE if no mesh
+ * has run in the folder.
  */
 export async function time(options: TimeOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
@@ -59,7 +58,7 @@ async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, isWatch
   return faults.length === 0 ? EXIT.ok : EXIT.failed;
 }
 
-/** Why mesh time cannot be relied on everywhere, in words without a full stop; empty when it can. */
+/** The reasons why mesh time is unreliable, each without a final period. */
 export function timeFaults(asked: readonly AskedClock[]): string[] {
   const answered = asked.filter(({ failure }) => failure === undefined);
   return [

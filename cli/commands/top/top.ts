@@ -8,12 +8,11 @@ import { meshStatus, statusText } from '../status/status.ts';
 export interface TopOptions {
   data: string;
   intervalS: number;
-  /** Ends after so many pictures. */
   iterations?: number | undefined;
   json: boolean;
 }
 
-/** Shows `status` again and again, with the rate since the last time. */
+/** Refreshes `status` periodically, with the rate since the previous refresh. */
 export async function top(options: TopOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
   const ended = new AbortController();

@@ -3,7 +3,7 @@ import type { TracedMessage } from '../../../core/protocol/index.ts';
 /** Picks the first messages of a trace, and decides when each is worth reporting. */
 export class Selection {
   readonly #count: number;
-  /** A message outlives the node that reported it. */
+  /** Kept here, so that a message survives the failure of the node that reported it. */
   readonly #messages = new Map<string, TracedMessage>();
   readonly #reportedWaits = new Set<string>();
 
@@ -11,7 +11,7 @@ export class Selection {
     this.#count = count;
   }
 
-  /** Those that count, which excludes valid messages without a reading. */
+  /** The traced messages, except valid ones without a reading. */
   get counted(): TracedMessage[] {
     return [...this.#messages.values()].filter(({ outcome }) => outcome !== 'ignored');
   }

@@ -37,12 +37,11 @@ export function blockedText({ hops }: TracedMessage): string {
     .join('\n');
 }
 
-/** Whether nothing in the site has the name. */
 export function isUnknown({ account, logins, lastSeenMs }: TraceView): boolean {
   return account === 'none' && logins.length === 0 && lastSeenMs === undefined;
 }
 
-/** What the site knows of the device, apart from the trace. */
+/** Describes the device's account, last login and last reading. */
 export function stateText(device: string, view: TraceView): string {
   const { account, logins, lastSeenMs, nowMs, unreachable } = view;
   const lines: string[] = [];

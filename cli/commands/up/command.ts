@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { dataOption, encryptionOption, jsonOption, run, whole } from '../../../core/command/options.ts';
 import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
 
-/** `lattice up`; `entry` is the file that its processes are started from. What carries it out is loaded when it is called. */
+/** `entry` is the script that the mesh's processes run. */
 export function addUpCommand(program: Command, entry: string): void {
   engineOptions(program.command('up'))
     .description('run a complete mesh on this machine')

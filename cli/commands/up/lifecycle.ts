@@ -23,7 +23,7 @@ export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, e
   }
 }
 
-/** Makes the folder if need be, and takes it for this mesh alone. Throws DATA_LOCKED, DATA_UNUSABLE. */
+/** Creates and locks the data folder. Throws DATA_LOCKED, DATA_UNUSABLE. */
 async function takeDirectory(dataDir: string): Promise<() => Promise<void>> {
   try {
     await makePrivateDirectory(dataDir);

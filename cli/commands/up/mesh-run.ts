@@ -40,9 +40,9 @@ import { memberWarnings } from '../../views/member-warnings.ts';
 import { probePaths, warningOf } from '../doctor/trace.ts';
 import { Supervisor, type SupervisorOptions } from './supervisor.ts';
 
-/** How long the start waits for the paths from every broker through every gateway to the store. */
+/** How long startup waits for the end-to-end probes. */
 const PATHS_TIMEOUT_MS = 10_000;
-/** Of eight brokers and sixteen gateways there are 128 paths, mostly closed for one reason. */
+/** Eight brokers and sixteen gateways make 128 paths, which usually fail for the same reason. */
 const WARNINGS_MAX = 3;
 /** How soon the server certificate follows a new address. */
 const RENEW_INTERVAL_MS = 10_000;
@@ -53,11 +53,10 @@ export interface MeshRunOptions
   extends MeshChoice,
     Pick<SupervisorOptions, 'entry' | 'env' | 'onRestarting' | 'onFatal'> {
   dataDir: string;
-  /** Told what a person should know and what ends nothing. */
   onWarning: (text: string) => void;
 }
 
-/** A mesh on this machine: its processes under one supervisor, and where they can be reached. */
+/** A supervised mesh on this machine. */
 export class MeshRun {
   readonly #options: MeshRunOptions;
   readonly #layout: MeshLayout;
@@ -68,14 +67,13 @@ export class MeshRun {
   #isReady = false;
   readonly #stopped = new AbortController();
 
-  /** Throws USAGE, CONFIG_INVALID. */
   constructor(options: MeshRunOptions) {
     this.#options = options;
     this.#layout = planMesh({ ...options, tls: tlsSettingsOf(options.dataDir, loadSettings(options.dataDir)) });
     this.#supervisor = new Supervisor({
       ...options,
       onReady: () => {
-        // A process that was started again has another pid, which `status` and scripts look up in the file.
+        // A restarted process has a new pid, which `status` and scripts read from the file.
         if (this.#isReady) void this.#file.save();
       },
     });
@@ -87,15 +85,14 @@ export class MeshRun {
   }
 
   /**
-   * Starts everything in the order in which it is needed, and the devices last: when a probe has come through from every
-   * broker by every gateway into the store. A path that takes longer is a warning: after a long outage the probe stands
-   * behind what the store has missed. Throws PORT_TAKEN, PORT_UNUSABLE, and what a process failed with.
+   * Starts the parts in dependency order, probes every path, and starts the devices last. A slow probe is only a warning, since
+   * after an outage it queues behind the backlog. Throws PORT_TAKEN, PORT_UNUSABLE, and a process's startup error.
    */
   async start(): Promise<Endpoints> {
     const { dataDir, demo } = this.#options;
     await makePrivateDirectory(dataDir);
     await checkPorts(this.#layout);
-    // Before any process can take a message for the others.
+    // Saved before any broker can accept a message for the other parts.
     await saveCounts(dataDir, this.#options);
     await saveNetwork(dataDir, networkOf(this.#layout));
     const [secrets] = await Promise.all([loadSecrets(dataDir), this.#prepareTls()]);
@@ -105,7 +102,7 @@ export class MeshRun {
     this.#listenHosts = new Map(configs.map((config) => [config.name, listenHostOf(config)]));
     this.#warnOfNetwork();
     await this.#startParts(configs);
-    // Saved first: the fleet, and a person who wants to know why a start hangs, find the mesh by this file.
+    // Saved early: the simulator needs this file, and so does a user who debugs a hanging start.
     await saveEndpoints(dataDir, this.endpoints());
     trustEndpoints(this.endpoints());
     await this.#warnOfPaths();
@@ -117,7 +114,7 @@ export class MeshRun {
     return this.endpoints();
   }
 
-  /** Stops everything, the devices first. Safe twice. */
+  /** Idempotent. */
   stop(): Promise<void> {
     this.#stopped.abort();
     return this.#supervisor.stop();
@@ -153,7 +150,7 @@ export class MeshRun {
   }
 
   async #startParts(configs: readonly ProcessConfig[]): Promise<void> {
-    // The console only looks at the others, and may come up beside them.
+    // The console only reads from the other parts, so it can start with the gateways.
     for (const kinds of [
       ['store', 'broker'],
       ['gateway', 'console'],
@@ -163,7 +160,7 @@ export class MeshRun {
     }
   }
 
-  /** Restarts every process when the keys in secrets.json change. The settings stay those of the start. */
+  /** Restarts every process when the keys in secrets.json change. Settings are not reloaded. */
   async #followKeys(settings: SettingsFile): Promise<void> {
     const { dataDir, demo, onWarning } = this.#options;
     const { signal } = this.#stopped;

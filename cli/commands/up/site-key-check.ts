@@ -3,8 +3,8 @@ import { allSiteKeys, decodeStoredAccount } from '../../../core/auth/index.ts';
 import { readSecrets, saveSecrets } from '../../../core/local-mesh/index.ts';
 
 /**
- * For a secrets.json without a mirror, as from an older release. An account record opens only with the key that made it, so it
- * reveals one flipped bit in the site key, and which. Resolves with whether it corrected one.
+ * Repairs a secrets.json without a mirror, as from an older release. An account record decrypts only with the right key, so
+ * trying each bit finds a single flipped bit in the site key. Resolves with whether the key was corrected.
  */
 export async function correctSiteKey(dataDir: string): Promise<boolean> {
   const secrets = readSecrets(dataDir);

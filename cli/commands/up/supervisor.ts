@@ -4,8 +4,8 @@ import { type ProcessConfig, writeConfig } from '../../../core/local-mesh/index.
 import { BROKER_SEMI_SPACE_MIB, GATEWAY_SEMI_SPACE_MIB, Supervised } from '../../../core/process/index.ts';
 
 /**
- * Processes stop in the opposite order of what they need: devices get their last readings acknowledged, then gateways what
- * they hold written, before what they talk to goes. What has not ended by its stage's time, counted from Ctrl-C, is killed.
+ * Processes stop in reverse dependency order, so that devices and gateways can flush. A process that outlasts its stage's
+ * deadline, counted from Ctrl-C, is killed.
  */
 const STOP_STAGES = [
   { kinds: ['sim', 'shim'], byMs: 2_000 },
@@ -16,19 +16,15 @@ type Kind = (typeof STOP_STAGES)[number]['kinds'][number];
 
 export interface SupervisorOptions {
   dataDir: string;
-  /** The program's entry, lattice.ts. */
   entry: string;
-  /** Added to the environment of every process. */
   env?: Record<string, string>;
-  /** Told when a process has ended by itself and is started again. */
   onRestarting: (name: string, reason: string) => void;
-  /** Called when a process cannot be restarted. */
   onFatal?: (error: Error) => void;
-  /** Told when a process is ready, each time. */
+  /** Also called after each restart. */
   onReady: (name: string) => void;
 }
 
-/** The processes of one mesh: started in the order in which they need each other, stopped in the opposite one. */
+/** Starts the processes of one mesh, and stops them in reverse dependency order. */
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #processes = new Map<string, { kind: Kind; supervised: Supervised }>();
@@ -42,17 +38,17 @@ export class Supervisor {
     return this.#processes.get(name)?.supervised.pid ?? 0;
   }
 
-  /** Starts a process that has a configuration file; resolves with what it said when ready. */
+  /** Writes the process's configuration file and starts it. Resolves with its ready message. */
   async startConfigured(process: ProcessConfig): Promise<Record<string, unknown>> {
     const file = await writeConfig(this.#options.dataDir, process);
     return this.start(process.name, process.kind, ['--config', file]);
   }
 
-  /** Starts a process by the command of that name; resolves with what it said when ready, and never behind stop(). */
+  /** Runs `lattice KIND` and resolves with its ready message. Never resolves after stop(). */
   async start(name: string, kind: Kind, options: readonly string[]): Promise<Record<string, unknown>> {
     const logs = join(this.#options.dataDir, 'logs');
     await makePrivateDirectory(logs);
-    // A mesh can be stopped while it still starts: what comes now would outlive the others.
+    // A process that started after stop() would outlive the mesh.
     if (this.#isStopping) return new Promise(() => {});
     const supervised = new Supervised({
       name,
@@ -61,7 +57,7 @@ export class Supervisor {
       logPath: join(logs, `${name}.log`),
       ...(kind === 'broker' ? { semiSpaceMib: BROKER_SEMI_SPACE_MIB } : {}),
       ...(kind === 'gateway' ? { semiSpaceMib: GATEWAY_SEMI_SPACE_MIB } : {}),
-      // Ten processes compile the same modules; after the first start none has to, which halves the time to ready.
+      // The processes compile the same modules; caching them halves the startup time.
       env: { ...this.#options.env, NODE_COMPILE_CACHE: join(this.#options.dataDir, 'cache') },
     });
     supervised.on('restarting', (reason) => this.#options.onRestarting(name, reason));
@@ -71,7 +67,7 @@ export class Supervisor {
     return supervised.start();
   }
 
-  /** Stops everything. Safe twice. */
+  /** Idempotent. */
   stop(): Promise<void> {
     this.#isStopping = true;
     return this.stopProcesses();

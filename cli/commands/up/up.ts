@@ -24,7 +24,7 @@ import { banner } from './banner.ts';
 import { inDataFolder, untilToldToEnd } from './lifecycle.ts';
 import { MeshRun } from './mesh-run.ts';
 
-/** Numbers that are left out are those of the data folder. */
+/** Omitted counts default to those saved in the data folder. */
 export interface UpOptions
   extends Pick<MeshChoice, 'devices' | 'demo' | 'portBase' | 'keepDays'>,
     WantedCounts,
@@ -33,7 +33,6 @@ export interface UpOptions
   data: string;
   json: boolean;
   encryptionKeyFile?: string | undefined;
-  /** The program's entry, lattice.ts. */
   entry: string;
 }
 
@@ -92,7 +91,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   return EXIT.ok;
 }
 
-/** The live counts: one line that is written over on a terminal, a line every 10 s elsewhere. */
+/** Live counts: one overwritten line on a terminal, or else a new line every 10 s. */
 function liveLine(run: MeshRun): { cancel(): void } {
   const isTerminal = process.stdout.isTTY;
   const show = async (): Promise<void> => {

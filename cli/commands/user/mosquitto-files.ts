@@ -15,7 +15,7 @@ export interface MosquittoAcl {
   /** `topic` lines before the first `user` line. */
   anonymous: Grants;
   users: Map<string, Grants>;
-  /** `pattern` lines, which apply to every client wherever they stand. */
+  /** `pattern` lines, which apply to every client regardless of their position. */
   patterns: Grants;
   warnings: string[];
 }
@@ -51,7 +51,8 @@ export function parsePasswordFile(text: string, file: string): Map<string, strin
     }
     if (hashes.has(username)) throw invalid(place, `the user ${username} appears twice`);
     if (!hash.startsWith('$')) {
-      // -U would hash the hashes too. Nor is the entry imported: Mosquitto refuses that login, and `*` may be meant to.
+      // -U would hash the existing hashes again. The entry is not imported, since Mosquitto refuses that login and `*` may be a
+      // deliberate lock.
       const advice = /\$(6|7|argon2id)\$/.test(text)
         ? `others are, so set only this one, with \`mosquitto_passwd ${file} ${username}\`, or delete the line`
         : 'convert a plain-text file with `mosquitto_passwd -U`';
@@ -64,7 +65,6 @@ export function parsePasswordFile(text: string, file: string): Map<string, strin
   return hashes;
 }
 
-/** Throws CONFIG_INVALID. */
 export function parseAclFile(text: string, file: string): MosquittoAcl {
   const acl: MosquittoAcl = { anonymous: mergeGrants(), users: new Map(), patterns: mergeGrants(), warnings: [] };
   let section = acl.anonymous;

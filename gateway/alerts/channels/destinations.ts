@@ -48,7 +48,7 @@ export function encryptDestinations(destinations: readonly AlertDestination[], {
   return Buffer.concat([nonce, cipher.getAuthTag(), body]).toString('base64');
 }
 
-/** Also with a key that has been rotated since. Throws a DeliveryError. */
+/** Also tries previous site keys. Throws a DeliveryError. */
 export function decryptDestinations(secret: string, keys: SiteKeyRing): AlertDestination[] {
   const bytes = Buffer.from(secret, 'base64');
   for (const siteKey of allSiteKeys(keys)) {
@@ -60,7 +60,7 @@ export function decryptDestinations(secret: string, keys: SiteKeyRing): AlertDes
       const text = Buffer.concat([decipher.update(bytes.subarray(NONCE_BYTES + TAG_BYTES)), decipher.final()]);
       return JSON.parse(text.toString()) as AlertDestination[];
     } catch {
-      // Not this key.
+      // Wrong key; try the next.
     }
   }
   throw new DeliveryError('the destination was encrypted with an unknown site key; add the rule again with --replace');

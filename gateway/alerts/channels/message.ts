@@ -19,7 +19,7 @@ export function titleOf({ state, rule, device, count }: AlertNotification): stri
   return `[${state.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;
 }
 
-/** The user and password of a URL. A `%` that is no escape stands for itself. */
+/** The user and password of a URL. An invalid `%` escape is kept literally. */
 export function loginOf({ username, password }: URL): { user: string; pass: string } | undefined {
   return username === '' && password === '' ? undefined : { user: decode(username), pass: decode(password) };
 }

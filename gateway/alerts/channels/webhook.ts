@@ -9,7 +9,7 @@ const FORMAT_BY_HOST = new Map<string, WebhookFormat>([
   ['hooks.slack.com', 'slack'],
   ['ntfy.sh', 'ntfy'],
 ]);
-/** The other 4xx statuses, and redirects, would be the same next time. */
+/** Other 4xx statuses and redirects are permanent. */
 const RETRIED_STATUSES = [408, 425, 429];
 /** https://docs.ntfy.sh/publish/: tags that name an emoji are shown as one. */
 const NTFY = {

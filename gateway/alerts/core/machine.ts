@@ -28,7 +28,7 @@ export interface Alert {
   /** `over` is kept for a while, so that readings which are read again after a failover change nothing. */
   phase: 'pending' | 'firing' | 'over';
   sinceMs: number;
-  /** Of the last observation. */
+  /** The time of the last observation. */
   lastMs: number;
   value?: number | undefined;
   detail?: string | undefined;
@@ -60,7 +60,7 @@ export interface Step {
   observations: readonly Observation[];
   /** False while readings may be waiting that would cancel a pending alert, as during a failover. */
   isSettled: boolean;
-  /** The last large step of mesh time, which is no time that a condition has held. */
+  /** The last large step of mesh time, which must not count towards a condition's duration. */
   clockStep?: ClockStep | undefined;
 }
 
@@ -106,7 +106,7 @@ function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
     ...alert,
     sinceMs: Math.min(sinceMs, nowMs),
     ...(firedAtMs !== undefined && { firedAtMs: Math.min(firedAtMs, nowMs) }),
-    // Its window is over, so that it takes in no new alert.
+    // Closes the group's window, so that no new alert joins it.
     ...(group !== undefined && isFuture(group) && { group: Math.sign(group) * (nowMs - GROUP_WINDOW_MS - 1) }),
     ...(end !== undefined && { end: { ...end, atMs: Math.min(end.atMs, nowMs) } }),
   };
@@ -201,7 +201,7 @@ function resolve(alerts: Map<string, Alert>, nowMs: number): Transition[] {
   return transitions;
 }
 
-/** The history's end of the alerts of a rule that was removed or changed. Beyond a limit, the rest share one transition. */
+/** Resolves the alerts of a removed or changed rule, for the history. Beyond a limit, the rest share one transition. */
 export function endAll(alerts: Alerts, nowMs: number): Transition[] {
   const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
   const single = firing.filter(([, { group }]) => group === undefined).slice(0, TRANSITIONS_MAX);

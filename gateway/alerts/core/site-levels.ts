@@ -22,7 +22,7 @@ export type Report = z.infer<typeof reportSchema>;
 
 export interface SiteView {
   gateways: readonly string[];
-  /** Of the gateways that are up. */
+  /** Reports from the gateways that are up. */
   reports: readonly Report[];
   /** When each device last sent a reading. */
   seenMs: ReadonlyMap<string, number>;
@@ -57,7 +57,7 @@ export function siteLevels(
       observations.push({ device, level: 'gone', atMs: nowMs });
   }
   for (const [device, { level, ...rest }] of nodes ?? []) {
-    // Sampled, so a node that is fine now may have been fine for long, as after a restart of the site.
+    // Node state is sampled, so a node may have recovered long ago, as after a restart of the site.
     if (level !== undefined && matches(rule.device, device))
       observations.push({ device, level, atMs: nowMs, isLate: true, ...rest });
   }

@@ -7,7 +7,7 @@ const NAMED_MAX = { summary: 5, payload: 20 };
 
 type Described = Pick<Rule, 'name' | 'when' | 'condition'>;
 
-/** `reason` replaces the wording of a recovery that is none, such as the removal of the rule. */
+/** `reason` replaces the recovery wording when the alert ended otherwise, as by removal of the rule. */
 export function notificationOf(
   rule: Described,
   transition: Transition,
