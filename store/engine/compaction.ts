@@ -4,27 +4,26 @@ import type { StoredFile } from './points.ts';
 import { type Deletion, isDeleted } from './read/index.ts';
 
 /*
- * Every sealing leaves a small file, and a query has to look into each. So neighbours of a similar size are merged, four or
- * more at a time, and a point is rewritten once for each fourfold growth of its file (size-tiered compaction; O'Neil et al.
- * 1996). Only neighbours, since of two writes of a point the later one must stay the later one. A damaged file is left as it is
- * until its loss is healed or accepted.
+ * Size-tiered compaction (O'Neil et al. 1996). Each seal leaves a small file that every query must check, so four or more
+ * adjacent files of similar size are merged; a point is rewritten once per fourfold growth. Only adjacent files merge, to
+ * preserve write order. A damaged file is skipped until its loss is healed or accepted.
  */
 const FILES_MIN = 4;
 const FILES_MAX = 16;
 const GROWTH = 4;
 const TIER_BYTES = 256 * 1024;
-/** A file beyond it is left as it is: it gains nothing and takes long. */
+/** Merging beyond this is slow and gains nothing. */
 const ROWS_MAX = 64_000_000;
-/** A file goes when its newest point is beyond retention, so it must not span much of it. */
+/** A file expires with its newest point, so it may span at most a quarter of the retention period. */
 const PARTS_OF_RETENTION = 4n;
 
-/** How long the policy of the files keeps points (0 is for ever), and what time it is. */
+/** A duration of 0 keeps points forever. */
 export interface Retention {
   durationNs: bigint;
   nowNs: bigint;
 }
 
-/** Which files of one policy, in order of their generations, to merge next; none when they are well as they are. */
+/** Picks the next files to merge, if any, from one policy's files in generation order. */
 export function filesToMerge(
   files: readonly StoredFile[],
   retention: Retention,
@@ -47,7 +46,7 @@ export function filesToMerge(
   return [];
 }
 
-/** The first neighbours that may become one file, as many as fit. */
+/** The first run of adjacent mergeable files, as long as the limits allow. */
 function longest(
   files: readonly StoredFile[],
   { durationNs, nowNs }: Retention,
@@ -68,7 +67,8 @@ function longest(
       if (next.lastNs > lastNs) lastNs = next.lastNs;
       if (next.lastNs < goesFirstNs) goesFirstNs = next.lastNs;
       const partNs = durationNs / PARTS_OF_RETENTION;
-      // A device whose clock is ahead must not keep every file to itself for years, nor one whose clock is behind: then all go at about the same time.
+      // Clamped to now, so that a device's fast clock does not block merging for years. A long span caused by a slow clock is
+      // fine too if all the files expire at about the same time.
       const spanNs = (lastNs < nowNs ? lastNs : nowNs) - firstNs;
       const isTooLong = durationNs !== 0n && spanNs > partNs && lastNs - goesFirstNs > partNs;
       if (rows > ROWS_MAX || isTooLong) break;
@@ -79,12 +79,11 @@ function longest(
   return [];
 }
 
-/** Whether the policy keeps nothing of the file. */
 export function isExpired({ file, lastNs }: StoredFile, { durationNs, nowNs }: Retention): boolean {
   return durationNs !== 0n && file.isComplete && lastNs < nowNs - durationNs;
 }
 
-/** What a policy has by now, by the ids of its measurements. */
+/** A policy's current series and deletions, by measurement id. */
 export type Contents = ReadonlyMap<number, { series: ReadonlySet<number>; deletions: readonly Deletion[] }>;
 
 export function contentsOf({ measurements }: PolicyRecord): Contents {
@@ -98,8 +97,8 @@ export function contentsOf({ measurements }: PolicyRecord): Contents {
 }
 
 /**
- * Whether half of the file is beyond retention, dropped or deleted, so that it is worth writing anew without that: one point of a clock that is ahead
- * would otherwise keep all of it, and a large file has no others to be merged with. Of chunks that several series share only the age is looked at.
+ * Whether half of the file is expired, dropped or deleted, and so worth rewriting. Otherwise one future point would keep a whole
+ * file, and large files are never merged. Chunks shared by several series are judged only by age.
  */
 export function isMostlyGone(stored: StoredFile, { durationNs, nowNs }: Retention, contents: Contents): boolean {
   const { file, firstNs, rows, generation } = stored;

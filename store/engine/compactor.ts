@@ -14,31 +14,31 @@ export interface CompactorOptions {
   places: Places;
   clock: Clock;
   expiry: ExpiryClock;
-  /** Memory that points may take before they are sealed; the double of it is the bound. */
+  /** Head size that triggers a seal; writes block at twice this. */
   headBytesMax: number;
-  /** A text that comes again takes eight bytes of memory, and all of its own in the log, which has a bound too. */
+  /** A long log also triggers a seal: a repeated string takes eight bytes in memory but its full length in the log. */
   isLogLong(): boolean;
-  /** One seals and the other compacts, so that a long compaction never holds up writes. */
+  /** Separate threads, so that a long compaction never delays writes. */
   sealer: Helper;
   compactor: Helper;
-  /** Told when the points below a position of the log are in chunk files. */
+  /** Called once all points before this log position are in chunk files. */
   onSealed(position: number): Promise<void>;
 }
 
 const RETRY_MS = 5_000;
 
-/** Moves points from memory to chunk files, merges files, and removes what nobody needs any more; all beside the requests. */
+/** Background maintenance: seals (flushes) in-memory points to chunk files, merges files and removes expired ones. */
 export class Compactor {
   readonly #state: StoreState;
   readonly #options: CompactorOptions;
   readonly #closing = new AbortController();
   #sealing: Promise<void> | undefined;
-  /** Points below it are in chunk files. */
+  /** Points before this log position are in chunk files. */
   #position = 0;
-  /** The batch that is being sealed. */
+  /** The seal in progress. */
   #turn: Promise<void> = Promise.resolve();
   #compacting: Promise<void> = Promise.resolve();
-  /** Why the last sealing failed, until one succeeds. */
+  /** The last seal's error; cleared by a successful seal. */
   #failure: LatticeError | undefined;
   seals = 0;
   compactions = 0;
@@ -48,7 +48,7 @@ export class Compactor {
     this.#options = options;
   }
 
-  /** To be called after each change of the state: seals when the head is full, or the log is long. */
+  /** Call after each state change. Starts a seal if the head is full or the log is long. */
   look(): void {
     const { points } = this.#state;
     const { headBytesMax, isLogLong } = this.#options;
@@ -62,7 +62,7 @@ export class Compactor {
     return this.#state.points.memoryBytes >= 2 * this.#options.headBytesMax;
   }
 
-  /** Resolves when there is room again. Rejects with what keeps points from being sealed, DISK_FULL for example. */
+  /** Resolves when the head has room. Rejects with the seal's error, such as DISK_FULL. */
   async room(): Promise<void> {
     while (this.isFull) {
       this.#assertWorking();
@@ -71,7 +71,7 @@ export class Compactor {
     }
   }
 
-  /** Seals everything that is there now. Rejects with DISK_FULL, DISK_FAILED. */
+  /** Seals all points written so far. Rejects with DISK_FULL or DISK_FAILED. */
   async seal(): Promise<void> {
     this.#state.freeze();
     const last = this.#state.points.frozen.at(-1) as Batch;
@@ -82,7 +82,7 @@ export class Compactor {
     }
   }
 
-  /** Merges the files of each policy into as few as may be. */
+  /** Merges each policy's files into as few as possible. */
   async compact(): Promise<void> {
     await this.seal();
     await this.#queue(async () => {
@@ -96,9 +96,7 @@ export class Compactor {
     });
   }
 
-  /**
-   * Removes files of which nothing is within retention, or whose policy is gone, and shrinks those of which little is left; says how many points went.
-   */
+  /** Removes expired files and those of dropped policies, and rewrites mostly expired ones. Returns the number of points removed. */
   async sweep(): Promise<number> {
     const { points } = this.#state;
     const isGone = (file: StoredFile): boolean => {
@@ -106,7 +104,7 @@ export class Compactor {
       return policy === undefined || isExpired(file, this.#retentionOf(policy));
     };
     if (!points.files.some(isGone) && this.#filesToShrink().length === 0) return 0;
-    // Behind what compacts, which may be reading them.
+    // Queued behind compactions, which may be reading these files.
     return this.#queue(async () => {
       const before = points.fileRows;
       const gone = new Set(points.files.filter(isGone));
@@ -136,7 +134,7 @@ export class Compactor {
     });
   }
 
-  /** Replaces a file with what can be read of it, unless it has more damage than `expendable`. */
+  /** Rewrites a file without its unreadable chunks, unless it has more damage than `expendable`. */
   rewrite(id: number, expendable: FileDamage): Promise<void> {
     return this.#queue(async () => {
       const stored = this.#state.points.files.find(({ file }) => file.id === id);
@@ -150,7 +148,7 @@ export class Compactor {
     return this.#queue(() => this.#options.compactor.run({ type: 'backup', places: this.#options.places, directory }));
   }
 
-  /** What is not sealed is in the log, and files that were being merged stay as they are. */
+  /** Safe at any time: unsealed points are in the log, and an aborted merge leaves its inputs intact. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#options.compactor.abandon();
@@ -176,7 +174,7 @@ export class Compactor {
       await turn;
       if (this.#failure !== undefined) await delay(this.#options.clock, RETRY_MS, this.#closing.signal);
     }
-    // At once and not when the promise is settled: a batch that is frozen in between needs a new start.
+    // Cleared synchronously: a batch frozen before the promise settles must start a new seal.
     this.#sealing = undefined;
     this.#queue(() => this.#mergeSome()).catch(() => {});
   }
@@ -184,13 +182,13 @@ export class Compactor {
   async #sealOne(batch: Batch): Promise<void> {
     const { points, catalogue } = this.#state;
     const { places, sealer, onSealed } = this.#options;
-    // Positions of records that fail are given again, so it is only known then which ones the batch has.
+    // Failed appends give up their log positions, so the batch's end is only known once all have settled.
     await Promise.allSettled([...batch.appends]);
     const files = filesOf(batch, {
       newId: () => catalogue.newId(),
       nowNs: (policy) => this.#options.expiry.nowNs(policy),
     });
-    // An empty batch may have been begun before the records of the one before it were durable.
+    // An empty batch may have started before the previous batch's records were durable.
     this.#position = Math.max(this.#position, batch.nextPosition);
     const position = ['putState', 'log_position', this.#position] as const;
     const nextId = ['putState', 'next_id', catalogue.newId()] as const;
@@ -211,7 +209,7 @@ export class Compactor {
     } catch (error) {
       this.#failure =
         codeOf(error) === undefined ? new LatticeError('DISK_FAILED', messageOf(error)) : (error as LatticeError);
-      // A thread that died may have noted these files before, and the next try writes others.
+      // A crashed thread may already have added these files to the catalogue, and the retry writes new ones.
       if (!(error instanceof LatticeError)) batch.changes.push(...files.map(({ id }) => ['dropFile', id] as const));
       return;
     }
@@ -219,18 +217,18 @@ export class Compactor {
     collectDroppedTables(batch.memory.bytes);
   }
 
-  /** Changes the catalogue's file. Only the sealer ever does, one change after the other. */
+  /** Writes changes to the catalogue file. Only the sealer thread does so, which serializes them. */
   async #note(changes: CatalogueChange[]): Promise<void> {
     const { places, sealer, clock } = this.#options;
     const { signal } = this.#closing;
     for (let isUnsure = false; ; ) {
-      // A merge has given ids out: after a restart none of them may be given to another file.
+      // Persists the id counter, so that a restart does not reuse ids allocated by a merge.
       const nextId = ['putState', 'next_id', this.#state.catalogue.newId()] as const;
       try {
         await sealer.run({ type: 'seal', places, files: [], changes: [...changes, nextId, this.#seen()] });
         return;
       } catch (error) {
-        // A thread that died may have made the change before. To make it again does no harm, and tells that it is made.
+        // A crashed thread may have applied the change. It is idempotent, so retry until the outcome is known.
         isUnsure ||= !(error instanceof LatticeError);
         if (!isUnsure || signal.aborted) throw error;
         await delay(clock, RETRY_MS, signal);
@@ -242,7 +240,7 @@ export class Compactor {
     return ['putState', 'seen_ms', Math.round(this.#options.expiry.nowMs())];
   }
 
-  /** One thing at a time that reads or removes chunk files. */
+  /** Serializes jobs that read or remove chunk files. */
   #queue<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#compacting.then(work);
     this.#compacting = done.then(
@@ -263,7 +261,7 @@ export class Compactor {
     }
   }
 
-  /** Resolves with the number of points that are left. Inputs that turn out to be damaged all stay. */
+  /** Returns the number of points written. If an input turns out to be damaged, all inputs are kept. */
   async #merge(policy: PolicyRecord, inputs: readonly StoredFile[], expendable?: FileDamage): Promise<number> {
     const { places, compactor } = this.#options;
     const { points, catalogue } = this.#state;
@@ -288,7 +286,7 @@ export class Compactor {
         ...result.files.map((file) => ['addFile', file.id, policy.id, generation] as const),
       ]);
     } catch (error) {
-      // A store that closes may not know whether the catalogue names the file; the next start does.
+      // During shutdown the catalogue may or may not list the file; the next start cleans up.
       if (!this.#closing.signal.aborted) rmSync(chunkPath(places, id), { force: true });
       throw error;
     }
@@ -299,7 +297,7 @@ export class Compactor {
     return result.files.reduce((sum, { rows }) => sum + rows, 0);
   }
 
-  /** A deletion has done its work when every file that it concerns was begun after it, and so without what it deletes. */
+  /** Drops a deletion once every file that it covers was written after it, and so excludes the deleted points. */
   #forgetDeletions(policy: PolicyRecord): void {
     const { points, catalogue } = this.#state;
     for (const measurement of policy.measurements.values()) {

@@ -15,7 +15,7 @@ export async function checkStoreFormats(places: Places): Promise<void> {
 export async function encryptStoreFiles(places: Places): Promise<void> {
   if (keyFor(places.catalogue) === undefined) return;
   try {
-    // The catalogue comes first: a version without encryption refuses it, but would take encrypted chunks for damage.
+    // The catalogue goes first: a version without encryption refuses it, but would mistake encrypted chunks for damage.
     encryptCatalogue(places.catalogue);
     for (const path of chunkFilesOf(places).filter(isPlainChunkFile)) {
       encryptChunkFile(path, `${places.chunks}/encrypting.tmp`);
@@ -26,7 +26,7 @@ export async function encryptStoreFiles(places: Places): Promise<void> {
   }
 }
 
-/** The same for a store that is not running. Rejects with DATA_LOCKED. */
+/** Encrypts the files of a stopped store. Rejects with DATA_LOCKED. */
 export async function encryptStore(dataDir: string): Promise<void> {
   const places = placesOf(dataDir);
   for (const folder of [places.chunks, `${dataDir}/log`]) await makePrivateDirectory(folder);

@@ -36,16 +36,15 @@ export interface EngineParts {
   clock: Clock;
   expiry: ExpiryClock;
   catalogueFile: string;
-  /** Bodies that may wait to be durable. */
+  /** Limit on request bodies waiting to become durable. */
   writeQueueBytesMax: number;
 }
 
 /**
- * Columns in memory, a log, and packed chunks on disk.
+ * In-memory columns (the head), a write-ahead log, and compressed chunk files.
  *
- * A request is carried out in memory, appended to the log as it came, and answered when the log is synced; requests that
- * come together share the sync. Full columns are packed into chunk files in another thread, and the log is trimmed. After a
- * crash the files and the rest of the log lead to the same store.
+ * A request is applied in memory, appended to the log, and acknowledged after fsync (group commit). Another thread flushes a full
+ * head to chunk files, and the log is then trimmed. Recovery loads the files and replays the rest of the log.
  */
 export class ColumnarEngine implements Engine {
   readonly damage: Damage;
@@ -147,12 +146,12 @@ export class ColumnarEngine implements Engine {
     }
     this.#queueBytes += bytes;
     try {
-      // Lines without a stamp have the same one, whatever turn they come in.
+      // All lines without a timestamp get the same one, even if the body is ingested in slices.
       const nowMs = this.#clock.wallMs();
       let { body, rows } = request;
       let outcome: WriteOutcome | undefined;
       for (;;) {
-        // Whoever waited beside this one may have filled it again.
+        // Another waiting writer may have filled the head again.
         while (this.#compactor.isFull) await this.#compactor.room();
         this.#assertOpen();
         const turn = await this.#commit({ ...request, body, rows }, nowMs);
@@ -160,7 +159,7 @@ export class ColumnarEngine implements Engine {
         body = body.subarray(turn.taken);
         rows = undefined;
         if (body.byteLength === 0 || outcome.fencedBy !== undefined) return outcome;
-        // Lines of which nothing is stored do not wait for the disk.
+        // Yields explicitly, since a slice that stores nothing does not await the disk.
         await new Promise((resolve) => setImmediate(resolve));
       }
     } finally {
@@ -169,7 +168,7 @@ export class ColumnarEngine implements Engine {
   }
 
   async expire(): Promise<number> {
-    // First what makes room on the disk, which the log needs too.
+    // Sweep first: it frees disk space, which the log needs too.
     const points = await this.#compactor.sweep();
     await dropExpiredSeries(this.#state, {
       nowNs: this.#view.nowNs,
@@ -198,7 +197,7 @@ export class ColumnarEngine implements Engine {
         commit: async (write) => (await this.#commit(write, this.#clock.wallMs())).outcome,
         seal: () => this.#compactor.seal(),
         save: async (backlog) => {
-          // Another database may have its name by now.
+          // The database may have been dropped and recreated meanwhile.
           if (this.#state.catalogue.databases.get(database) === record)
             await this.#change({ type: 'rolledUp', database, backlog });
         },
@@ -271,7 +270,7 @@ export class ColumnarEngine implements Engine {
         await this.#append(encodeWrite(request, without(request.body.subarray(0, taken), refused), nowMs));
       }
     } finally {
-      // Also when the log is full: this is what makes room in it.
+      // Also after a log-full error, since sealing frees log space.
       this.#compactor.look();
     }
     return { outcome, taken };
@@ -284,13 +283,13 @@ export class ColumnarEngine implements Engine {
     try {
       await this.#append(encodeChange(change, nowMs));
     } catch {
-      // It is so by now, and what is written from here on builds on it: what the log has not, the files must have.
+      // The change is already applied and later writes depend on it. It missed the log, so persist it by sealing.
       await this.#compactor.seal();
     }
     this.#compactor.look();
   }
 
-  /** To be called in the turn in which the state was changed, so that the log has the same order. */
+  /** Call in the same tick as the state change, so that the log has the same order. */
   async #append(record: Uint8Array): Promise<void> {
     const batch = this.#state.points.active;
     const append = this.#log.append(record);
@@ -340,7 +339,7 @@ function sizeOf(file: string): number {
   return statSync(file, { throwIfNoEntry: false })?.size ?? 0;
 }
 
-/** What became of a body that was taken in turns; the first turn with bad lines tells of them. */
+/** Combines the outcomes of a body's slices, keeping the first slice's malformed lines. */
 function joined(before: WriteOutcome, next: WriteOutcome): WriteOutcome {
   return {
     ...next,
@@ -351,7 +350,7 @@ function joined(before: WriteOutcome, next: WriteOutcome): WriteOutcome {
   };
 }
 
-/** The body in parts, without what stands between the pairs of offsets. */
+/** Cuts [start, end) offset pairs out of the body. */
 function without(body: Uint8Array, ranges: readonly number[]): Uint8Array[] {
   const parts: Uint8Array[] = [];
   let start = 0;

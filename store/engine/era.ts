@@ -1,7 +1,7 @@
 /*
- * Stamps are whole nanoseconds of 64 bits, which a double cannot hold and a BigInt holds slowly. So time is cut into eras
- * of eight weeks, and within an era a stamp is a double: ns since the era's start, exact, since eight weeks are fewer
- * than 2^53 ns (104 days). A column of stamps never spans two eras.
+ * Timestamps are 64-bit nanoseconds: too large for a double, and slow as BigInt. So time is split into eight-week eras, and a
+ * timestamp is a double offset into its era, exact because eight weeks are under 2^53 ns (104 days). A column never spans two
+ * eras.
  */
 export const ERA_S = 4_838_400;
 const NS_PER_S = 1_000_000_000;
@@ -28,7 +28,7 @@ export function toTimeNs(era: number, offsetNs: number): bigint {
   return eraStartNs(era) + BigInt(offsetNs);
 }
 
-/** Where a stamp lies as seen from an era: below 0 or from ERA_NS on when it is outside. */
+/** The timestamp's offset in `era`; -1 if it is earlier, ERA_NS if later. */
 export function offsetIn(era: number, time: EraTime): number {
   if (time.era === era) return time.offsetNs;
   return time.era < era ? -1 : ERA_NS;

@@ -4,7 +4,7 @@ import type { Change } from './journal/index.ts';
 import type { Points } from './points.ts';
 import type { StoreState } from './state.ts';
 
-/** Series that are looked at before other requests get their turn. */
+/** Series checked between yields to the event loop. */
 const TURN_SERIES = 500;
 const NS_PER_MS = 1_000_000n;
 const LATEST_NS = 2n ** 63n - 1n;
@@ -12,11 +12,11 @@ const LATEST_NS = 2n ** 63n - 1n;
 export interface ExpiredSeriesOptions {
   nowNs(policy: PolicyRecord): bigint;
   isClosed(): boolean;
-  /** Changes the state before it gives way. */
+  /** Must apply the change synchronously, before its first await. */
   change(change: Change): Promise<void>;
 }
 
-/** Lets series go whose last point is beyond retention: where devices come and go, their names would fill the store. */
+/** Drops series whose last point has expired, so that device churn does not fill the store with series keys. */
 export async function dropExpiredSeries(
   { catalogue, points }: StoreState,
   { nowNs, isClosed, change }: ExpiredSeriesOptions,
@@ -26,7 +26,7 @@ export async function dropExpiredSeries(
     for (const measurement of policy.measurements.values()) {
       const all = [...measurement.seriesByKey.values()];
       for (let start = 0; start < all.length; start += TURN_SERIES) {
-        // Anything may have been changed or dropped in between, and another may have its name by now.
+        // The measurement may have been dropped or recreated during the yield.
         const isThere = policy.measurements.get(measurement.name) === measurement;
         if (!isThere || policy.durationNs === 0n || isClosed()) break;
         const oldestNs = nowNs(policy) - policy.durationNs;
@@ -45,7 +45,7 @@ export async function dropExpiredSeries(
 function hasExpired(series: SeriesRecord, points: Points, oldestNs: bigint): boolean {
   const { measurement, id, newestMs } = series;
   if (points.isInMemory(measurement, id)) return false;
-  // Points are only read when the one that was found last has gone.
+  // Skips the read until the cached newest point has expired.
   if (newestMs !== undefined && newestMs > Number(oldestNs / NS_PER_MS)) return false;
   const range = { fromNs: oldestNs, toNs: LATEST_NS, isDescending: true, oldest: undefined };
   const [run] = points.runs(measurement, id, range);
@@ -53,6 +53,6 @@ function hasExpired(series: SeriesRecord, points: Points, oldestNs: bigint): boo
     series.newestMs = Number(toTimeNs(run.era, run.timesNs[run.to - 1] as number) / NS_PER_MS);
     return false;
   }
-  // What cannot be read now may be there after the next start.
+  // Points in an unreadable file may be readable again after a restart.
   return !points.lacksFiles;
 }

@@ -8,20 +8,20 @@ const NS_PER_MS = 1_000_000n;
 
 export interface ExpiryClockOptions {
   clock: Clock;
-  /** What it said when the store was last at work, in ms since 1970; undefined for a new store. */
+  /** This clock's last persisted time, in Unix ms; undefined for a new store. */
   seenMs: number | undefined;
-  /** Told once each time that the machine's clock is not believed. */
+  /** Called once per distrusted forward jump of the system clock. */
   onAhead?: ((aheadMs: number) => void) | undefined;
 }
 
 /**
- * What time it is for whatever depends on the age of points. A clock that is suddenly far ahead would have all of them deleted: it is
- * believed once it has been so for an hour, by when NTP has put a wrong one right. Until then time goes on from what it was. For a store
- * that was away this means only that it deletes later.
+ * The clock for retention. A false forward jump of the system clock would delete all points, so a jump is trusted only after an
+ * hour, by when NTP should have corrected it. Until then, time advances from its old value. After downtime this merely delays
+ * expiry.
  */
 export class ExpiryClock {
   readonly #options: ExpiryClockOptions;
-  /** Two readings of the same moment. */
+  /** Wall and monotonic time of the same instant. */
   #wallMs: number;
   #monotonicMs: number;
   #aheadSinceMs: number | undefined;
@@ -52,14 +52,14 @@ export class ExpiryClock {
     return wallMs;
   }
 
-  /** For a policy, the time from which its duration is counted back. In a site's database it lags while points must be kept. */
+  /** The time from which a policy's duration counts back. In a site's database it lags while old points must be kept. */
   nowNs(policy?: PolicyRecord): bigint {
     const oldestMs = policy?.durationNs ? horizonMs(policy, this.#options.clock.wallMs()) : undefined;
     if (policy !== undefined && oldestMs !== undefined) return BigInt(oldestMs) * NS_PER_MS + policy.durationNs;
     return BigInt(Math.round(this.nowMs())) * NS_PER_MS;
   }
 
-  /** The store was at work at that time, as its log shows. A jump counts once the log has gone on for an hour after it. */
+  /** Advances the clock to a replayed log record's time. A jump counts once the log continues for an hour after it. */
   noteSeen(atMs: number): void {
     if (this.#isSeen && atMs > this.#wallMs + AHEAD_MS_MAX) {
       this.#seenAheadMs ??= atMs;

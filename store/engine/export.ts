@@ -5,8 +5,8 @@ const PAGE_ROWS = 4_096;
 const NS_PER_HOUR = 3_600_000_000_000n;
 
 /**
- * Everything in a database as text that `influx -import` and `lattice store import` read: how to make database and policies,
- * then the points as line protocol. https://docs.influxdata.com/influxdb/v1/tools/influx-cli/use-influx-cli/#import-data
+ * Exports a database as DDL plus line protocol, for `influx -import` and `lattice store import`.
+ * https://docs.influxdata.com/influxdb/v1/tools/influx-cli/use-influx-cli/#import-data
  */
 export async function* exportDatabase(database: Database): AsyncGenerator<string> {
   const name = quoted(database.name);
@@ -24,7 +24,7 @@ export async function* exportDatabase(database: Database): AsyncGenerator<string
   }
 }
 
-/** A piece is the lines of one page, so that others get their turn between two. */
+/** Yields one page at a time, so that other requests can run in between. */
 async function* exportPolicy(policy: RetentionPolicy): AsyncGenerator<string> {
   for (const measurement of policy.measurements()) {
     const fields = [...measurement.fields.values()];
@@ -44,7 +44,6 @@ async function* exportPolicy(policy: RetentionPolicy): AsyncGenerator<string> {
   }
 }
 
-/** Rows of a series as line protocol. */
 export function linesOf(key: string, fields: readonly Field[], rows: readonly ScanRow[]): string {
   const names = fields.map((field) => escapeName(field.name));
   const lines = rows.map(([time, ...values]) => {

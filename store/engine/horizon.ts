@@ -12,14 +12,14 @@ export function isRollupPolicy({ name, isDefault }: PolicyRecord): boolean {
   return isDefault || Object.hasOwn(ROLLUP_BUCKET_MS, name);
 }
 
-/** Infinity is for ever. */
+/** Infinity means forever. */
 export function keepMsOf(policy: Pick<PolicyRecord, 'durationNs'> | undefined): number {
   return Number((policy?.durationNs ?? 0n) / 1_000_000n) || Number.POSITIVE_INFINITY;
 }
 
 /**
- * The time before which a policy of a site's database keeps nothing; undefined for any other database, which expires by the store's
- * clock. `wallMs` is that clock, which can only delay expiry.
+ * The expiry cutoff for a policy of a site's database; undefined for other databases, which expire by the store's clock. `wallMs`
+ * is that clock, and can only delay expiry.
  */
 export function horizonMs(policy: PolicyRecord, wallMs: number): number | undefined {
   const { database } = policy;
@@ -31,6 +31,6 @@ export function horizonMs(policy: PolicyRecord, wallMs: number): number | undefi
   }
   const dueMs = bucketStart(Math.min(time.nowMs, wallMs) - keepMsOf(policy), ROLLUP_BUCKET_MS['1m']);
   const neededMs = isRolledUp && isRollupPolicy(policy) ? keptFromMs : (hold?.fromMs ?? ALL_TIME[1]);
-  // An hour is computed from all of its minutes.
+  // Rounded down, because an hourly rollup needs all of its minutes.
   return Math.min(dueMs, bucketStart(neededMs, ROLLUP_BUCKET_MS['1h']));
 }

@@ -3,12 +3,12 @@ import { type Run, valueAt } from './columns.ts';
 import { toTimeNs } from './era.ts';
 import type { Field, NewestValue } from './types.ts';
 
-/** By the field's place, as they were found when the series had that version. */
+/** Cached values by field id, valid for one version of the series. */
 const known = new WeakMap<SeriesRecord, { version: number; values: Map<number, NewestValue> }>();
 
 /**
- * The newest value of a field of a series, which dashboards show of every device and ask for again and again. `runs` gives the points, the latest first;
- * it is called when the series has changed since the last time.
+ * A field's newest value, cached because dashboards poll it for every device. `runs` yields points newest first, and is called
+ * only on a cache miss.
  */
 export function newestValue(series: SeriesRecord, field: Field, runs: () => Iterable<Run>): NewestValue | undefined {
   let entry = known.get(series);

@@ -19,7 +19,6 @@ import type { Engine } from './types.ts';
 
 export interface EngineLimits extends IngestLimits, SeriesLimits {
   writeQueueBytesMax: number;
-  /** The largest body. */
   bodyBytesMax: number;
   headBytesMax: number;
   cacheBytesMax: number;
@@ -29,36 +28,39 @@ export interface EngineOptions {
   dataDir: string;
   clock: Clock;
   limits: EngineLimits;
-  /** The log's disk; the real one when left out. */
+  /** The log's file system. Default: the real one. */
   fs?: LogFs;
-  /** 2 GiB when left out. */
+  /** Default: 2 GiB. */
   logBytesMax?: number;
-  /** Who packs and merges; threads of their own when left out. */
+  /** Runs seals and compactions. Default: worker threads. */
   helper?: () => Helper;
-  /** Told of a log or catalogue file that was damaged, and repaired at opening without a loss. */
+  /** Called when a damaged log or catalogue file is repaired without loss on opening. */
   onRepaired?: (path: string) => void;
   /** See ExpiryClock. */
   onClockAhead?: (aheadMs: number) => void;
 }
 
 const MIB = 1024 * 1024;
-/** Of a record of the log beside the body. */
+/** Room in a log record besides the body. */
 const RECORD_HEAD_BYTES = 64 * 1024;
 const LOG_BYTES_MAX = 2048 * MIB;
-/** Beyond it points are packed though they take little memory: the rest has to last while that is done. */
+/** The log fill ratio that forces a seal; the rest absorbs writes during the seal. */
 const LOG_PART_PACKED = 1 / 4;
 const REPLAY_BYTES = 4 * MIB;
 /** Verified before the first request. The rest is left to the paced scrub. */
 const SCRUB_BYTES = 32 * MIB;
 
-/** Opens the store in the folder, which it makes if need be. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, FORMAT_UNSUPPORTED, and REFUSED_FOR_SAFETY without its catalogue. */
+/**
+ * Opens or creates the store. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED, FORMAT_UNSUPPORTED, or REFUSED_FOR_SAFETY if the
+ * catalogue is missing.
+ */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
   const { dataDir, clock, limits, logBytesMax = LOG_BYTES_MAX, helper = () => new HelperThread(clock) } = options;
   const places = placesOf(dataDir);
   mkdirSync(places.chunks, { recursive: true, mode: 0o700 });
   await checkStoreFormats(places);
   await checkLogFormat(`${dataDir}/log`);
-  // Its lock is that of the whole folder.
+  // The log's lock covers the whole folder.
   const log = await openLog(
     {
       directory: `${dataDir}/log`,
@@ -111,7 +113,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
 }
 
 interface Loaded {
-  /** From which on the log is needed. */
+  /** The log position where replay starts. */
   position: number;
   /** See ExpiryClock. */
   seenMs: number | undefined;
@@ -137,7 +139,7 @@ function load(state: StoreState, places: Places, log: SegmentedLog, { dataDir, o
   for (const { scope, token } of stored.fences) state.fences.set(scope, token);
   const known = new Set(stored.files.map(({ id }) => id));
   for (const name of found) {
-    // Left by a crash between writing the file and naming it in the catalogue, or between the reverse.
+    // Orphaned by a crash between a file's creation or removal and the catalogue update.
     if (!known.has(chunkFileId(name) as number)) removeChunkFile(`${places.chunks}/${name}`);
   }
   state.points.addFiles(
@@ -148,8 +150,8 @@ function load(state: StoreState, places: Places, log: SegmentedLog, { dataDir, o
   const seenMs = noted('seen_ms');
   const logLoss = new LogLoss(`${dataDir}/log`, state.catalogue, noted);
   if (position <= log.nextPosition) return { position, seenMs, logLoss };
-  // The log is another one, as in a folder that was restored from a backup: all of it is new. Or it has lost its end: then the files have
-  // what is left, and a deletion in there would reach what was written after it.
+  // The log is shorter than the catalogue expects. A different log (after restoring a backup) is replayed in full. A truncated
+  // log is skipped: the files already hold its records, and replaying a deletion would remove later writes.
   const from = log.isTailCut ? log.nextPosition : log.firstPosition;
   changeCatalogue(places.catalogue, [['putState', 'log_position', from]]);
   return { position: from, seenMs, logLoss };
@@ -175,7 +177,7 @@ async function replay(
       state.points.active.nextPosition = position;
     }
     compactor.look();
-    // With a full disk there is none, and queries are to be answered all the same: memory held as much before.
+    // On a full disk, continue anyway so that queries work: these points fitted in memory before.
     if (compactor.isFull) await compactor.room().catch(() => {});
   }
   logLoss.add(log.durablePosition - position, previousMs, 0);

@@ -3,14 +3,14 @@ import { type EraTime, toEraTime } from './era.ts';
 import type { CompactJob, SealJob } from './maintenance/index.ts';
 import type { Batch, StoredFile } from './points.ts';
 
-/** The files that a batch becomes, one for each policy. */
+/** Plans a batch's chunk files, one per policy. */
 export function filesOf(
   batch: Batch,
   { newId, nowNs }: { newId: () => number; nowNs: (policy: PolicyRecord) => bigint },
 ): SealJob['files'] {
   const byPolicy = Map.groupBy(batch.tables, ([measurement]) => measurement.policy);
   return [...byPolicy].map(([policy, tables]) => ({
-    // Given now: whatever is deleted from here on has a greater id, which says that this file does not know of it.
+    // Allocated now: a later deletion gets a greater id, which shows that this file does not reflect it.
     id: newId(),
     policy: policy.id,
     generation: batch.generation,
@@ -34,7 +34,7 @@ export function filesOf(
   }));
 }
 
-/** What has to be known to write several files of a policy, or one, anew without what is gone. */
+/** Plans a job that rewrites a policy's files without their expired and deleted points. */
 export function mergeOf(
   policy: PolicyRecord,
   inputs: readonly StoredFile[],

@@ -6,16 +6,16 @@ import { type HeadMemory, HeadTable } from './head/index.ts';
 import { fileSources, headSource, readRuns, type Source } from './read/index.ts';
 import { watch } from './rollup-watch.ts';
 
-/** Points that came since the last sealing, or that are being sealed. */
+/** The points written since the last seal, or those being sealed. */
 export interface Batch {
   readonly memory: HeadMemory;
-  /** The log's position behind the last record of the batch that is durable. */
+  /** The log position after the batch's last durable record. */
   nextPosition: number;
-  /** Records that are not durable yet. */
+  /** Appends that are not durable yet. */
   readonly appends: Set<Promise<unknown>>;
-  /** Set when nothing is added any more; later writes have greater ones. */
+  /** Set when the batch is frozen; later batches have greater generations. */
   generation: number;
-  /** What the catalogue's file has to be told with these points. */
+  /** Catalogue changes to commit with these points. */
   changes: CatalogueChange[];
   readonly tables: Map<MeasurementRecord, HeadTable[]>;
 }
@@ -25,20 +25,20 @@ export interface StoredFile {
   readonly policy: number;
   readonly generation: number;
   readonly rows: number;
-  /** Of its oldest and its newest point. */
+  /** Timestamps of the oldest and newest point. */
   readonly firstNs: bigint;
   readonly lastNs: bigint;
 }
 
-/** All points, wherever they are: in the head, in a batch that is being sealed, or in chunk files. */
+/** All points: in the head, in batches being sealed, and in chunk files. */
 export class Points {
   active = newBatch();
-  /** The oldest first. */
+  /** Oldest first. */
   readonly frozen: Batch[] = [];
-  /** In order of their generations. */
+  /** In generation order. */
   files: StoredFile[] = [];
   readonly cache: ChunkCache;
-  /** What could not be read of files that are gone by now. */
+  /** Damage counted outside the current files. */
   #damagedBefore = 0;
 
   constructor(cacheBytesMax: number) {
@@ -57,7 +57,7 @@ export class Points {
     return this.files.reduce((sum, { file }) => sum + file.bytes, 0);
   }
 
-  /** Notes damage that was found elsewhere. */
+  /** Counts damage found outside the chunk files. */
   noteDamage(): void {
     this.#damagedBefore++;
   }
@@ -67,7 +67,7 @@ export class Points {
     return this.files.reduce((sum, file) => sum + lost(file), this.#damagedBefore);
   }
 
-  /** Whether there are files that cannot be read, or not as a whole. */
+  /** Whether any file is wholly or partly unreadable. */
   get lacksFiles(): boolean {
     return this.files.some(({ file }) => file.isDamaged);
   }
@@ -86,7 +86,7 @@ export class Points {
     return table;
   }
 
-  /** Begins a new batch; the present one takes the catalogue's changes along and waits to be sealed. */
+  /** Queues the active batch for sealing, with the catalogue's changes, and starts a new one. */
   freeze(generation: number, changes: CatalogueChange[]): void {
     const batch = this.active;
     batch.generation = generation;
@@ -100,7 +100,7 @@ export class Points {
     this.active.nextPosition = batch.nextPosition;
   }
 
-  /** Reads from files what was read from memory before. */
+  /** Replaces a sealed batch with its files. */
   sealed(batch: Batch, files: readonly StoredFile[]): void {
     this.frozen.splice(this.frozen.indexOf(batch), 1);
     this.addFiles(files);
@@ -110,7 +110,7 @@ export class Points {
     this.files = [...this.files, ...files].sort((a, b) => a.generation - b.generation);
   }
 
-  /** Opens files again and verifies them: the disk may no longer have what the open ones show, or have it again. */
+  /** Reopens and verifies files, since they may have been lost or restored on disk while open. */
   reopenFiles(ids: readonly number[]): void {
     this.files = this.files.map((stored) => {
       const { file, policy, generation } = stored;
@@ -121,7 +121,7 @@ export class Points {
     });
   }
 
-  /** Lets go of files that nothing names any more, and removes them. */
+  /** Closes and deletes files that the catalogue no longer lists. */
   removeFiles(gone: ReadonlySet<StoredFile>): void {
     this.files = this.files.filter((file) => !gone.has(file));
     for (const { file } of gone) {
@@ -132,13 +132,13 @@ export class Points {
     }
   }
 
-  /** Forgets what the head has of a measurement. */
+  /** Drops a measurement's unsealed points. */
   dropHead(measurement: MeasurementRecord): void {
     this.active.tables.delete(measurement);
     for (const batch of this.frozen) batch.tables.delete(measurement);
   }
 
-  /** The points of a series between two stamps, both included. */
+  /** A series' points in an inclusive time range. */
   runs(measurement: MeasurementRecord, series: number, range: RunQuery): Generator<Run> {
     const { oldest } = range;
     const from = toEraTime(oldest !== undefined && oldest > range.fromNs ? oldest : range.fromNs);
@@ -146,14 +146,13 @@ export class Points {
     return readRuns(this.#sources(measurement, series, from, to), { from, to, isDescending: range.isDescending });
   }
 
-  /** Whether a series has points that are not sealed yet. */
   isInMemory(measurement: MeasurementRecord, series: number): boolean {
     return [...this.frozen, this.active].some(({ tables }) =>
       tables.get(measurement)?.some(({ last }) => (last[series] ?? 0) > 0),
     );
   }
 
-  /** Whether a series is sure to have no point at all. */
+  /** True only if the series certainly has no points, so never while a file is damaged. */
   isEmpty(measurement: MeasurementRecord, series: number): boolean {
     const everything = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n, isDescending: false, oldest: undefined };
     return this.runs(measurement, series, everything).next().done === true && !this.lacksFiles;
@@ -182,11 +181,11 @@ export interface RunQuery {
   fromNs: bigint;
   toNs: bigint;
   isDescending: boolean;
-  /** Points before it are beyond retention. */
+  /** Earlier points have expired. */
   oldest: bigint | undefined;
 }
 
-/** A file that is missing opens as one whose chunks are all damaged. */
+/** A missing file opens as fully damaged. */
 export function openFile(path: string, id: number, policy: number, generation: number, isSuspect = false): StoredFile {
   const file = new ChunkFile(id, path, true);
   if (isSuspect || isMarkedDamaged(path)) file.verify();

@@ -14,17 +14,17 @@ export interface DamageParts {
   state: StoreState;
   compactor: Pick<Compactor, 'rewrite' | 'seal'>;
   logLoss: LogLoss;
-  /** The time by which points expire. */
+  /** The current time for the policy's retention. */
   nowNs(policy: PolicyRecord): bigint;
 }
 
 const NS_PER_MS = 1_000_000n;
 const EARLIEST_NS = -(2n ** 63n);
 
-/** What the store has lost. A damaged file is its own record: it stays untouched until its loss is settled. */
+/** Tracks data loss. A damaged file stays untouched, as the record of its loss, until the loss is healed or accepted. */
 export class Damage implements StoreDamage {
   readonly #parts: DamageParts;
-  /** The next chunk to scrub. Ids only grow, so a pass also meets the files that are written during it. */
+  /** The next chunk to scrub. Ids only grow, so a pass also covers files written during it. */
   #next = { id: 0, at: 0 };
 
   constructor(parts: DamageParts) {
@@ -39,7 +39,7 @@ export class Damage implements StoreDamage {
     return [...losses, { text: logLoss.text, parts: logLoss.records, extents: undefined, settle }];
   }
 
-  /** See Measurement.warnings. The rollups of a measurement count too, since they are read in its place. */
+  /** See Measurement.warnings. Includes the measurement's rollups, which queries may read instead. */
   warnings(record: MeasurementRecord, range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): string[] {
     const { state, logLoss } = this.#parts;
     const found = logLoss.records > 0 ? [logLoss.text] : [];
@@ -112,14 +112,14 @@ export class Damage implements StoreDamage {
     return { loss, chunks };
   }
 
-  /** Queries trust verified rollups, so those that are about to be dropped must be read from the readings, and recomputed. */
+  /** Queries trust verified rollups, so mark the lost spans as unverified and queue them for recomputation. */
   #invalidate(policy: PolicyRecord, spans: readonly Span[]): Promise<void> {
     for (const { rollup } of policy.measurements.values()) for (const span of spans) rollup?.doubt(span);
     policy.database.backlog.add(spans);
     return this.#parts.compactor.seal();
   }
 
-  /** Only the damage that is known now may be left out, not what is found later. */
+  /** The rewrite may drop only the damage known now, not any found later. */
   #rewriting({ id, damaged, isComplete }: ChunkFile): () => Promise<void> {
     const entries = [...damaged];
     return () => this.#parts.compactor.rewrite(id, { entries, isComplete });

@@ -3,7 +3,7 @@ import type { ChunkFile } from '../chunks/index.ts';
 import { toTimeNs } from '../era.ts';
 import type { LostExtent } from '../types.ts';
 
-/** What the index says of one or more damaged chunks. Both ends belong to each range. */
+/** The index entry of one or more damaged chunks. Ranges are inclusive. */
 export interface LostChunk {
   measurement: MeasurementRecord;
   firstSeries: number;

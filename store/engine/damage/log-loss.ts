@@ -5,14 +5,14 @@ const FROM_MS = 'log_lost_from_ms';
 const TO_MS = 'log_lost_to_ms';
 
 /**
- * Records that the log has lost before they were flushed. Each start finds the gap again until a flush moves past it, and that flush
- * writes the loss into the catalogue.
+ * Log records lost before they were flushed. Each start rediscovers the gap until a flush passes it and records the loss in the
+ * catalogue.
  */
 export class LogLoss {
   readonly #directory: string;
   readonly #catalogue: Catalogue;
   records: number;
-  /** When the records before and after the loss arrived; 0 if there is none. */
+  /** Arrival times of the records before and after the gap; 0 if there is none. */
   #fromMs: number;
   #toMs: number;
 

@@ -5,19 +5,19 @@ const PRESSURE_BYTES = 96 * 1024 * 1024;
 let uncountedBytes = 0;
 
 /**
- * To be called when this thread has dropped tables. V8 does not count shared memory, so a thread with little other garbage would keep
- * one sealed head after the other. It does count an ordinary buffer, which takes no memory while nothing is written to it.
+ * Triggers a GC after this thread drops tables. V8 ignores shared memory, so sealed heads would pile up on a thread with little
+ * other garbage. It does count an ordinary buffer, which costs no memory while untouched.
  */
 export function collectDroppedTables(bytes: number): void {
   uncountedBytes += bytes;
   if (uncountedBytes < UNCOUNTED_BYTES_MAX) return;
   uncountedBytes = 0;
-  // Once the caller's own references are gone.
+  // Deferred until the caller has dropped its references.
   setImmediate(() => {
     try {
       void new ArrayBuffer(PRESSURE_BYTES);
     } catch {
-      // V8 has collected all that it can before it refuses an allocation.
+      // A refused allocation has already triggered a full GC.
     }
   });
 }

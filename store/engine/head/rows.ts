@@ -1,29 +1,28 @@
 import type { Column, Run } from '../columns.ts';
 
 /**
- * Points in the order in which they came, a row each, of all series of one measurement and era. Every row says which row of
- * its series came before it, so that a series is found without an index, and appending touches the ends of a few arrays.
- * The arrays lie in memory that threads share: sealing reads them in the background without a copy.
+ * The points of one measurement and era, one row each, in arrival order. Each row links to the previous row of its series, so
+ * appends are cheap and need no index. The arrays are shared memory, which the sealer thread reads without copying.
  */
 export interface HeadRows {
   readonly era: number;
   readonly rows: number;
   readonly timesNs: Float64Array;
-  /** By row: 1 + the row of the same series before it, or 0. */
+  /** Per row: 1 + the previous row of the same series, or 0. */
   readonly previous: Uint32Array;
-  /** By series: 1 + its newest row, or 0; series beyond the end have none. */
+  /** Per series: 1 + its newest row, or 0. Series past the array's end have no rows. */
   readonly last: Uint32Array;
-  /** By the field's place. */
+  /** Indexed by field id. */
   readonly columns: readonly (Column | undefined)[];
 }
 
-/** Short runs share arrays of so many rows: an array for each run and field would cost more than filling it. */
+/** Short runs share slabs of this many rows, since allocating per run and field would cost more than filling. */
 const SLAB_ROWS = 512;
 
-/** Room for runs, one after the other. */
+/** Backing arrays shared by consecutive runs. */
 interface Slab {
   used: number;
-  /** The table's rows, in the order of each run. */
+  /** Table row numbers, in each run's order. */
   readonly rows: Uint32Array;
   readonly timesNs: Float64Array;
   readonly columns: (SlabColumn | undefined)[];
@@ -31,13 +30,13 @@ interface Slab {
 
 interface SlabColumn extends Column {
   wide: Map<number, bigint> | undefined;
-  /** 1 at the start of each run whose values are there. */
+  /** 1 at the start of each run whose values have been copied in. */
   readonly isGathered: Uint8Array;
 }
 
 const slabs = new WeakMap<HeadRows, Slab>();
 
-/** The rows of one series in order of time; of rows with the same stamp each field's last value counts. */
+/** One series' rows in time order. For duplicate timestamps, each field's last value wins. */
 export function headRun(head: HeadRows, series: number): Run | undefined {
   const { timesNs: stamps, previous } = head;
   const newest = head.last[series] ?? 0;
@@ -57,7 +56,7 @@ export function headRun(head: HeadRows, series: number): Run | undefined {
   }
   let to = end;
   if (!isOrdered) {
-    // Rows of one stamp stay in the order in which they came, since later ones have greater numbers.
+    // Ties keep arrival order, which is row order.
     rows.subarray(from, end).sort((a, b) => (stamps[a] as number) - (stamps[b] as number) || a - b);
     to = from;
     for (let at = from; at < end; at++) {
@@ -74,7 +73,7 @@ export function headRun(head: HeadRows, series: number): Run | undefined {
       const known = slab.columns[place];
       if (known?.isGathered[from] === 1) return known;
       const source = head.columns[place];
-      // A measurement has the fields of all its devices; those of the others must not cost a column each.
+      // A measurement has the fields of all devices, so allocate only the columns that this series uses.
       if (source === undefined || !hasAny(source, rows, from, end)) return undefined;
       const column = known ?? newColumn(rows.length, source);
       slab.columns[place] = column;
@@ -102,7 +101,7 @@ function hasAny({ values }: Column, rows: Uint32Array, from: number, end: number
   return false;
 }
 
-/** `stamps` is given if some rows have the same one, and so become one point. */
+/** `stamps` is passed only if rows share a timestamp and must merge into one point. */
 function gather(
   source: Column,
   into: SlabColumn,

@@ -2,34 +2,33 @@ import type { Column, Run } from '../columns.ts';
 import type { FieldType, FieldValue } from '../types.ts';
 import { type HeadRows, headRun } from './rows.ts';
 
-/** What all tables together take; each adds to it as it grows. */
+/** Total size of a batch's tables; each table adds to it as it grows. */
 export interface HeadMemory {
   bytes: number;
 }
 
 const ROWS_MIN = 256;
-/** Room for rows is prepared and counted in steps of at most so many. */
+/** Maximum step in which capacity is initialized and counted. */
 const STEP_ROWS = 4_096;
-/** From here on an array has pages of its own, which take no memory until they are written. So it can grow by much, and seldom. */
+/** From this size an array gets its own pages, which cost no memory until written, so it can grow in large steps. */
 const MAPPED_ROWS = 16_384;
 const MAPPED_GROWTH = 8;
 const SERIES_MIN = 64;
-/** Stamp and the row before, without the fields. */
+/** The timestamp and the previous-row link, excluding fields. */
 const ROW_BYTES = 12;
-/** Of a text's entry in a list and a map, roughly. */
+/** Approximate overhead of a string's list and map entries. */
 const TEXT_BYTES = 64;
-/** Rows of sorted runs that are kept for the next reader: those of a full head, since a query merges all series page by page. */
+/** Limit on cached sorted rows: a full head's worth, since a query merges all series page by page. */
 const RUN_ROWS_MAX = 1_048_576;
-/** A shorter run is made again in microseconds, and keeping it would take kilobytes for each series. */
+/** Shorter runs are not cached: rebuilding takes microseconds, and caching kilobytes per series. */
 const RUN_ROWS_MIN = 256;
 
-/** Runs as they were read, each with the newest row that it was made of. */
+/** Cached runs, each with the series' newest row at the time it was built. */
 interface KeptRuns {
   rows: number;
   bySeries: Map<number, { newest: number; run: Run }>;
 }
 
-/** One field of a table that grows. */
 export class HeadColumn implements Column {
   values: Float64Array;
   readonly texts: string[] | undefined;
@@ -54,7 +53,7 @@ export class HeadColumn implements Column {
     this.wide.set(row, value);
   }
 
-  /** Where a text stands in the list; it is added when it is new. */
+  /** Interns a string and returns its index in `texts`. */
   placeOf(text: string): number {
     const places = this.#places as Map<string, number>;
     let place = places.get(text);
@@ -67,24 +66,22 @@ export class HeadColumn implements Column {
   }
 }
 
-/** See HeadRows. */
 export class HeadTable implements HeadRows {
   readonly era: number;
   rows = 0;
-  /** Rows that are prepared; the arrays may be longer. */
+  /** Initialized rows; the arrays may be longer. */
   capacity = ROWS_MIN;
   timesNs = new Float64Array(new SharedArrayBuffer(ROWS_MIN * 8));
   previous = new Uint32Array(new SharedArrayBuffer(ROWS_MIN * 4));
   last: Uint32Array;
   readonly columns: (HeadColumn | undefined)[] = [];
-  /** Over all rows. */
   firstNs = Number.POSITIVE_INFINITY;
   lastNs = Number.NEGATIVE_INFINITY;
 
-  /** Weak, since it is a second copy of the points. */
+  /** Weak, because the cache duplicates the points. */
   #runs: WeakRef<KeptRuns> | undefined;
 
-  /** Rows before this stamp are told of. */
+  /** Appending a row before this timestamp calls #onWatched. */
   #watchedNs = Number.NEGATIVE_INFINITY;
   #onWatched: (offsetNs: number) => void = () => {};
 
@@ -97,7 +94,7 @@ export class HeadTable implements HeadRows {
     memory.bytes += this.capacity * ROW_BYTES + this.last.length * 4;
   }
 
-  /** Begins a row; the caller sets its fields. */
+  /** Starts a row; the caller sets its fields. */
   append(series: number, offsetNs: number): number {
     const row = this.rows;
     if (row === this.capacity) this.#grow();
@@ -112,13 +109,13 @@ export class HeadTable implements HeadRows {
     return row;
   }
 
-  /** From now on calls back for each row before a stamp, in place of what was asked for before. */
+  /** Calls back for each future row before `untilNs`. Replaces the previous watch. */
   watch(untilNs: number, onWatched: (offsetNs: number) => void): void {
     this.#watchedNs = untilNs;
     this.#onWatched = onWatched;
   }
 
-  /** The points of a series in order of time; a query that reads page by page sorts them once. */
+  /** A series' points in time order, cached so that a paged query sorts them once. */
   run(series: number): Run | undefined {
     const newest = this.last[series] ?? 0;
     let kept = this.#runs?.deref();

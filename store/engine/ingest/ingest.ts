@@ -18,7 +18,7 @@ import type { SeriesAdmission } from './series-admission.ts';
 
 export interface IngestLimits {
   fieldsPerMeasurementMax: number;
-  /** Bad lines of one request that are told of; the rest are only counted by their absence. */
+  /** Malformed lines reported per request; further ones are skipped without a message. */
   malformedReportedMax: number;
 }
 
@@ -27,42 +27,41 @@ export interface IngestContext {
   policy: PolicyRecord;
   limits: IngestLimits;
   admission: Pick<SeriesAdmission, 'refuse'>;
-  /** Stamps lines without one, and says what is too old. */
-  /** For lines without a stamp. */
+  /** The timestamp for lines that have none. */
   nowNs: bigint;
-  /** What time it is for the policy, which refuses what is too old; undefined when it takes all. */
+  /** The current time for retention, which rejects older points; undefined accepts any age. */
   expiryNs: bigint | undefined;
-  /** A measurement whose points are taken however old they are, to be rolled up. */
+  /** A measurement whose points are accepted at any age, so that they get rolled up. */
   rolledUp: string | undefined;
   stampUnitNs: bigint;
   rows?: BodyRows | undefined;
-  /** Whether to stop after some ten milliseconds: the rest of the body comes in another turn. */
+  /** Stop after about 10 ms of work; the caller then passes the rest of the body. */
   isInTurns: boolean;
-  /** False for the log: 0.2.0 acknowledged lines with invalid UTF-8. */
+  /** False for log replay: 0.2.0 acknowledged lines with invalid UTF-8. */
   requiresUtf8: boolean;
   tableOf(measurement: MeasurementRecord, era: number): HeadTable;
 }
 
-/** The ends of int64 are influxd's own marks. */
+/** influxd reserves the extremes of int64 as sentinels. */
 const STAMP_MIN = -(2n ** 63n) + 2n;
 const STAMP_MAX = 2n ** 63n - 2n;
 const NS_PER_S = 1_000_000_000n;
 
 export interface IngestResult {
   outcome: WriteOutcome;
-  /** Where the lines stand of which nothing is stored: pairs of beginning and end. */
+  /** [start, end) offset pairs of the lines that stored nothing. */
   refused: number[];
-  /** Of the points that were dropped, those of new series beyond a limit. */
+  /** How many dropped points belonged to new series over a limit. */
   quarantined: number;
-  /** Bytes of the body that were read. */
+  /** Bytes of the body consumed. */
   taken: number;
 }
 
-/** Lines of the quick kind that a turn has; one that the parser reads takes as long as twenty. */
+/** Work budget per slice, in fast-path lines. A fully parsed line costs PARSED_LINES. */
 const TURN_LINES = 100_000;
 const PARSED_LINES = 20;
 
-/** Puts the lines of one request into the head. A line that is refused leaves the others alone. */
+/** Writes one request's lines to the head. A rejected line does not affect the others. */
 export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
   const { policy, expiryNs, stampUnitNs } = context;
@@ -94,12 +93,12 @@ export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
   return { outcome, refused, quarantined, taken: Math.min(start, bytes.length) };
 }
 
-/** Takes any line, by the parser's own account of it, and says in influxd's words why it refuses one. */
+/** Slow path: stores any parsed line, or rejects it with influxd's error message. */
 class LineApplier implements LineSink {
   readonly outcome: WriteOutcome = { stored: 0, malformed: [], dropped: 0 };
   readonly refused: number[] = [];
   quarantined = 0;
-  /** Only if the body is invalid somewhere. */
+  /** Lines are checked individually only if the body has invalid UTF-8. */
   readonly checksUtf8: boolean;
   readonly #context: IngestContext;
   readonly #oldestNs: bigint;
@@ -112,7 +111,7 @@ class LineApplier implements LineSink {
     this.checksUtf8 = context.requiresUtf8 && !isUtf8(bytes);
   }
 
-  /** Takes the line at the offset; returns where the next one begins. */
+  /** Applies the line at `start` and returns the next line's offset. */
   parse(start: number, line: ParsedLine): number {
     const { stored } = this.outcome;
     const next = Math.min(parseLineAt(this.#bytes, start, line, this), this.#bytes.length);
@@ -155,7 +154,7 @@ class LineApplier implements LineSink {
     const home = measurement ?? catalogue.addMeasurement(policy, key.measurement);
     const series = known ?? catalogue.addSeries(home, key.text);
     this.#store(series, line, timeNs);
-    // Lines without a stamp, say, come here each time: a key that is known must not be added again.
+    // Some lines (those without a timestamp, say) always take the slow path, so the key may be indexed already.
     const spelling = Buffer.from(`${line.key} `);
     if (policy.keys.find(spelling, 0, -1) < 0) policy.keys.add(spelling, 0, spelling.length - 1, series);
     return undefined;
@@ -198,7 +197,7 @@ class LineApplier implements LineSink {
   }
 }
 
-/** A field called time is left out, and of a field that is given twice the last one counts. */
+/** Drops a field named `time`; for a duplicate field the last value wins. */
 function normalize(line: ParsedLine): void {
   for (let at = line.names.length - 1; at >= 0; at--) {
     const name = line.names[at] as string;

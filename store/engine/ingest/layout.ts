@@ -2,10 +2,10 @@ import type { ParsedLine } from '../../../core/line-protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
 import type { Layout, MeasurementRecord } from '../catalogue/index.ts';
 
-/** Sets of fields that are remembered; a measurement with more has no habits. */
+/** Layouts cached per measurement; the cache is cleared when full. */
 const LAYOUTS_MAX = 256;
 
-/** The layout of a line whose fields are all known; lines of the same fields in the same order share one. */
+/** All of the line's fields must exist. Lines with the same fields in the same order share a layout. */
 export function layoutOf(measurement: MeasurementRecord, line: ParsedLine): Layout {
   const { layouts, fields } = measurement;
   const signature = JSON.stringify(line.names);

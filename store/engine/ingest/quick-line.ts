@@ -17,7 +17,7 @@ const LOWER_T = 0x74;
 const REST_OF_TRUE = Buffer.from('rue');
 const REST_OF_FALSE = Buffer.from('alse');
 
-/** Decimal digits that a double always holds. */
+/** Decimal digits that a double always holds exactly. */
 const SAFE_DIGITS = 15;
 /** Enough for any double that is printed without an exponent, such as the sum of a rollup. */
 const FLOAT_DIGITS_MAX = 24;
@@ -27,23 +27,22 @@ const NS_PER_S = 1_000_000_000;
 const DIGITS_OF_S = 10;
 const DIGITS_OF_NS_STAMP = 19;
 const FIELDS_MAX = 1_024;
-/** Of the line that is being read. */
+/** Scratch buffer for the current line's values. */
 const VALUES = new Float64Array(FIELDS_MAX);
 
 export interface QuickContext {
   policy: PolicyRecord;
-  /** ns of a unit of the stamps; longer ones than a second are left to the parser. */
+  /** Nanoseconds per timestamp unit. Units over a second take the slow path. */
   stampUnitNs: number;
-  /** Stamps of this second and before may be too old, and those from the latest on too far ahead. */
+  /** Timestamps at or outside these limits take the slow path, which may reject them. */
   oldestS: number;
   latestS: number;
   tableOf(measurement: MeasurementRecord, era: number): HeadTable;
 }
 
 /**
- * Takes the lines that most bodies consist of: a series that is known, with fields as it had last time, plain numbers and a
- * stamp. It looks at each byte once and makes no object. Everything else, and every fault, is left to the parser
- * (line-protocol/parse.ts), which decides alone what a line means; what is taken here has the same meaning there.
+ * Fast path for typical lines: a known series, the same fields as last time, plain numbers and a timestamp. It reads each byte
+ * once and allocates nothing. All other lines go to line-protocol/parse.ts, whose semantics it must match.
  */
 export class QuickLines {
   readonly #bytes: Buffer;
@@ -51,12 +50,12 @@ export class QuickLines {
   readonly #context: QuickContext;
   readonly #values = VALUES;
   readonly #texts: string[] = [];
-  /** The key of the line before, or -1. */
+  /** The previous line's key, or -1. */
   #before = -1;
   #era = 0;
   #eraStartS = 0;
   #eraEndS = 0;
-  /** Where the stamp of the line ended, and its time. */
+  /** Where the current line's timestamp ends. */
   #end = 0;
   #offsetNs = 0;
 
@@ -66,7 +65,7 @@ export class QuickLines {
     this.#context = context;
   }
 
-  /** Stores the line that begins at the offset, and returns where the next one does; -1 when the line is not of that kind. */
+  /** Stores the line at `start` and returns the next line's offset, or -1 if it needs the slow path. */
   take(start: number): number {
     const { keys } = this.#context.policy;
     const key = keys.findNext(this.#bytes, this.#words, start, this.#before);
@@ -81,7 +80,7 @@ export class QuickLines {
 
   #count = 0;
 
-  /** Reads the values into the buffers; returns where the stamp begins. */
+  /** Reads the values into the buffers and returns the timestamp's offset. */
   #readFields(start: number, series: SeriesRecord): number {
     const { layout } = series;
     if (layout === undefined || layout.names.length > FIELDS_MAX) return -1;
@@ -179,7 +178,7 @@ export class QuickLines {
       const third = fourDigits(words.getInt32(start + 8, true));
       const fourth = fourDigits(words.getInt32(start + 12, true));
       if ((first | second | third | fourth) >= 0) {
-        // The seconds end in the middle of the third.
+        // The ten digits of seconds end in the middle of the third word.
         const lastOfSeconds = (third / 100) | 0;
         high = first * 1_000_000 + second * 100 + lastOfSeconds;
         low = (third - lastOfSeconds * 100) * 10_000 + fourth;
@@ -237,7 +236,7 @@ export class QuickLines {
   }
 }
 
-/** The number that four ASCII digits spell, the first in the lowest byte; -1 if one of them is no digit. */
+/** Parses four little-endian ASCII digits; -1 if any is not a digit. */
 function fourDigits(word: number): number {
   const digits = word ^ 0x3030_3030;
   if (((digits | (digits + 0x0606_0606)) & 0xf0f0_f0f0) !== 0) return -1;

@@ -8,7 +8,7 @@ const MS_PER_S = 1_000;
 const NS_PER_MS = 1_000_000;
 const ERA_MS = ERA_S * MS_PER_S;
 
-/** Stores rows of known series and fields without parsing their lines. The parser creates and refuses everything else. */
+/** Fast path for pre-parsed rows of known series and fields. Everything else goes to the parser. */
 export class RowLines {
   readonly #bytes: Buffer;
   readonly #rows: BodyRows;
@@ -21,7 +21,7 @@ export class RowLines {
     this.#context = context;
   }
 
-  /** Stores the line that starts at the offset and returns where the next one does, or returns -1. */
+  /** Stores the line at `start` and returns the next line's offset, or -1 if it needs the parser. */
   take(start: number): number {
     const { shapes, starts, rowAt, numbers, strings } = this.#rows;
     const { policy, oldestS, latestS, tableOf } = this.#context;
@@ -34,7 +34,7 @@ export class RowLines {
       series = policy.keys.owners[keyAt];
       if (series?.key !== shape.key) return -1;
       shape.keyAt = keyAt;
-      // One string for both, which also makes the next comparison one of pointers.
+      // Sharing the string makes the next comparison a pointer check.
       shape.key = series.key;
     }
     const { measurement } = series;
@@ -53,7 +53,7 @@ export class RowLines {
       const id = places[index] as number;
       const column = table.columns[id] ?? table.column(id, (fields[index] as RowField)[1]);
       const value = numbers[at + ROW_HEAD + index] as number;
-      // Line protocol is written without a negative zero.
+      // `+ 0` turns -0 into 0, as writing line protocol does.
       column.values[row] = column.texts === undefined ? value + 0 : column.placeOf(strings[value] as string);
     }
     return starts[this.#line + 1] as number;

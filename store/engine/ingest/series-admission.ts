@@ -6,8 +6,8 @@ export interface SeriesLimits {
 const MS_PER_HOUR = 3_600_000;
 
 /**
- * Lets new series in up to a number in all and a rate: a device that puts a counter or an address into a tag would otherwise
- * fill the memory with names. What is refused is quarantined, and what is known is taken as before.
+ * Limits the total number and the rate of new series, so that a counter or address in a tag cannot exhaust memory. Rejected
+ * series are quarantined; existing ones are unaffected.
  */
 export class SeriesAdmission {
   readonly #limits: SeriesLimits;
@@ -20,12 +20,12 @@ export class SeriesAdmission {
     this.#allowance = limits.newSeriesPerHourMax;
   }
 
-  /** Tells the time, wall or monotonic, of what comes next. A token bucket: an hour without new series fills it. */
+  /** Sets the time (wall or monotonic) for the token bucket, which refills in an hour. */
   at(nowMs: number): void {
     this.#nowMs = nowMs;
   }
 
-  /** Why a new series is refused, in influxd's words where it has some; undefined when it may come. */
+  /** The reason to reject a new series, worded like influxd where possible; undefined if it is admitted. */
   refuse(seriesCount: number): string | undefined {
     const { seriesMax, newSeriesPerHourMax } = this.#limits;
     if (seriesCount >= seriesMax) return `max-series-per-database limit exceeded: (${seriesMax})`;

@@ -4,7 +4,7 @@ import type { FencingToken } from '../../../core/protocol/index.ts';
 import type { StoredBacklog } from '../rollup-backlog.ts';
 import type { WriteRequest } from '../types.ts';
 
-/** What changes the catalogue or deletes, as it stands in the log. Stamps and durations are decimal ns. */
+/** A schema change or deletion as stored in the log. Timestamps and durations are decimal ns. */
 export type Change =
   | { type: 'createDatabase'; name: string }
   | { type: 'dropDatabase'; name: string }
@@ -12,9 +12,9 @@ export type Change =
   | { type: 'dropPolicy'; database: string; name: string }
   | { type: 'dropMeasurement'; database: string; name: string }
   | { type: 'dropSeries'; database: string; measurement: string; keys: string[] }
-  /** Series of one policy of which retention has left nothing. */
+  /** Series of one policy whose points have all expired. */
   | { type: 'dropExpired'; database: string; policy: string; measurement: string; keys: string[] }
-  /** What is left to roll up after a run. */
+  /** The backlog remaining after a rollup run. */
   | { type: 'rolledUp'; database: string; backlog: StoredBacklog }
   | { type: 'deleteRange'; database: string; measurement: string; keys: string[]; fromNs: string; toNs: string };
 
@@ -23,9 +23,10 @@ export type JournalRecord =
   | { type: 'change'; nowMs: number; change: Change };
 
 /*
- * A record is what was asked for, not what became of it: taken in order, the same requests lead to the same store.
+ * Records hold requests, not results: replaying them in order rebuilds the same store.
  *
- *   0 kind u8   1 zero u8   2 header bytes u16   4 zero u32   8 wall time of the request, ms f64   16 header, JSON   then the body
+ *   0 kind u8   1 zero u8   2 header bytes u16   4 zero u32   8 wall time of the request, ms f64   16 header, JSON   then the
+ * body
  */
 const Kind = { write: 1, change: 2 } as const;
 const PREFIX_BYTES = 16;

@@ -16,8 +16,8 @@ import { readCatalogue, readPlainCatalogue } from '../catalogue/database-file.ts
 import { type BackupJob, chunkPath, type JobResult } from './jobs.ts';
 
 /**
- * Copies the catalogue first and then what it names: chunk files never change, and nothing removes one meanwhile. The folder gets its name when all is
- * there, so that no half of a store is ever taken for a backup.
+ * Copies the catalogue, then the chunk files that it lists; these are immutable and not removed during the job. The folder is
+ * renamed last, so that a partial backup never looks complete.
  */
 export function backup({ places, directory }: BackupJob): JobResult {
   const unfinished = `${directory}.unfinished`;

@@ -3,7 +3,7 @@ import { ERA_NS } from '../era.ts';
 import { fileSources, readRuns } from '../read/index.ts';
 import { type CompactJob, chunkPath, type JobResult } from './jobs.ts';
 
-/** Of the inputs, unpacked at a time. */
+/** Cache for decompressed input chunks. */
 const CACHE_BYTES = 16 * 1024 * 1024;
 
 export function compact(job: CompactJob): JobResult {
@@ -38,7 +38,7 @@ function wouldLose(file: ChunkFile, { expendable }: CompactJob): boolean {
   return file.isComplete !== expendable.isComplete || [...file.damaged].some((at) => !entries.has(at));
 }
 
-/** Era by era, so that a chunk is full before the next era begins one. */
+/** Writes era by era, so that each era's chunks are filled before the next starts. */
 function writeMeasurement(
   writer: ChunkFileWriter,
   { oldest }: CompactJob,

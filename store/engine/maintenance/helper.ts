@@ -4,21 +4,21 @@ import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { Job, JobResult } from './jobs.ts';
 import type { Answer } from './thread.ts';
 
-/** Who does the work beside the requests. */
+/** Runs background jobs. */
 export interface Helper {
-  /** Does one job at a time, in order. Rejects with what the job threw; then nothing of it counts. */
+  /** Runs jobs one at a time, in order. A job that rejects has no effect. */
   run(job: Job): Promise<JobResult>;
-  /** Resolves when what was asked for is done. */
+  /** Waits for queued jobs to finish. */
   close(): Promise<void>;
-  /** Ends at once; what is under way rejects. A job may be broken off anywhere: what it has written counts only at its end. */
+  /** Stops at once and rejects the running job. This is safe because a job commits only at its end. */
   abandon(): Promise<void>;
 }
 
 const THREAD = new URL('thread.ts', import.meta.url);
-/** A thread takes some 10 MB, which a small machine needs for other things while nothing is to be done. */
+/** An idle thread exits to free its 10 MB or so. */
 const IDLE_MS = 10_000;
 
-/** A thread that is there while there is something to do. */
+/** A worker thread that starts on demand. */
 export class HelperThread implements Helper {
   readonly #clock: Clock;
   #last: Promise<unknown> = Promise.resolve();
@@ -60,7 +60,7 @@ export class HelperThread implements Helper {
         if ('result' in answer) resolve(answer.result);
         else reject(failureOf(answer.failure));
       };
-      // A thread that ran out of memory, say, is replaced with the next job.
+      // The next job replaces a crashed thread (out of memory, say).
       const failed = (error: Error): void => {
         worker.off('message', answered).off('exit', ended);
         this.#worker = undefined;
@@ -75,7 +75,7 @@ export class HelperThread implements Helper {
   #rest(worker: Worker): void {
     this.#idle = this.#clock.setTimer(IDLE_MS, () => {
       if (this.#worker === worker) this.#worker = undefined;
-      // Nothing runs in it, so there is nothing to wait for.
+      // The thread is idle, so there is nothing to await.
       worker.terminate().catch(() => {});
     });
   }

@@ -3,16 +3,16 @@ import type { EraTime } from '../era.ts';
 import type { HeadRows } from '../head/index.ts';
 import type { Deletion } from '../read/index.ts';
 
-/** Work beside the requests. Everything in a job can be sent to another thread. */
+/** A background job. It must be transferable to another thread. */
 export type Job = SealJob | CompactJob | CheckJob | BackupJob;
 
-/** Where the store keeps its files. */
+/** The store's file paths. */
 export interface Places {
   catalogue: string;
   chunks: string;
 }
 
-/** Writes a file of chunks for each policy, and makes them and the changes part of the store in one step. */
+/** Writes one chunk file per policy, then commits the files and `changes` to the catalogue atomically. */
 export interface SealJob {
   type: 'seal';
   places: Places;
@@ -20,24 +20,24 @@ export interface SealJob {
     id: number;
     policy: number;
     generation: number;
-    /** Points before it are beyond retention. */
+    /** Earlier points have expired. */
     oldest: EraTime | undefined;
     measurements: { id: number; fields: number; deletions: readonly Deletion[]; tables: HeadRows[] }[];
   }[];
   changes: CatalogueChange[];
 }
 
-/** Writes what several files hold into one; it counts once the catalogue names it. */
+/** Merges several files into one, which takes effect once the catalogue lists it. */
 export interface CompactJob {
   type: 'compact';
   places: Places;
   id: number;
-  /** In the order of their generations. */
+  /** In generation order. */
   inputs: { id: number; generation: number }[];
-  /** The damage of a single input that may be left out. Any other makes the job write nothing. */
+  /** Damage in a single input that may be dropped. With any other damage the job writes nothing. */
   expendable?: FileDamage | undefined;
   oldest: EraTime | undefined;
-  /** Series that are not here are gone, and so are their points. */
+  /** Points of unlisted series are dropped. */
   measurements: { id: number; fields: number; series: Uint32Array; deletions: readonly Deletion[] }[];
 }
 
@@ -47,14 +47,14 @@ export interface FileDamage {
   isComplete: boolean;
 }
 
-/** Reads every chunk. */
+/** Verifies every chunk. */
 export interface CheckJob {
   type: 'check';
   places: Places;
   files: number[];
 }
 
-/** Copies the catalogue and the files that it names into a new folder. */
+/** Copies the catalogue and its chunk files into a new folder. */
 export interface BackupJob {
   type: 'backup';
   places: Places;
@@ -62,12 +62,12 @@ export interface BackupJob {
 }
 
 export interface JobResult {
-  /** Files that were written, with their points; one without any is not there. */
+  /** The files written; empty ones are omitted. */
   files: { id: number; rows: number }[];
-  /** Chunks that were read, and those of them that are damaged. */
+  /** Chunks read, and how many were damaged. */
   chunks: number;
   damaged: number;
-  /** Ids of the files in which the job met faults. */
+  /** Ids of the files in which the job found damage. */
   faulty?: number[];
   bytes: number;
 }
@@ -80,7 +80,7 @@ export function chunkPath(places: Places, id: number): string {
   return `${places.chunks}/${String(id).padStart(12, '0')}.chunks`;
 }
 
-/** The file's id from its name; undefined when it is no chunk file. */
+/** Undefined if the name is not a chunk file's. */
 export function chunkFileId(name: string): number | undefined {
   return /^\d{12,}\.chunks$/.test(name) ? Number.parseInt(name, 10) : undefined;
 }

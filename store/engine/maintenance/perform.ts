@@ -4,7 +4,6 @@ import { compact } from './compact.ts';
 import type { Job, JobResult } from './jobs.ts';
 import { seal } from './seal.ts';
 
-/** Does a job in this thread. */
 export async function perform(job: Job): Promise<JobResult> {
   switch (job.type) {
     case 'seal':

@@ -4,10 +4,9 @@ import { collectDroppedTables } from '../head/index.ts';
 import type { Job, JobResult, SealJob } from './jobs.ts';
 import { perform } from './perform.ts';
 
-/** Errors lose what they carry on their way between threads, so they go as what matters of them. */
+/** Errors lose their properties between threads, so failures are sent as plain data. */
 export type Answer = { result: JobResult } | { failure: { errno: string | undefined; message: string } };
 
-/** Does the jobs that the engine sends, one after the other. */
 parentPort?.on('message', (job: Job) => {
   // A seal is synchronous, so it has ended before the collection starts.
   if (job.type === 'seal') collectDroppedTables(bytesOf(job));

@@ -2,18 +2,18 @@ import type { Run } from '../columns.ts';
 import { ERA_NS, type EraTime, offsetIn } from '../era.ts';
 import { between } from './search.ts';
 
-/** Points that were deleted: those of the series between two stamps that were written up to a generation. */
+/** A tombstone: deletes the series' points in a time range, written up to `generation`. */
 export interface Deletion {
   id: number;
   measurement: number;
   series: ReadonlySet<number>;
-  /** Both ends belong to it. */
+  /** Both ends are inclusive. */
   from: EraTime;
   to: EraTime;
   generation: number;
 }
 
-/** What the deletions leave of a run of that generation. One pass, since correcting a clock can add thousands. */
+/** Removes deleted points from a run. It uses one pass, since a clock correction can add thousands of deletions. */
 export function withoutDeleted(run: Run, series: number, generation: number, deletions: readonly Deletion[]): Run[] {
   if (deletions.length === 0) return [run];
   const ranges = deletions
@@ -30,7 +30,7 @@ export function withoutDeleted(run: Run, series: number, generation: number, del
   return left.filter(({ from, to }) => from < to);
 }
 
-/** Whether the deletions leave nothing of a series between two stamps of an era. */
+/** Whether one deletion covers the whole span of the series. */
 export function isDeleted(
   { era, firstNs, lastNs }: { era: number; firstNs: number; lastNs: number },
   series: number,

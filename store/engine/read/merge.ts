@@ -1,13 +1,10 @@
 import { type Column, ColumnBuilder, type Run } from '../columns.ts';
 
-/**
- * Runs of one series that overlap in time as one run: a point that is in several has each field from the last run that has
- * it. The runs are in the order in which they were written, the oldest first.
- */
+/** Merges overlapping runs of one series, given oldest write first. For duplicate timestamps, each field's last write wins. */
 export function mergeRuns(runs: readonly Run[]): Run {
   const most = runs.reduce((sum, run) => sum + run.to - run.from, 0);
   const timesNs = new Float64Array(most);
-  /** By run and row of the result: 1 + the run's own row, or 0. */
+  /** Per run and output row: 1 + the run's row, or 0. */
   const rows = runs.map(() => new Uint32Array(most));
   const heads = runs.map((run) => run.from);
   let count = 0;

@@ -3,19 +3,19 @@ import { ERA_NS, type EraTime, offsetIn } from '../era.ts';
 import { mergeRuns } from './merge.ts';
 import { between } from './search.ts';
 
-/** Something that may hold points of the series; it is read when its turn comes. */
+/** A chunk or table that may hold points of the series; read lazily. */
 export interface Source {
   readonly era: number;
-  /** No point of it lies outside of these. */
+  /** Inclusive bounds of the source's timestamps. */
   readonly firstNs: number;
   readonly lastNs: number;
-  /** Later writes have greater ones. */
+  /** Greater for later writes. */
   readonly generation: number;
   read(): Run[];
 }
 
 export interface RunRange {
-  /** Both ends belong to it. */
+  /** Both ends are inclusive. */
   from: EraTime;
   to: EraTime;
   isDescending: boolean;
@@ -27,9 +27,8 @@ interface Held {
 }
 
 /**
- * The points of one series as runs, the earliest (or the latest) first; no two overlap. Sources are read in order of where
- * they begin: what lies before the beginning of the next one can no longer change, so it is given out before that is read.
- * Mostly it is given out as it stands in the chunk; only where sources do overlap are they merged.
+ * Yields one series' points as non-overlapping runs in time order. Sources are read in order of their start, so points before the
+ * next source's start are final and can be yielded. Runs are copied only where sources overlap.
  */
 export function* readRuns(sources: readonly Source[], range: RunRange): Generator<Run> {
   const { isDescending } = range;
@@ -73,7 +72,7 @@ function hold(held: Held[], generation: number, run: Run): void {
   if (run.from < run.to) held.push({ generation, run });
 }
 
-/** Gives runs out in order, and merges those that overlap. */
+/** Yields runs in order, merging those that overlap. */
 function* settle(held: Held[], isDescending: boolean): Generator<Run> {
   if (held.length <= 1) {
     for (const { run } of held) yield run;
