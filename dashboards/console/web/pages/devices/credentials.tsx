@@ -19,21 +19,9 @@ export interface Credentials {
   isLoopback: boolean;
 }
 
-const KINDS: Record<Kind, string> = {
-  '': 'Any MQTT client (Lattice topics)',
-  tasmota: 'Tasmota',
-  esphome: 'ESPHome',
-  'shelly-gen2': 'Shelly Gen2 and later',
-  'shelly-gen1': 'Shelly Gen1',
-  zigbee2mqtt: 'Zigbee2MQTT',
-  rtl_433: 'rtl_433',
-  openmqttgateway: 'OpenMQTTGateway',
-  ttn: 'The Things Stack',
-  chirpstack: 'ChirpStack',
-  homeassistant: 'Other firmware with Home Assistant discovery',
-  homie: 'Homie',
-  sparkplug: 'Sparkplug B',
-};
+/** From the decoders' descriptors; `bundleScript` defines it. */
+declare const DECODER_TITLES: Record<Convention, string>;
+const KINDS: Record<Kind, string> = { '': 'Any MQTT client (Lattice topics)', ...DECODER_TITLES };
 
 /** The firmware that a decoder's name stands for. */
 export function kindOf(input = ''): Kind {
