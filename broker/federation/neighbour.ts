@@ -24,18 +24,17 @@ import {
   linkProtocolError,
 } from './wire/index.ts';
 
-/** What a node does with what a neighbour sends. */
 export interface NeighbourEvents {
-  /** Resolves when the frame is dealt with: durable, or passed on. */
+  /** Resolves when the frame is durable or forwarded. */
   onData(neighbour: Neighbour, frame: DataFrame): Promise<void> | undefined;
   onAck(neighbour: Neighbour, ack: Ack): void;
   onDatagram(neighbour: Neighbour, datagram: Datagram): void;
   onControl(neighbour: Neighbour, frame: ControlFrame): void;
-  /** Frames of the comparison of retained messages. */
+  /** Handles frames of the retained-message comparison. */
   onRetained(neighbour: Neighbour, frame: Frame): Promise<void>;
-  /** There is room for data again. */
+  /** The data queue has room again. */
   onRoom(neighbour: Neighbour): void;
-  /** The clock of the stamps, for PING. */
+  /** The hybrid logical clock, sent in PING. */
   stampMs(): number;
   observeStampMs(stampMs: number, peer: string): void;
 }
@@ -49,24 +48,23 @@ export interface NeighbourOptions {
   compression: { compresses: boolean; accepts: readonly string[] };
   events: NeighbourEvents;
   send: (frame: Buffer) => void;
-  /** Bytes that wait in the connection. */
+  /** Bytes buffered in the socket. */
   writableBytes: () => number;
-  /** Ends the connection; called at most once. */
+  /** Closes the connection; called at most once. */
   fail: (error: LatticeError) => void;
 }
 
-/** Bytes that may wait in the connection before data waits here, where what is more urgent can overtake it. */
+/** Above this socket buffer size, data is queued here so that control frames can overtake it. */
 const SOCKET_BYTES_MAX = 256 * 1024;
 const CREDIT_SHARE = 4;
-/** Bytes that may wait in the connection at all: what is outside of the credit is cut off there. */
+/** Hard limit on the socket buffer, for frames exempt from flow control. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
-/** Bytes of a comparison of retained messages that may wait; what is beyond is found by the next one. */
+/** Queue limit for retained-comparison frames. The next comparison recovers any excess. */
 const BULK_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * One end of one connection, from the end of the handshake to its own: frames and ticks in, frames out. It knows neither
- * sockets nor routes. Data goes out within the credit that the other end has granted; control frames and acknowledgements go
- * out at once.
+ * The link protocol for one connection after its handshake, independent of sockets and routes. Data is sent within the credit
+ * granted by the peer; control frames and acknowledgements are sent immediately.
  */
 export class Neighbour {
   readonly #options: NeighbourOptions;
@@ -76,15 +74,15 @@ export class Neighbour {
   #queuedBytes = 0;
   #bulk: Buffer[] = [];
   #bulkBytes = 0;
-  /** Bytes of data that the other end still takes. */
+  /** Data bytes that the peer still accepts. */
   #credit = 0;
-  /** Bytes that came and were not granted again: those at hand, and those since the last grant. */
+  /** Received bytes not yet granted back: being processed, or consumed since the last grant. */
   #uncredited = 0;
   #consumed = 0;
   #isOver = false;
   #heardAtMs: number;
   #tickedAtMs: number;
-  /** The last tick came late, and silence was not judged. */
+  /** The last tick was late, so it skipped the silence check. */
   #isExcused = false;
   #pingedAtMs: number;
   #pingId = 0;
@@ -110,7 +108,6 @@ export class Neighbour {
     return this.#options.counters;
   }
 
-  /** Round trip of the last ping, ms; undefined before the first. */
   get roundTripMs(): number | undefined {
     return this.#roundTripMs;
   }
@@ -123,7 +120,6 @@ export class Neighbour {
     return this.#queuedBytes;
   }
 
-  /** Whether data may be handed over without waiting long. */
   get hasRoom(): boolean {
     return !this.#isOver && this.#queuedBytes < this.#options.limits.batchBytes;
   }
@@ -133,7 +129,6 @@ export class Neighbour {
     this.#ping();
   }
 
-  /** No more frames in or out. */
   stop(): void {
     this.#isOver = true;
     this.#queue = [];
@@ -154,7 +149,7 @@ export class Neighbour {
     this.#send(encodeDatagram(datagram));
   }
 
-  /** Frames of the comparison of retained messages, encoded: they go out as the connection takes them. */
+  /** Queues encoded retained-comparison frames. */
   bulk(frames: readonly Buffer[]): void {
     for (const frame of frames) {
       if (this.#bulkBytes + frame.length > BULK_BYTES_MAX) break;
@@ -164,7 +159,7 @@ export class Neighbour {
     this.#pump();
   }
 
-  /** False when the queue is full: then the frame is not sent. */
+  /** Returns false, and drops the frame, if the queue is full. */
   data(frame: DataFrame): boolean {
     const bytes = weightOf(frame);
     if (this.#isOver || this.#queuedBytes + bytes > this.#options.limits.queueBytesMax) return false;
@@ -174,7 +169,6 @@ export class Neighbour {
     return true;
   }
 
-  /** The connection has written what waited in it. */
   onDrain(): void {
     this.#pump();
   }
@@ -183,7 +177,7 @@ export class Neighbour {
     if (this.#isOver) return;
     const { limits, clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    // A tick that is late says that this process stood still: timers come before what the socket holds, so one more turn.
+    // A late tick means that this process stalled. Timers run before socket reads, so wait one more tick.
     this.#isExcused = !this.#isExcused && nowMs - this.#tickedAtMs > limits.keepAliveMs;
     this.#tickedAtMs = nowMs;
     if (nowMs - this.#heardAtMs >= limits.silenceMsMax && !this.#isExcused) {
@@ -193,12 +187,12 @@ export class Neighbour {
     }
   }
 
-  /** Something has come from the other end, be it a part of a frame. */
+  /** Call on any received bytes, even a partial frame. */
   onHeard(): void {
     this.#heardAtMs = this.#options.clock.monotonicMs();
   }
 
-  /** Never throws: what breaks the protocol ends the connection. */
+  /** Never throws: a protocol error closes the connection. */
   onFrame(frame: Frame): void {
     if (this.#isOver) return;
     this.onHeard();
@@ -313,7 +307,7 @@ export class Neighbour {
     this.control({ type: 'ping', id: this.#pingId, hlcMs: this.#options.events.stampMs() });
   }
 
-  /** Undefined for a frame that unfolds to more than a frame may hold: nobody but its origin is to suffer from it. */
+  /** Drops an oversized frame instead of failing the link, so that only its origin is affected. */
   #encode(frame: DataFrame): Buffer | undefined {
     try {
       return this.#encoder.encode(frame);

@@ -18,14 +18,14 @@ import { DATAGRAM_BYTES_MAX } from './wire/index.ts';
 
 export interface NodeOptions {
   port: FederationPort;
-  /** Random for each start of the process. */
+  /** Random id of this process run. */
   boot: string;
-  /** It carries nothing between others. */
+  /** A leaf forwards no transit traffic. */
   isLeaf: boolean;
   limits: LinkLimits;
   clock: Clock;
   log: Logger;
-  /** This broker is in a new life: its links have to begin anew. */
+  /** This broker has a new incarnation, so its links must reconnect. */
   onRenewed: () => void;
 }
 
@@ -38,15 +38,14 @@ export interface Hop {
 
 const TICKS = 4;
 const APPLIED = 'applied';
-/** How long retained messages of a comparison wait for the streams; the next comparison brings them again. */
+/** How long compared retained messages wait for the streams. On timeout, the next comparison fetches them again. */
 const CATCH_UP_MS_MAX = 10_000;
 
 type ReachableCallback = (joined: readonly string[], left: readonly string[]) => void;
 
 /**
- * One broker's part in the federation: it floods what brokers say of themselves and of what their clients want, sends its
- * clients' messages along shortest paths, and passes on what is for others. It knows neighbours, not sockets, so that a
- * simulator runs the same object.
+ * One broker's federation logic: floods advertisements and filters, sends local messages along shortest paths, and forwards
+ * transit traffic. It uses no sockets, so the simulator runs the same code.
  */
 export class FederationNode {
   readonly #options: NodeOptions;
@@ -164,7 +163,7 @@ export class FederationNode {
     this.onDatagram(CAUGHT_UP, (from, body) => this.#catchUp.onAnswer(from, body));
   }
 
-  /** `awaited`: brokers for which messages wait from the first one on, though they have never been seen. */
+  /** `awaited`: brokers for which messages are queued even before they first connect. */
   async start(awaited: readonly string[]): Promise<void> {
     const { limits, clock } = this.#options;
     await this.#streams.start(awaited);
@@ -180,7 +179,7 @@ export class FederationNode {
     this.#streams.outflow.setAwaited(nodes, removed);
   }
 
-  /** Resolves when the broker has settled what it was handed. */
+  /** Resolves when all received batches have settled. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const timer of this.#timers) timer.cancel();
@@ -196,7 +195,7 @@ export class FederationNode {
     return this.#reachable;
   }
 
-  /** The brokers on the way to one, itself the last. */
+  /** The path to `node`, ending with `node`. */
   pathTo(node: string): readonly string[] | undefined {
     return this.#database.routes().path(node);
   }
@@ -225,7 +224,6 @@ export class FederationNode {
     return this.#streams.outflow.backlogOf(node);
   }
 
-  /** How far a broker is behind this one. */
   behind(node: string): Pick<StreamState, 'backlogMessages' | 'backlogBytes' | 'backlogAgeMs' | 'interestLag'> {
     const { bytes, ageMs } = this.#streams.outflow.backlogSizeOf(node);
     return {
@@ -265,7 +263,7 @@ export class FederationNode {
     return this.#catchUp.caughtUp(node, timeoutMs);
   }
 
-  /** Without the brokers that the topic cannot get to, since a filter of the link on the way there holds it back: another member is to have it. */
+  /** Omits brokers whose next link filters out the topic, so that another member gets the message. */
   shareNodes(topic: string): ReadonlyMap<string, readonly string[]> {
     const { shares } = this.#interest.routeOf(topic);
     if (shares.size === 0) return shares;
@@ -291,7 +289,6 @@ export class FederationNode {
     return nodes.size > 0 || shares.size > 0;
   }
 
-  /** A link is up. */
   attach(neighbour: Neighbour): void {
     this.#neighbours.set(neighbour.peer, neighbour);
     neighbour.start();
@@ -301,7 +298,6 @@ export class FederationNode {
     this.#retained.attach(neighbour);
   }
 
-  /** It is down. */
   detach(neighbour: Neighbour): void {
     if (this.#neighbours.get(neighbour.peer) !== neighbour) return;
     this.#streams.volatile.drop(neighbour.peer);
@@ -318,7 +314,7 @@ export class FederationNode {
     this.#retained.onTick();
     this.#follower.onTick(this.#reachable);
     this.#catchUp.onTick();
-    // As long as something may wait for a broker, what it wants is not forgotten.
+    // Keep a broker's filters for as long as it may have a backlog.
     for (const node of this.#database.forget(clock.monotonicMs(), limits.backlogAgeMsMax)) this.#interest.forget(node);
   }
 

@@ -6,16 +6,15 @@ export interface OwnIncarnationOptions {
   port: FederationPort;
   clock: Clock;
   log: Logger;
-  /** Says of this broker what it is now, to everybody. */
+  /** Floods this broker's current advertisement. */
   floodOwn: () => void;
-  /** This broker is in a new life. */
   onRenewed: (incarnation: string) => void;
 }
 
 const OUTBIDS_AT_ONCE = 20;
 const OUTBID_PAUSE_MS = 5_000;
 
-/** Defends what this broker says of itself against what others have heard of earlier lives of it. */
+/** Keeps this broker's advertisement newer than those of its earlier incarnations. */
 export class OwnIncarnation {
   readonly #options: OwnIncarnationOptions;
   #outbidTimer: Timer | undefined;
@@ -26,8 +25,8 @@ export class OwnIncarnation {
   }
 
   /**
-   * Somebody heard of an earlier life of this broker, and hears of this one. Usually that is over with the first answer; two
-   * processes under one id would go on for ever, so they do it slowly. `count`: times that it had to be done.
+   * Supersedes a stale advertisement of this broker. One flood is usually enough, but two processes with the same id would
+   * continue forever, so a high `count` is rate-limited.
    */
   outbid(count: number): void {
     const { clock, log, port, floodOwn } = this.#options;
@@ -43,7 +42,7 @@ export class OwnIncarnation {
     });
   }
 
-  /** Once: a life that began in this process is known to nobody from before, and whoever says otherwise is wrong. */
+  /** At most once per process: no peer can be ahead of an incarnation that this process started. */
   renew(node: string): void {
     const { port, log, onRenewed } = this.#options;
     if (this.#renewal !== undefined) return;
@@ -61,7 +60,7 @@ export class OwnIncarnation {
     this.#outbidTimer?.cancel();
   }
 
-  /** Resolves when no new life is being begun. */
+  /** Waits for a renewal in progress. */
   async settled(): Promise<void> {
     await this.#renewal;
   }

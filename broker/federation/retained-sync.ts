@@ -9,33 +9,33 @@ export interface RetainedSyncOptions {
   port: FederationPort;
   limits: LinkLimits;
   clock: Clock;
-  /** Resolves when what came over the links so far is merged, and does not look like a difference. */
+  /** Resolves once received messages are merged, so that they do not show up as differences. */
   settled: () => Promise<void>;
-  /** Whether a neighbour has acknowledged the stream of this broker up to a position. */
+  /** Whether `peer` has acknowledged this broker's stream up to `position`. */
   hasReached: (peer: string, position: number) => boolean;
   isReachable: (node: string) => boolean;
-  /** Resolves with true when the streams of all that can be reached have brought what was published until now, with false after a while. */
+  /** Resolves true once all reachable brokers' streams have caught up, or false on timeout. */
   caughtUp: () => Promise<boolean>;
 }
 
 interface Comparison {
-  /** Where the journal ended when the link came up: what stands before it crosses by itself. */
+  /** The journal's end when the link came up. The stream delivers everything before it. */
   position: number;
   sinceMs: number;
   isDue: boolean;
 }
 
 /**
- * Keeps the retained messages of neighbours alike. Each crosses with its broker's stream; what a stream cannot bring (since
- * the origin is away, or its journal has dropped it) is found by comparing: once after a link has come up and the backlog
- * is through, at intervals, and after another neighbour has brought something.
+ * Anti-entropy for retained messages. They normally travel in their origin's stream; a comparison finds those that a stream
+ * cannot deliver (origin down, or evicted from its journal). It runs after a new link's backlog is sent, periodically, and after
+ * another neighbour supplied updates.
  */
 export class RetainedSync {
   readonly #options: RetainedSyncOptions;
   readonly #digest = new RetainedDigest();
   readonly #comparisons = new Map<Neighbour, Comparison>();
   #unsubscribe: () => void = () => {};
-  /** The last question whether the streams are through, and the one that follows it. */
+  /** The current catch-up request and the one queued behind it. */
   #asked: Promise<boolean> = Promise.resolve(true);
   #following: Promise<boolean> | undefined;
 
@@ -77,7 +77,7 @@ export class RetainedSync {
     }
   }
 
-  /** Resolves when the frame is dealt with. Throws LINK_PROTOCOL. */
+  /** Throws LINK_PROTOCOL. */
   async onFrame(neighbour: Neighbour, { kind, body }: Frame): Promise<void> {
     const { settled } = this.#options;
     switch (kind) {
@@ -97,7 +97,7 @@ export class RetainedSync {
           neighbour,
           entries.filter((entry) => !isOnItsWay(entry)),
         );
-        // The stream of its broker may have others of the topic in front of it. Older than what is retained, they would reach nobody.
+        // Wait for the origin's stream: earlier messages on the topic would be discarded as stale if these were merged first.
         const coming = entries.filter(isOnItsWay);
         if (coming.length > 0 && (await this.#streamsAreThrough())) await this.#merge(neighbour, coming);
         return;
@@ -107,13 +107,13 @@ export class RetainedSync {
   }
 
   async #merge(from: Neighbour, entries: readonly RetainedEntry[]): Promise<void> {
-    // A disk that is full is no fault of the link. The next comparison finds again what is missing.
+    // A full disk must not fail the link. The next comparison retries.
     const won = await this.#options.port.mergeRetained(entries).catch(() => 0);
     from.counters.retainedHealed += won;
     if (won > 0) this.#passOn(from);
   }
 
-  /** Asked once for all that come while another answer is awaited. */
+  /** Calls made during one catch-up request share the next one. */
   #streamsAreThrough(): Promise<boolean> {
     this.#following ??= this.#asked.then(() => {
       this.#following = undefined;
@@ -141,7 +141,7 @@ export class RetainedSync {
   }
 }
 
-/** Which topics may cross in the direction that a comparison is about. */
+/** The topics allowed in the direction being compared. */
 type Crossing = 'everything' | ((topic: string) => boolean);
 
 function outgoing({ filters }: Neighbour): Crossing {

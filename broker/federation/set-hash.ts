@@ -1,4 +1,4 @@
-/** cyrb53 (bryc, public domain): two mixed 32-bit lanes; quick, and good enough to tell sets apart that nobody forges. */
+/** cyrb53 (bryc, public domain). Fast, not cryptographic. */
 export function hash53(text: string): [low: number, high: number] {
   let h1 = 0xdeadbeef;
   let h2 = 0x41c6ce57;
@@ -12,12 +12,11 @@ export function hash53(text: string): [low: number, high: number] {
   return [h1 >>> 0, h2 >>> 0];
 }
 
-/** A hash of a set of texts that follows its changes, whatever their order. A text is added once and removed once. */
+/** An incremental, order-independent hash of a set of strings. Callers must not add duplicates. */
 export class SetHash {
   #xor = 0;
   #sum = 0;
 
-  /** 16 hexadecimal digits. */
   get hex(): string {
     return [this.#xor, this.#sum].map((lane) => lane.toString(16).padStart(8, '0')).join('');
   }

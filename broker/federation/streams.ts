@@ -17,16 +17,16 @@ export interface StreamsOptions {
   log: Logger;
   interest: InterestTable;
   database: LinkStateDatabase;
-  /** Whether what is known of a broker's filters is up to date. */
+  /** Whether a broker's filters are up to date. */
   isCurrent: (node: string) => boolean;
   neighbourOf: (peer: string) => Neighbour | undefined;
-  /** A destination has had more of this broker's stream than the journal holds. */
+  /** A destination is ahead of this journal. */
   onOlder: (node: string) => void;
   onAdvanced: (node: string) => void;
   onDatagram: (datagram: Datagram) => void;
 }
 
-/** What carries messages between this broker and the others: its streams to them, theirs to it, and what passes through. */
+/** The data plane: outgoing streams, incoming streams and transit traffic. */
 export class Streams {
   readonly outflow: Outflow;
   readonly volatile: VolatileOutflow;
@@ -116,7 +116,7 @@ export class Streams {
     ];
   }
 
-  /** Resolves when the broker has settled what it was handed. */
+  /** Resolves when all received batches have settled. */
   async stop(): Promise<void> {
     for (const unsubscribe of this.#unsubscribes) unsubscribe();
     await this.outflow.stop();

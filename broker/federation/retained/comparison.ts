@@ -11,21 +11,20 @@ import { BodyReader, encodeFrame, linkProtocolError } from '../wire/index.ts';
 import { BUCKETS, bucketOf, FANOUT, type RetainedDigest, type RetainedKey, SUM_BYTES } from './retained-digest.ts';
 
 /**
- * Finds where the retained messages of two neighbours differ, at a cost in proportion to the differences:
+ * Finds the differences between two neighbours' retained messages, at a cost proportional to their number:
  *
- *   A sends the sums of its 64 groups (digest of level 0, 0.5 KiB)
- *   B answers with its bucket sums of the groups that differ (digest of level 1, 0.5 KiB each)
- *   A answers with its keys in the buckets that differ (keys)
- *   B sends what A lacks or has in an older form, tombstones among it (entries)
+ *   A sends its 64 group sums (digest, level 0, 0.5 KiB)
+ *   B sends its bucket sums for the groups that differ (digest, level 1, 0.5 KiB each)
+ *   A sends its keys in the buckets that differ (keys)
+ *   B sends the entries that are missing or older at A, including tombstones (entries)
  *
- * B finds with it what A lacks; A begins likewise for what B lacks. Merging is last-writer-wins, so all this may be repeated
- * at any time, and a set that changes meanwhile costs no more than some bytes.
+ * B starts its own comparison for the other direction. Merging is last-writer-wins, so repeats and concurrent changes are safe.
  */
 const ROOT = 0;
 const BUCKET_SUMS = 1;
 const SUMS_BYTES = FANOUT * SUM_BYTES;
 const TEXT_BYTES_MAX = 65_535;
-/** A frame is closed above it; a last key or message may come on top, so it is well below 256 KiB. */
+/** A frame is flushed at this size. One more key or message may exceed it, so it is well below 256 KiB. */
 const FRAME_BYTES_CLOSED = 128 * 1024;
 
 export interface RetainedMessage extends RetainedKey {
@@ -35,17 +34,16 @@ export interface RetainedMessage extends RetainedKey {
   qos: 0 | 1 | 2;
 }
 
-/** The frame that begins a comparison. */
 export function beginComparison(digest: RetainedDigest): Buffer {
   return encodeFrame('digest', Buffer.concat([Buffer.of(ROOT), digest.groups()]));
 }
 
-/** Whether a digest is the first frame of a comparison, by which its sender finds what it lacks. */
+/** Whether a digest is the first frame of a comparison. */
 export function isBeginning(body: Buffer): boolean {
   return body[0] === ROOT;
 }
 
-/** The frames that answer a digest; none when nothing differs. `keys` is asked only if some bucket does. Throws LINK_PROTOCOL. */
+/** Returns the response frames, none if nothing differs. Calls `keys` only if a bucket differs. Throws LINK_PROTOCOL. */
 export function onDigest(body: Buffer, digest: RetainedDigest, keys: () => Iterable<RetainedKey>): Buffer[] {
   if (body[0] === ROOT && body.length === 1 + SUMS_BYTES) {
     const differing = differences(body.subarray(1), digest.groups());
@@ -75,8 +73,8 @@ function differences(theirs: Buffer, ours: Buffer): number[] {
 }
 
 /**
- * A keys frame is one or more of: bucket, the topic behind which the keys begin, u8 whether they go to the bucket's end (or
- * only to the last of them), how many, and the keys in the order of topics. So a bucket may span frames.
+ * A keys frame repeats: bucket, the topic after which the keys start, u8 flag (they reach the bucket's end), count, and the keys
+ * sorted by topic. A bucket may span frames.
  */
 function keysFrames(buckets: ReadonlySet<number>, keys: Iterable<RetainedKey>): Buffer[] {
   const sorted = new Map<number, RetainedKey[]>([...buckets].map((bucket) => [bucket, []]));
@@ -123,7 +121,7 @@ interface Part {
   until: string | undefined;
 }
 
-/** The frames with what the sender of the keys lacks or has in an older form. Throws LINK_PROTOCOL. */
+/** Returns frames with the entries that are missing or older at the sender. Throws LINK_PROTOCOL. */
 export function onKeys(body: Buffer, messages: () => Iterable<RetainedMessage>): Buffer[] {
   const reader = new BodyReader(body);
   const parts = new Map<number, Part>();
@@ -139,7 +137,7 @@ export function onKeys(body: Buffer, messages: () => Iterable<RetainedMessage>):
       theirs.set(topic, { topic, stampMs: reader.finite(), stampBroker: reader.text(TEXT_BYTES_MAX) });
       last = topic;
     }
-    // A bucket that spans frames stands once in each; more would cost time without end.
+    // A bucket appears once per frame; repeats could cause unbounded work.
     if (parts.has(bucket)) throw linkProtocolError(`Duplicate bucket ${bucket} in a keys frame.`);
     parts.set(bucket, { after, until: isLast ? undefined : last });
   }
@@ -153,7 +151,7 @@ export function onKeys(body: Buffer, messages: () => Iterable<RetainedMessage>):
   });
 }
 
-/** The messages of an entries frame. Payloads are views of the body. Throws LINK_PROTOCOL. */
+/** Payloads are views of `body`. Throws LINK_PROTOCOL. */
 export function decodeEntries(body: Buffer): RetainedMessage[] {
   const reader = new BodyReader(body);
   const entries: RetainedMessage[] = [];

@@ -2,30 +2,30 @@ import { BucketSums } from '../../../core/collections/index.ts';
 import { isPrivate } from '../private-topics.ts';
 import { hash53 } from '../set-hash.ts';
 
-/** What tells one retained message, or one that was deleted, from another. */
+/** Identifies one version of a retained message or tombstone. */
 export interface RetainedKey {
   topic: string;
   stampMs: number;
   stampBroker: string;
 }
 
-/** Groups of buckets, and buckets in a group. */
+/** The number of groups, and of buckets per group. */
 export const FANOUT = BucketSums.FANOUT;
 export const BUCKETS = FANOUT * FANOUT;
-/** A sum: two lanes of 32 bits. */
+/** Two 32-bit halves. */
 export const SUM_BYTES = 8;
 
 /**
- * The sums over a set of retained messages, kept while it changes: topics fall into 64 x 64 buckets, and each bucket has the
- * sum of its keys' hashes, 64 bits in two lanes. A sum takes a key back as easily as it takes it in, in any order.
+ * An incremental digest of the retained set. Topics hash into 64 x 64 buckets, each holding the 64-bit sum of its keys' hashes,
+ * so keys can be added and removed in any order.
  */
 export class RetainedDigest extends BucketSums {
-  /** Of a message or a tombstone that is new in the set. `$SYS` is passed over. */
+  /** Ignores `$SYS` topics. */
   add(key: RetainedKey): void {
     this.#change(key, 1);
   }
 
-  /** Of exactly what was added. */
+  /** The key must have been added. */
   remove(key: RetainedKey): void {
     this.#change(key, -1);
   }

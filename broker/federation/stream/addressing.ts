@@ -3,10 +3,10 @@ import type { FederatedMessage, FederationPort } from '../port.ts';
 import { type DataMessage, SHARES_MAX } from '../wire/index.ts';
 import type { OutflowOptions } from './outflow-options.ts';
 
-/** Messages that the journal takes in one record. */
+/** The most messages in one journal record. */
 export const BATCH_MESSAGES_MAX = 4_096;
 
-/** Which of the nodes wants each message, as bits by their index; those that nobody wants are left out. */
+/** Gives each message a bitmask of the `nodes` that want it, and omits unwanted messages. */
 export function address(
   nodes: readonly string[],
   hops: ReadonlyMap<string, readonly number[]>,
@@ -44,7 +44,7 @@ export function address(
       const index = indexOf.get(broker);
       return index === undefined || (closed & (1 << index)) !== 0 ? [] : [{ filter, to: index }];
     });
-    // A journal of before may hold more than a frame takes, and nothing would come after it.
+    // An old journal may hold more shares than a frame allows, which would stall the stream.
     const shares = allShares?.slice(0, SHARES_MAX);
     for (const share of shares ?? []) anyTo |= 1 << share.to;
     if (to === 0 && (shares?.length ?? 0) === 0) continue;
@@ -60,14 +60,14 @@ export function address(
   return { messages: addressed, anyTo };
 }
 
-/** What may cross of a record's messages, each with its place in the stream. */
+/** A record's forwardable messages, with their sequence numbers. */
 export function messagesAt(port: FederationPort, position: number, record: Uint8Array): FederatedMessage[] {
   const messages = port.messagesOf(record);
   for (const [index, message] of messages.entries()) message.sequence = position * BATCH_MESSAGES_MAX + index;
   return messages.filter(({ topic }) => !topic.startsWith('$'));
 }
 
-/** About what the messages weigh, for the window. */
+/** Approximate size, for the send window. */
 export function bytesOf(messages: readonly DataMessage[]): number {
   let bytes = 0;
   for (const { topic, payload, properties } of messages)

@@ -1,8 +1,8 @@
 const MARKS_MAX = 512;
-/** Marks may be apart by this share of their age. */
+/** The maximum gap between marks, as a fraction of their age. */
 const RESOLUTION = 1 / 16;
 
-/** The journal ended at a position from one monotonic time to another. */
+/** The journal's end was `position` during this span of monotonic time. */
 interface Mark {
   fromMs: number;
   untilMs: number;
@@ -10,8 +10,8 @@ interface Mark {
 }
 
 /**
- * Remembers where the journal ended at which time: dense for what is new, sparse for what is old, so that a week takes a few
- * hundred marks and the age of a record is known within a sixteenth.
+ * Samples the journal's end over time, more sparsely with age. A week takes a few hundred marks and gives a record's age to
+ * within a sixteenth.
  */
 export class AgeMarks {
   readonly #ageMsMax: number;
@@ -31,7 +31,7 @@ export class AgeMarks {
     if (this.#marks.length > MARKS_MAX) this.#thinOut(nowMs);
   }
 
-  /** Everything below this position is older than the bound; undefined when that is known of nothing. */
+  /** The position below which all records exceed the age limit, if any. */
   expired(nowMs: number): number | undefined {
     let expired: number | undefined;
     while (this.#marks.length > 0 && nowMs - (this.#marks[0]?.fromMs ?? nowMs) > this.#ageMsMax) {
@@ -40,7 +40,7 @@ export class AgeMarks {
     return expired;
   }
 
-  /** The age that the record at a position has at most, ms; of one from before the first mark, the age that it has at least. */
+  /** An upper bound on a record's age; a lower bound if it predates the first mark. */
   ageMs(nowMs: number, position: number): number {
     const written = this.#marks.findLast((mark) => mark.position <= position);
     const sinceMs = written === undefined ? this.#marks[0]?.fromMs : written.untilMs;

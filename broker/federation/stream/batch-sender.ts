@@ -5,7 +5,7 @@ import type { Destination } from './destination.ts';
 import { DESTINATIONS_MAX, groupBy, headerOf, partOf } from './frame.ts';
 import type { OutflowOptions } from './outflow-options.ts';
 
-/** Reads the journal for destinations that stand at the same position, and sends what they want of it, one frame for each next hop. */
+/** Reads the journal once for all destinations at the same position and sends one frame per next hop. */
 export class BatchSender {
   readonly #options: OutflowOptions;
   readonly #journal: DurableLog;
@@ -19,7 +19,7 @@ export class BatchSender {
     this.#signal = signal;
   }
 
-  /** One batch to each group; whether there was any. */
+  /** Sends one batch to each group; false if none was ready. */
   async sendToAll(): Promise<boolean> {
     const groups = this.#groups();
     for (const group of groups) {
@@ -29,7 +29,7 @@ export class BatchSender {
     return groups.length > 0;
   }
 
-  /** Destinations to which something may be sent now, by the position at which they stand. */
+  /** The destinations ready for data, grouped by position. */
   #groups(): Destination[][] {
     const { limits, routes, outlet, isCurrent, port } = this.#options;
     const end = this.#journal.durablePosition;
@@ -37,7 +37,7 @@ export class BatchSender {
     const byPosition = new Map<number, Destination[]>();
     for (const destination of this.#destinations.values()) {
       const { isLive, inflightBytes, node } = destination;
-      // As long as it is not certain what it wants, nothing may be passed over.
+      // Skip no records while the destination's filters are out of date.
       if (!isLive || !isCurrent(node)) continue;
       if (destination.next >= unwanted.from && destination.next < unwanted.until) {
         destination.pass(Math.min(unwanted.until, end));
@@ -59,7 +59,7 @@ export class BatchSender {
     const end = this.#journal.durablePosition;
     const records = await this.#journal.read(start, limits.batchBytes);
     if (this.#signal.aborted) return;
-    // An acknowledgement, or another way, may have moved some of them meanwhile.
+    // An acknowledgement or a route change may have moved some destinations during the read.
     const present = group.filter(({ node, next, isLive }) => isLive && next === start && this.#options.isCurrent(node));
     if (present.length === 0) return;
     const limit = this.#meetingPoint(start);
@@ -68,21 +68,21 @@ export class BatchSender {
     for (const { position, payload } of records) {
       if (position >= limit) break;
       const found = messagesAt(port, position, payload);
-      // The other end writes a batch as one record.
+      // The receiver writes a batch as one record.
       if (messages.length > 0 && messages.length + found.length > BATCH_MESSAGES_MAX) break;
       this.#dropMissing(present, position - until);
       until = position + 1;
       messages.push(...found);
     }
     if (until === start) {
-      // Nothing is left of what stood there: lost to the bound, or to damage.
+      // The records were evicted or damaged.
       until = Math.min(end, limit);
       this.#dropMissing(present, until - start);
     }
     this.#sendBatch(present, start, until, messages);
   }
 
-  /** The next position at which other destinations stand: there the groups meet and are served as one. */
+  /** The nearest position of another group. Stopping there merges the two. */
   #meetingPoint(start: number): number {
     let nearest = Number.POSITIVE_INFINITY;
     for (const { isLive, next } of this.#destinations.values()) {

@@ -4,7 +4,7 @@ export interface DestinationOptions {
   node: string;
   cursor: LogCursor;
   nowMs: number;
-  /** Told when `acked` has grown. */
+  /** Called when `acked` advances. */
   onAdvanced: (node: string) => void;
 }
 
@@ -14,39 +14,39 @@ interface Flight {
 }
 
 /**
- * Where this broker's stream to one other broker stands. Every position is the end of what lies below it.
+ * The state of the stream to one broker. Positions are exclusive ends.
  *
- *   acked <= next            what needs no second look: taken there, or of no interest there
- *   confirmed <= sentUntil   what the destination has said that it has; and what it will have once all in flight is taken
+ *   acked <= next            finished: accepted by the destination, or not wanted by it
+ *   confirmed <= sentUntil   acknowledged by the destination; the same plus the frames in flight
  *
- * What lies between confirmed and acked was of no interest: a frame that continues from `confirmed` skips it.
+ * Records between `confirmed` and `acked` were not wanted, so a frame that continues from `confirmed` skips them.
  */
 export class Destination {
   readonly node: string;
   readonly #cursor: LogCursor;
   readonly #onAdvanced: (node: string) => void;
-  /** Whether it has said how far it came; before that nothing is sent. */
+  /** Nothing is sent until the destination has reported its position. */
   isLive = false;
   #acked: number;
   #confirmed = 0;
   next: number;
   sentUntil = 0;
-  /** The greatest position that anything ever sent to it by this process completes. */
+  /** The highest position that this process has sent. */
   furthest = 0;
   #flights: Flight[] = [];
   inflightBytes = 0;
-  /** Monotonic ms of the last acknowledgement, or of the first frame after all was acknowledged. */
+  /** Monotonic time of the last acknowledgement, or of the first send after an idle period. */
   progressMs = 0;
   askedMs = Number.NEGATIVE_INFINITY;
-  /** What was sent when it was asked how far it came, and has not answered. */
+  /** `sentUntil` at the time of the unanswered position query. */
   #askedAt: number | undefined;
   rewoundMs = Number.NEGATIVE_INFINITY;
-  /** Times that it was sent the same again since it has last taken something. */
+  /** Consecutive rewinds without progress. */
   rewindsInVain = 0;
-  /** The brokers on the way there, joined; another text is another way. */
+  /** The route as one string, to detect changes. Empty while unreachable. */
   path = '';
 
-  /** Which life of its data folder it is in, and since when it cannot be reached, monotonic ms. */
+  /** The destination's incarnation, and the monotonic time when it became unreachable. */
   incarnation: string | undefined;
   awaySinceMs: number;
 
@@ -67,7 +67,7 @@ export class Destination {
     return this.#flights.length > 0;
   }
 
-  /** It has said that it has everything below a position; the stream begins there, or where the journal begins. */
+  /** Starts the stream at the destination's reported position, or at the journal's start if that is later. */
   begin(acceptedUntil: number, firstPosition: number): void {
     this.isLive = true;
     this.rewindsInVain = 0;
@@ -77,7 +77,6 @@ export class Destination {
     this.rewind();
   }
 
-  /** Notes a frame that was sent: it completes everything below `until`. */
   sent(until: number, bytes: number, nowMs: number): void {
     if (this.#flights.length === 0) this.progressMs = nowMs;
     this.#flights.push({ until, bytes });
@@ -87,26 +86,26 @@ export class Destination {
     this.next = until;
   }
 
-  /** Nothing below the position is wanted there. */
+  /** Skips unwanted records below `until`. */
   pass(until: number): void {
     this.next = until;
     if (this.#flights.length === 0) this.#advance(until);
   }
 
-  /** It is asked how far it came. */
+  /** Records a position query. */
   asked(nowMs: number): void {
     this.askedMs = nowMs;
     this.#askedAt = this.sentUntil;
   }
 
-  /** An answer has come: whether what was sent before the question is missing. True when it was not asked. */
+  /** Whether the response shows that data sent before the query is missing. True if no query is pending. */
   isMissing(acceptedUntil: number): boolean {
     const askedAt = this.#askedAt;
     this.#askedAt = undefined;
     return askedAt === undefined || acceptedUntil < askedAt;
   }
 
-  /** It has taken everything below the position. False when that is not news. */
+  /** Returns false for a stale acknowledgement. */
   onAck(acceptedUntil: number, nowMs: number): boolean {
     if (acceptedUntil <= this.#confirmed) return false;
     this.#confirmed = acceptedUntil;
@@ -125,12 +124,12 @@ export class Destination {
     return true;
   }
 
-  /** It has said that it has less than it said before: it continues from there. */
+  /** Handles a reported position lower than an earlier one. */
   lower(acceptedUntil: number): void {
     this.#confirmed = Math.min(this.#confirmed, acceptedUntil);
   }
 
-  /** Goes back to what was acknowledged: what is in flight counts as lost. */
+  /** Treats the frames in flight as lost and returns to the acknowledged position. */
   rewind(): void {
     this.#flights = [];
     this.inflightBytes = 0;
@@ -138,7 +137,7 @@ export class Destination {
     this.sentUntil = this.#confirmed;
   }
 
-  /** Gives up everything below the position; returns how many positions that were. */
+  /** Drops the records below `until` and returns their number. */
   giveUp(until: number): number {
     const lost = Math.max(0, until - this.#acked);
     this.#advance(until);

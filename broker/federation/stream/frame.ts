@@ -1,10 +1,9 @@
 import type { DataFrame, DataMessage } from '../wire/index.ts';
 import type { OutflowOptions } from './outflow-options.ts';
 
-/** Destinations that one frame can name: the bits of a message's mask. */
+/** Per frame: the width of a message's destination mask. */
 export const DESTINATIONS_MAX = 32;
 
-/** What the frames of this broker's own streams have in common. */
 export function headerOf({
   port,
   limits,
@@ -12,10 +11,7 @@ export function headerOf({
   return { origin: port.brokerId, incarnation: port.incarnation, hopsLeft: limits.hopsMax, isVolatile: false };
 }
 
-/**
- * The part of a frame that goes to some of its destinations, given by their indexes: those messages that one of them wants.
- * It may be without messages and still says what is complete.
- */
+/** The frame reduced to some of its destinations and their messages. Even without messages, it advances their positions. */
 export function partOf(frame: DataFrame, indexes: readonly number[]): DataFrame {
   if (indexes.length === frame.destinations.length) return frame;
   const destinations = indexes.map((index) => frame.destinations[index] as DataFrame['destinations'][number]);
@@ -36,7 +32,7 @@ export function partOf(frame: DataFrame, indexes: readonly number[]): DataFrame 
   return { ...frame, destinations, messages };
 }
 
-/** The indexes of a frame's destinations, grouped by a key such as the next hop; those without one are left out. */
+/** Groups node indexes by a key such as the next hop, omitting nodes without a key. */
 export function groupBy(nodes: readonly string[], keyOf: (node: string) => string | undefined): Map<string, number[]> {
   const groups = new Map<string, number[]>();
   nodes.forEach((node, index) => {
@@ -49,7 +45,7 @@ export function groupBy(nodes: readonly string[], keyOf: (node: string) => strin
   return groups;
 }
 
-/** Whether a frame asks its destination how far it came: it stands in line with the others and completes nothing. */
+/** Whether the frame is a position query. It is queued in order with data frames and covers no records. */
 export function isAsk({ isVolatile, until }: DataFrame): boolean {
   return !isVolatile && until === 0;
 }

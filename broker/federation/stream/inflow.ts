@@ -6,30 +6,30 @@ import { isAsk } from './frame.ts';
 
 export interface InflowOptions {
   port: FederationPort;
-  /** Which life of its data folder a broker says it is in; undefined for one that was never heard of. */
+  /** The origin's advertised incarnation, if known. */
   incarnationOf: (origin: string) => string | undefined;
-  /** Tells an origin how far this broker came; `isRewind` asks it to go on from there. */
+  /** Reports this broker's position to an origin; `isRewind` requests a resend from there. */
   acknowledge: (origin: string, incarnation: string, acceptedUntil: number, isRewind: boolean) => void;
 }
 
-/** What was handed to the broker of one life of an origin. */
+/** The receive state for one incarnation of an origin. */
 interface Stream {
   incarnation: string;
-  /** Everything below was handed to the broker. */
+  /** Records below this position were passed to the broker. */
   taken: number;
-  /** Frames that were handed over and are not settled. */
+  /** Frames that the broker has not yet accepted or rejected. */
   pending: number;
-  /** The broker refused one: what was handed over behind it is refused as well, and all of it is asked for again. */
+  /** The broker rejected a frame and therefore all later ones, so they must be requested again. */
   isRefused: boolean;
-  /** Something did not continue what was taken, and was left out. */
+  /** A frame was discarded because of a gap before it. */
   hasMissed: boolean;
-  /** Where a rewind was asked for last; once is enough until something changes. */
+  /** The position of the last rewind request, to avoid repeating it. */
   rewoundAt: number;
 }
 
 /**
- * The streams of other brokers as they arrive. A frame is taken when it continues what was taken before, and only then:
- * so the order of each origin is kept whatever way its frames came, and what comes twice is known by its position.
+ * Receives other brokers' streams. A frame is accepted only if it continues the previous one, which preserves each origin's order
+ * across route changes and detects duplicates by position.
  */
 export class Inflow {
   readonly #options: InflowOptions;
@@ -40,7 +40,7 @@ export class Inflow {
     this.#options = options;
   }
 
-  /** Takes the part of a frame that is for this broker, its destination number `index`. Resolves when it is dealt with. */
+  /** `index` is this broker's place among the frame's destinations. Resolves when the frame is processed. */
   onFrame(frame: DataFrame, index: number, filters: LinkFilters, counters: LinkCounters): Promise<void> | undefined {
     const { port, incarnationOf } = this.#options;
     if (isAsk(frame)) {
@@ -55,20 +55,19 @@ export class Inflow {
       port.acceptVolatile(messages, frame.origin);
       return undefined;
     }
-    // Late on its way from an earlier life; taken, it would put that life's place in the place of the present one's.
+    // A late frame from an earlier incarnation would overwrite the current one's position.
     if (frame.incarnation !== incarnationOf(frame.origin)) return undefined;
     const taken = this.#take(frame, frame.destinations[index]?.from ?? 0, messages, counters);
-    // What all() resolves with would hold what the one before did, back to the first frame.
+    // Discard the result of all(), or it would retain every earlier result.
     if (taken !== undefined) this.#settling = Promise.all([this.#settling, taken]).then(() => {});
     return taken;
   }
 
-  /** Resolves when the broker has settled everything that it was handed. */
   async settled(): Promise<void> {
     await this.#settling;
   }
 
-  /** The question stands in line behind the frames that were sent before it, so the answer says what became of them. */
+  /** The query arrives behind the frames sent before it, so the response covers them. */
   #onAsk(origin: string, incarnation: string): void {
     const stream = this.#streams.get(origin);
     const isPending = stream?.incarnation === incarnation && stream.pending > 0;
@@ -107,7 +106,7 @@ export class Inflow {
     try {
       await port.accept(messages, { origin, incarnation, until });
     } catch {
-      // The broker has logged why.
+      // The broker has logged the cause.
       stream.isRefused = true;
     }
     stream.pending -= 1;

@@ -5,12 +5,11 @@ import type { FederationPort } from '../port.ts';
 import type { Routes } from '../topology/index.ts';
 import type { DataFrame } from '../wire/index.ts';
 
-/** The links as the streams use them. */
+/** The streams' interface to the links. */
 export interface Outlet {
-  /** Whether a neighbour's link takes data now. */
   hasRoom(neighbour: string): boolean;
   send(neighbour: string, frame: DataFrame): void;
-  /** Whether the filters of a neighbour's link let a topic out. */
+  /** Whether the link's filters allow the topic outbound. */
   lets(neighbour: string, topic: string): boolean;
 }
 
@@ -21,16 +20,15 @@ export interface OutflowOptions {
   outlet: Outlet;
   limits: LinkLimits;
   clock: Clock;
-  /** Whether what is known of a broker's filters is up to date; until then nothing is passed over for it. */
+  /** Whether a broker's filters are up to date. Until they are, no record is skipped for it. */
   isCurrent: (node: string) => boolean;
-  /** Which life of its data folder a broker is in. */
   incarnationOf: (node: string) => string | undefined;
   onSent: (neighbour: string, messages: number) => void;
   onResend: (node: string) => void;
-  /** A destination has more of this broker's stream than was ever in this journal: the folder went back in time. */
+  /** A destination is ahead of this journal: the data folder was rolled back. */
   onOlder: (node: string) => void;
   onDropped: (node: string, cause: DropCause, count: number) => void;
   onFailed: (error: unknown) => void;
-  /** A destination needs less than before to have everything; see hasReached(). */
+  /** A destination's position advanced; see hasReached(). */
   onAdvanced: (node: string) => void;
 }

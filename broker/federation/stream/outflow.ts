@@ -8,8 +8,8 @@ import type { OutflowOptions } from './outflow-options.ts';
 import { Pump } from './pump.ts';
 
 /**
- * An acknowledgement that asks for what is missing again is passed over for so long after it was followed; for twice as long each time
- * that nothing of it was taken, or a broker whose disk is full for a day would have its line filled with the same all day.
+ * After a rewind, further rewind requests are ignored for this long. The pause doubles while there is no progress, so that a peer
+ * with a full disk does not saturate the link with resends.
  */
 const REWIND_PAUSE_MS = 50;
 const REWIND_PAUSE_MS_MAX = 30_000;
@@ -17,12 +17,10 @@ const ASK_INTERVAL_MS = 500;
 const CURSOR_PREFIX = 'to-';
 
 /**
- * This broker's streams: what its clients gave to it and somebody elsewhere wants, from its journal, in order, to each other
- * broker. The journal is the only store; a destination's cursor follows what that broker has acknowledged, however many others
- * lie between. Destinations that stand at the same position are served by the same frames, one for each next hop.
+ * Streams locally published messages from the journal, in order, to each broker that wants them. A destination's cursor follows
+ * its end-to-end acknowledgements. Destinations at the same position share frames, one per next hop.
  *
- * Those that lag behind are a group of their own. The groups take turns, one batch each, so that what is sent again shares
- * the links with what is new.
+ * Lagging destinations form separate groups. Groups take turns, one batch each, so backlog and new traffic share the links.
  */
 export class Outflow {
   readonly #options: OutflowOptions;
@@ -34,12 +32,12 @@ export class Outflow {
   readonly #pump: Pump;
   readonly #sender: BatchSender;
   #running: Promise<void> | undefined;
-  /** Those for whom messages wait however long they are away. */
+  /** Configured peers, which are never forgotten however long they are down. */
   #awaited: ReadonlySet<string> = new Set();
   #hasUnknownPeers: boolean | undefined;
-  /** Where the journal ended when this process found it: nobody can have had more from those before. */
+  /** The journal's end at startup. No peer can have received more from earlier runs. */
   readonly #foundUntil: number;
-  /** Where the stream of a broker stood that was forgotten, and may come back: the furthest of all. */
+  /** The highest position sent to any forgotten destination, in case it returns. */
   #forgottenUntil = 0;
 
   constructor(options: OutflowOptions) {
@@ -53,7 +51,7 @@ export class Outflow {
     this.#sender = new BatchSender(options, this.#destinations, signal);
   }
 
-  /** Opens the cursors of the given brokers and of those that have one, so that what is published from now on waits for them, and begins. */
+  /** Opens cursors for `nodes` and for brokers that already have one, then starts sending. */
   async start(nodes: readonly string[]): Promise<void> {
     const names = this.#journal.cursorNames().filter((name) => name.startsWith(CURSOR_PREFIX));
     const known = names.map((name) => name.slice(CURSOR_PREFIX.length));
@@ -78,7 +76,7 @@ export class Outflow {
     await Promise.all([...this.#destinations.values()].map((destination) => destination.flush()));
   }
 
-  /** Routes have changed: whoever is reached by another way gets again what it has not acknowledged. */
+  /** Resends unacknowledged data to destinations whose route changed. */
   onRoutes(): void {
     const routes = this.#options.routes();
     for (const node of routes.reachable) if (!this.#destinations.has(node)) this.#tryToOpen(node);
@@ -86,18 +84,19 @@ export class Outflow {
     this.onInterest();
   }
 
-  /** What is known of the destinations' filters has changed. */
+  /** Call when the destinations' filters change. */
   onInterest(): void {
     this.#hasUnknownPeers = undefined;
     this.wake();
   }
 
-  /** A destination says how far it came; `isRewind` asks for what follows, again. */
+  /** A destination reports its position; `isRewind` requests a resend from there. */
   onAck(node: string, acceptedUntil: number, isRewind: boolean): void {
     const destination = this.#destinations.get(node);
     if (destination === undefined || destination.path === '') return;
     if (acceptedUntil > Math.max(this.#foundUntil, this.#forgottenUntil, destination.furthest)) {
-      // Believed, what comes at these positions would be passed over. What was found here is the same that it has had.
+      // The journal was rolled back: trusting this position would skip new records. The destination already has those found at
+      // startup.
       destination.giveUp(this.#foundUntil);
       this.#options.onOlder(node);
       return;
@@ -143,10 +142,7 @@ export class Outflow {
     }
   }
 
-  /**
-   * Whether it is uncertain what some destination will want when a message of now is sent to it: it is away, or its filters are not
-   * up to date, or its cursor is being opened.
-   */
+  /** True if some destination's filters are uncertain: it is down, they are out of date, or its cursor is still opening. */
   get hasUnknownPeers(): boolean {
     this.#hasUnknownPeers ??= this.#findUnknownPeers();
     return this.#hasUnknownPeers;
@@ -160,18 +156,17 @@ export class Outflow {
     return false;
   }
 
-  /** Every broker that has a cursor here. */
   destinations(): string[] {
     return [...this.#destinations.keys()];
   }
 
-  /** Messages on disk that a destination may want and has not acknowledged. */
+  /** Unacknowledged journal records that the destination may want. */
   backlogOf(node: string): number {
     const destination = this.#destinations.get(node);
     return destination === undefined ? 0 : Math.max(0, this.#journal.nextPosition - destination.acked);
   }
 
-  /** About what these messages take in the journal, and the age of the oldest, ms: at least, if it is from before the start. */
+  /** The backlog's approximate size and age. The age is a lower bound for records from before startup. */
   backlogSizeOf(node: string): { bytes: number; ageMs: number } {
     const { firstPosition, nextPosition, bytes } = this.#journal;
     const start = Math.max(this.#destinations.get(node)?.acked ?? nextPosition, firstPosition);
@@ -181,18 +176,16 @@ export class Outflow {
     return { bytes: Math.round(bytes * share), ageMs: Math.round(ageMs) };
   }
 
-  /** Whether every broker that can be reached has acknowledged everything below a position. */
   haveAllReached(position: number): boolean {
     return this.#options.routes().reachable.every((node) => this.hasReached(node, position));
   }
 
-  /** Whether a destination has acknowledged everything below a position. */
+  /** Whether `node` has acknowledged everything below `position`. */
   hasReached(node: string, position: number): boolean {
     const destination = this.#destinations.get(node);
     return destination?.isLive === true && destination.acked >= position;
   }
 
-  /** There may be something to send, or room for it. */
   wake(): void {
     this.#pump.wake();
   }
@@ -208,7 +201,7 @@ export class Outflow {
     return opening;
   }
 
-  /** It is tried again with the next tick. */
+  /** The next tick retries on failure. */
   #tryToOpen(node: string): void {
     this.#open(node).catch((error: unknown) => this.#options.onFailed(error));
   }
@@ -221,7 +214,7 @@ export class Outflow {
     this.#follow(destination);
   }
 
-  /** A broker that is not in the configuration has been away for too long: nothing waits for it any more. */
+  /** Discards the cursor and backlog of an unconfigured broker. */
   #forget(node: string): void {
     if (this.#awaited.has(node)) return;
     this.#forgottenUntil = Math.max(this.#forgottenUntil, this.#destinations.get(node)?.furthest ?? 0);
@@ -234,7 +227,7 @@ export class Outflow {
     const { routes, onResend, incarnationOf, clock } = this.#options;
     const path = routes().path(destination.node)?.join('/') ?? '';
     const incarnation = incarnationOf(destination.node);
-    // Another life may have less than the one before has said.
+    // A new incarnation may hold less than the previous one acknowledged.
     const isAnother = incarnation !== destination.incarnation;
     if (path === destination.path && !isAnother) return;
     destination.path = path;

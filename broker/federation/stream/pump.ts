@@ -8,10 +8,10 @@ export interface PumpOptions {
   onFailed: (error: unknown) => void;
 }
 
-/** How long nothing is sent after the journal could not be read. */
+/** Pause after a journal read error. */
 const RETRY_MS = 1_000;
 
-/** Keeps sending while there is something to send, and sleeps until the journal grows or somebody wakes it. */
+/** The send loop. When idle, it sleeps until the journal grows or wake() is called. */
 export class Pump {
   readonly #options: PumpOptions;
   #wake: (() => void) | undefined;
@@ -22,7 +22,7 @@ export class Pump {
     this.#options = options;
   }
 
-  /** Until the signal aborts. `send` says whether there was anything to send. */
+  /** Runs until the signal aborts. `send` returns false when idle. */
   async run(send: () => Promise<boolean>): Promise<void> {
     const { clock, signal, onFailed } = this.#options;
     while (!signal.aborted) {
@@ -31,21 +31,19 @@ export class Pump {
         if (!(await send())) await this.#pause();
       } catch (error) {
         if (signal.aborted) return;
-        // A disk that fails once may work again.
+        // The disk error may be transient.
         onFailed(error);
         await delay(clock, RETRY_MS, signal);
       }
     }
   }
 
-  /** There may be something to send, or room for it. */
   wake(): void {
     this.#isWoken = true;
     this.#wake?.();
     this.#wake = undefined;
   }
 
-  /** Until there is something new: an acknowledgement, room, a record. */
   async #pause(): Promise<void> {
     if (!this.#waitsForJournal) {
       this.#waitsForJournal = true;

@@ -15,7 +15,7 @@ export interface VolatileOutflowOptions {
   limits: LinkLimits;
   onSent: (neighbour: string, messages: number) => void;
   onDropped: (neighbour: string, count: number) => void;
-  /** No way leads to a broker that wants a message. */
+  /** There is no route to a broker that wants a message. */
   onUnreachable: (node: string) => void;
 }
 
@@ -30,7 +30,7 @@ interface Queue {
   bytes: number;
 }
 
-/** QoS 0 messages of this broker's clients on their way out: one bounded queue for each neighbour, in memory alone, sent at the end of the turn. */
+/** Sends local QoS 0 messages: one bounded in-memory queue per neighbour, flushed at the end of the event loop turn. */
 export class VolatileOutflow {
   readonly #options: VolatileOutflowOptions;
   readonly #queues = new Map<string, Queue>();
@@ -63,7 +63,6 @@ export class VolatileOutflow {
     for (const [hop, waiting] of byHop) for (const part of partsOf(waiting)) this.#queue(hop, part);
   }
 
-  /** Sends what waits for a neighbour, as far as there is room. */
   flush(hop: string): void {
     const { outlet, limits, onSent } = this.#options;
     for (let queue = this.#queues.get(hop); queue !== undefined; queue = this.#queues.get(hop)) {
@@ -79,7 +78,7 @@ export class VolatileOutflow {
         bytes += weightOf(waiting);
         batch.push(waiting);
       }
-      // Before it is sent: the link may then have room again, and ask for more within that call.
+      // Dequeue first, because send() may call flush() again.
       queue.waiting.splice(0, batch.length);
       queue.bytes -= bytes;
       if (queue.waiting.length === 0) this.#queues.delete(hop);
@@ -88,7 +87,7 @@ export class VolatileOutflow {
     }
   }
 
-  /** The link of a neighbour is down. */
+  /** Discards the queue of a link that went down. */
   drop(hop: string): void {
     const queue = this.#queues.get(hop);
     if (queue === undefined) return;
@@ -144,7 +143,7 @@ export class VolatileOutflow {
   }
 }
 
-/** One frame names so many destinations, so a message for more goes out in parts. */
+/** Splits a message that has more destinations than one frame allows. */
 function partsOf({ message, nodes, shares }: Waiting): Waiting[] {
   if (nodes.length + shares.length <= DESTINATIONS_MAX) return [{ message, nodes, shares }];
   const parts: Waiting[] = [];

@@ -10,25 +10,24 @@ import {
 } from './advertisement.ts';
 import { type Routes, shortestPaths } from './routes.ts';
 
-/** Brokers of one federation, the own one among them. At the bound unknown ones are refused and counted. */
+/** Includes this broker. At the limit, new brokers are refused and counted. */
 export const NODES_MAX = 1_024;
 
-/** What is to be done with an advertisement that came. */
+/** The actions to take for a received advertisement. */
 export interface Reception {
-  /** To be sent to every neighbour but the one that it came from. */
+  /** Send to every neighbour except the sender. */
   flood?: Advertisement;
-  /** To be sent back to the neighbour that it came from, which has something older. */
+  /** Send back to the sender, whose copy is older. */
   answer?: Advertisement;
-  /** Whether the links or the process of another broker are not what they were: routes may have changed. */
+  /** Another broker's links or process changed, so routes may have changed. */
   isNew: boolean;
 }
 
 /**
- * What all brokers say of their links, as the own broker has heard it (a link-state database, as in OSPF, RFC 2328).
+ * A link-state database, as in OSPF (RFC 2328).
  *
- * Of each broker the advertisement with the highest sequence counts. A broker that starts again begins at 1 and hears from
- * its neighbours what it said in an earlier life; it goes above that and floods again, so no clocks are compared and
- * nothing is kept on disk.
+ * Each broker's highest sequence wins. A restarted broker begins at 1, learns its old sequence from its neighbours and floods a
+ * higher one, so neither clocks nor disk are needed.
  */
 export class LinkStateDatabase {
   readonly #others = new Map<string, Advertisement>();
@@ -53,27 +52,27 @@ export class LinkStateDatabase {
     return this.#own;
   }
 
-  /** Advertisements of unknown brokers beyond NODES_MAX. */
+  /** Advertisements refused at NODES_MAX. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** Advertisements whose sequence was too far from what is known of their broker. */
+  /** Advertisements whose sequence jumped by more than SEQUENCE_JUMP_MAX. */
   get implausible(): number {
     return this.#implausible;
   }
 
   /**
-   * How often the own broker went above an advertisement in its name that it had not sent. About one for each start; a
-   * number that keeps growing means that two processes run under one name.
+   * How often this broker superseded an advertisement with its id that it did not send. About one per start is normal; steady
+   * growth means that two processes share the id.
    */
   get outbid(): number {
     return this.#outbid;
   }
 
   /**
-   * Changes what the own broker says of itself. The advertisement to flood; undefined when nothing is different. Throws
-   * INTERNAL beyond NEIGHBOURS_MAX: the links above the bound are the caller's to refuse.
+   * Returns the advertisement to flood, or undefined if nothing changed. Throws INTERNAL above NEIGHBOURS_MAX; the caller must
+   * refuse excess links.
    */
   advertise(change: AdvertisementChange): Advertisement | undefined {
     const neighbours = [...new Set(change.neighbours ?? this.#own.neighbours)].sort();
@@ -92,18 +91,18 @@ export class LinkStateDatabase {
     return isSame ? undefined : this.#setOwn(next, this.#own.sequence + 1);
   }
 
-  /** The own advertisement once more, with a higher sequence; to be flooded. */
+  /** This broker's advertisement with the next sequence, to be flooded. */
   refresh(): Advertisement {
     return this.#setOwn(this.#own, this.#own.sequence + 1);
   }
 
-  /** Takes an advertisement from a neighbour; it has passed the schema. */
+  /** The advertisement must already be validated. */
   receive(advertisement: Advertisement): Reception {
     const known = this.of(advertisement.node);
     if (known !== undefined && areFarApart(advertisement.sequence, known.sequence)) this.#implausible += 1;
     if (advertisement.node === this.#own.node) return this.#receiveOwn(advertisement);
     if (known === undefined) {
-      // The own broker counts as one.
+      // + 1 for this broker.
       if (this.#others.size + 1 >= NODES_MAX) {
         this.#refused += 1;
         return { isNew: false };
@@ -120,19 +119,18 @@ export class LinkStateDatabase {
     return { flood: advertisement, isNew };
   }
 
-  /** Everything, the own one first; for a new neighbour. */
+  /** This broker's advertisement comes first. */
   all(): Advertisement[] {
     return [this.#own, ...this.#others.values()];
   }
 
-  /** What a broker has said last, the own one included. */
   of(node: string): Advertisement | undefined {
     return node === this.#own.node ? this.#own : this.#others.get(node);
   }
 
   /**
-   * Forgets the brokers that no path has led to for longer than ageMsMax, and returns their names. To be called every now
-   * and then with monotonic time: a broker's age counts from the first call that finds it unreachable.
+   * Removes and returns the brokers unreachable for longer than `ageMsMax`. Call periodically with monotonic time: the age counts
+   * from the first call that finds a broker unreachable.
    */
   forget(nowMs: number, ageMsMax: number): string[] {
     const reachable = new Set(this.routes().reachable);
@@ -146,7 +144,7 @@ export class LinkStateDatabase {
       this.#unreachableSinceMs.set(node, sinceMs);
       if (nowMs - sinceMs > ageMsMax) forgotten.push(node);
     }
-    // What is unreachable is on no path, so the routes stay.
+    // Unreachable brokers are on no path, so the cached routes stay valid.
     for (const node of forgotten) {
       this.#others.delete(node);
       this.#unreachableSinceMs.delete(node);
@@ -154,7 +152,7 @@ export class LinkStateDatabase {
     return forgotten;
   }
 
-  /** The same object until a link changes. */
+  /** Cached until a link changes. */
   routes(): Routes {
     this.#routes ??= shortestPaths(this.#own.node, (node) => this.of(node));
     return this.#routes;

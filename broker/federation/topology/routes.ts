@@ -1,22 +1,19 @@
 import type { Advertisement } from './advertisement.ts';
 
-/** Where the other brokers are, seen from one broker. */
 export interface Routes {
-  /** The brokers that a path leads to, in the order of their names; without the own one. */
+  /** Sorted by name, excluding this broker. */
   readonly reachable: readonly string[];
-  /** The neighbour on the path to a broker; undefined when there is no path, and for the own broker. */
+  /** Undefined for an unreachable broker and for this one. */
   nextHop(node: string): string | undefined;
-  /** The hops to a broker, itself the last; undefined where nextHop is. */
+  /** The hops to `node`, ending with `node`. */
   path(node: string): readonly string[] | undefined;
 }
 
 /**
- * Shortest paths by hops, breadth first. An edge counts when both ends list each other; a leaf ends a path.
+ * Breadth-first shortest paths by hop count. An edge needs both ends to list each other, and a leaf ends a path.
  *
- * Each level is visited in the order of its paths and neighbours in the order of their names, so the first to find a
- * broker has the path that is smallest by name among the shortest. The rest of such a path is also the smallest from its
- * next hop on: brokers with equal databases, each of which asks only for its own next hop, send along one and the same
- * path, and each hop is nearer to the destination, so there is no loop.
+ * Ties go to the lexicographically smallest path. Its suffix is also the smallest from the next hop, so brokers with equal
+ * databases agree on the whole path, and routing is loop-free.
  */
 export function shortestPaths(own: string, advertisementOf: (node: string) => Advertisement | undefined): Routes {
   const previous = new Map<string, string>();

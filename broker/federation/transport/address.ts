@@ -3,14 +3,13 @@ import { z } from 'zod';
 const SCHEMES = ['lattice', 'lattices', 'ws', 'wss'] as const;
 const PORT_OF_SCHEME: Record<string, number> = { 'ws:': 80, 'wss:': 443 };
 
-/** Where a broker takes links, or another one does. */
 export interface LinkAddress {
   host: string;
-  /** 0 lets the system choose, where a broker listens. */
+  /** When listening, 0 picks a free port. */
   port: number;
   isTls: boolean;
   isWebSocket: boolean;
-  /** Of a WebSocket behind a proxy; `/` otherwise. */
+  /** `/` except for a WebSocket behind a proxy. */
   path: string;
 }
 
@@ -32,7 +31,7 @@ const hostAndPortSchema = z
   })
   .transform(({ host, port }): LinkAddress => ({ host, port, isTls: false, isWebSocket: false, path: '/' }));
 
-/** An address in a configuration: a text, or host and port for TCP. */
+/** A URL, or host and port for plain TCP. */
 export const linkAddressSchema = z.union([urlSchema, hostAndPortSchema]);
 
 function parse(text: string): LinkAddress | undefined {
@@ -52,7 +51,6 @@ function parse(text: string): LinkAddress | undefined {
   };
 }
 
-/** The address as a person would write it. */
 export function addressText({ host, port, isTls, isWebSocket, path }: LinkAddress): string {
   const scheme = `${isWebSocket ? 'ws' : 'lattice'}${isTls ? 's' : ''}`;
   return `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}${path === '/' ? '' : path}`;

@@ -4,30 +4,28 @@ import type { Clock } from '../../../core/time/index.ts';
 import { FRAME_BYTES_MAX, type Frame, FrameReader } from '../wire/index.ts';
 import { linkError } from './link-error.ts';
 
-/** How long the other end has to read why it was refused. */
+/** Time for the peer to read a refusal before the socket is destroyed. */
 const LINGER_MS = 1_000;
-/** Over WebSocket each write is a message, which the other end takes whole; so this bounds what it keeps for a stranger. */
+/** Each WebSocket write is one message that the receiver buffers whole, so this limits its memory use before authentication. */
 export const WRITE_BYTES_MAX = 64 * 1024;
 
 /**
- * A stream (TCP, TLS or WebSocket) that speaks frames. Calls onFrame for each, and onClose once, with what ended it:
- * LINK_DOWN, LINK_CERTIFICATE or LINK_PROTOCOL. What is sent in one tick is written together.
+ * Frames over TCP, TLS or WebSocket. Calls onClose once, with LINK_DOWN, LINK_CERTIFICATE or LINK_PROTOCOL. Writes in one tick
+ * are coalesced.
  */
 export class Connection {
   readonly #stream: Duplex;
   readonly #clock: Clock;
   readonly #reader = new FrameReader();
-  /** The other end's address, for the log. */
   readonly remoteAddress: string;
   /** The pin of the dialer's verified certificate, on an accepted connection. */
   readonly keyPin: string | undefined;
   #isOver = false;
   #isCorked = false;
   onFrame: (frame: Frame) => void = () => {};
-  /** Something has come, be it a part of a frame: on a slow line a large one takes long. */
+  /** Called on any received bytes, because a large frame takes long on a slow link. */
   onHeard: () => void = () => {};
   onClose: (error: LatticeError) => void = () => {};
-  /** Everything that was sent has left, after there was more than the stream likes to hold. */
   onDrain: () => void = () => {};
 
   constructor(stream: Duplex, clock: Clock, remoteAddress: string, keyPin?: string) {
@@ -44,12 +42,11 @@ export class Connection {
     stream.on('end', () => stream.destroy());
   }
 
-  /** Bytes that were sent and wait for the system to take them. */
   get writableBytes(): number {
     return this.#stream.writableLength;
   }
 
-  /** Allows frames of full size, once the other end is known. */
+  /** Allows full-size frames. Call after authentication. */
   trust(): void {
     this.#reader.frameBytesMax = FRAME_BYTES_MAX;
   }
@@ -69,7 +66,7 @@ export class Connection {
     }
   }
 
-  /** Sends a last frame if there is one, behind those that wait, and closes. Without one nothing that waits is sent. onClose is not called. */
+  /** With `lastFrame`, flushes pending frames and then sends it; otherwise discards them. Does not call onClose. */
   close(lastFrame?: Buffer): void {
     if (this.#isOver) return;
     if (lastFrame !== undefined) this.send(lastFrame);
@@ -78,7 +75,7 @@ export class Connection {
       this.#stream.destroy();
       return;
     }
-    // What still comes in is read and thrown away: unread, it would turn the close into a reset that overtakes the frame.
+    // Keep reading and discarding: unread input would turn the close into a TCP reset, which could lose the frame.
     const timer = this.#clock.setTimer(LINGER_MS, () => this.#stream.destroy());
     this.#stream.once('close', () => timer.cancel());
     this.#stream.end();

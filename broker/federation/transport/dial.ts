@@ -9,21 +9,20 @@ import { addressText, type LinkAddress } from './address.ts';
 import { Connection, WRITE_BYTES_MAX } from './connection.ts';
 import type { LinkTls } from './tls-files.ts';
 
-/** The WebSocket subprotocol of links. */
 export const LINK_SUBPROTOCOL = 'lattice-link';
 
 export interface DialOptions {
   clock: Clock;
   tls?: LinkTls | undefined;
-  /** Checked in place of the host name. */
+  /** Checked instead of the host name. */
   keyPin?: string | undefined;
 }
 
 /**
- * Connects to another broker. What is sent before it answers waits; when it does not answer, or its certificate is not of a
- * trusted authority or not for the address's host, onClose tells so. There is no timeout here: the handshake has one.
+ * Connects to another broker, buffering writes until connected. Connection and certificate failures go to onClose. The handshake
+ * supplies the timeout.
  *
- * Throws LINK_CERTIFICATE when a file of `tls` cannot be read or used.
+ * Throws LINK_CERTIFICATE if a TLS file is unreadable or invalid.
  */
 export function dial(address: LinkAddress, { clock, tls: files = {}, keyPin }: DialOptions): Connection {
   if (keyPin !== undefined && !address.isTls) throw new LatticeError('LINK_CERTIFICATE', 'A key pin requires TLS.');

@@ -22,24 +22,23 @@ import type { LinkTls } from './tls-files.ts';
 
 export interface ListenOptions {
   clock: Clock;
-  /** certFile and keyFile are needed for TLS; caFile makes every dialer show a certificate. */
+  /** TLS requires certFile and keyFile; caFile also requires client certificates. */
   tls?: LinkTls | undefined;
-  /** Sockets in their TLS or WebSocket handshake; one more takes the place of an older one, which is told to onRefused. See Strangers. */
+  /** Limit on sockets in a TLS or WebSocket handshake. A new one evicts an older one, which is reported to onRefused. */
   strangersMax?: number;
-  /** How long that handshake may take. */
   handshakeMsMax?: number;
-  /** Told of each socket that did not come to be a connection. */
+  /** Called for each socket that fails its handshake. */
   onRefused?: (error: LatticeError, remoteAddress: string) => void;
 }
 
 export interface LinkListener {
   readonly host: string;
   readonly port: number;
-  /** Accepts no more, and ends sockets in their handshake; connections that were handed over stay. Safe twice. */
+  /** Stops accepting and closes sockets still in their handshake. Established connections stay open. Idempotent. */
   close(): void;
 }
 
-/** Listens for other brokers. Rejects with PORT_TAKEN, or with LINK_CERTIFICATE when a file of `tls` is missing or no good. */
+/** Rejects with PORT_TAKEN, or with LINK_CERTIFICATE if a TLS file is missing or invalid. */
 export async function listen(
   address: LinkAddress,
   { clock, tls: files = {}, strangersMax = 64, handshakeMsMax = 5_000, onRefused = () => {} }: ListenOptions,
@@ -57,7 +56,7 @@ export async function listen(
   });
   server.on('tlsClientError', (error: Error, socket: tls.TLSSocket) => {
     onRefused(linkError(error), addressOf(socket));
-    // After its handshake's timeout Node leaves it open.
+    // Node leaves the socket open after a handshake timeout.
     socket.destroy();
   });
   server.listen(address.port, address.host);
@@ -98,7 +97,7 @@ function createServer(
 function upgrading(server: HttpServer, handOver: (stream: Duplex, socket: net.Socket) => void): HttpServer {
   const sockets = new WebSocketServer({ noServer: true, maxPayload: WRITE_BYTES_MAX, perMessageDeflate: false });
   server.on('upgrade', (request: IncomingMessage, socket, head) => {
-    // Until the WebSocket takes over, and after it has let go, nobody else listens.
+    // The socket has no other error listener before or after the WebSocket owns it.
     socket.on('error', () => {});
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',').map((each) => each.trim());
     if (!offered.includes(LINK_SUBPROTOCOL)) {
