@@ -37,7 +37,7 @@ export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 
   }
 }
 
-/** The caches of every part in a mesh's data folder that follows the brokers; none in any other folder. */
+/** The caches of the parts that follow the brokers. Empty unless meshDir is a mesh's data folder. */
 export function cachesOfMesh(meshDir: string): ReturnType<typeof readAccountCache>[] {
   if (!existsSync(join(meshDir, 'secrets.json'))) return [];
   const names = readdirSync(meshDir).filter((name) => FOLLOWER_FOLDER.test(name));
@@ -66,14 +66,13 @@ export class AccountCacheWriter {
     this.#last = this.#last.then(() => loadMirrored(this.#file, String, { log: this.#log })).catch(() => {});
   }
 
-  /** Call it after each change to the messages. */
+  /** Call after each change to the messages. */
   save(): void {
     if (this.#isQueued) return;
     this.#isQueued = true;
     this.#last = this.#last.then(() => this.#write());
   }
 
-  /** Resolves once no write is pending. */
   async idle(): Promise<void> {
     await this.#last;
   }

@@ -3,12 +3,11 @@ import { discoveryFilters, MESH_ROOT, meshTopic } from '../protocol/index.ts';
 import { type Clock, delay } from '../time/index.ts';
 import type { AccountEditor } from './editor.ts';
 
-/** Enters the details in the audit log, and then runs the action. */
+/** Records the details in the audit log, then runs the action. */
 export type Audit = <T>(details: Record<string, string>, action: () => Promise<T>) => Promise<T>;
 
 type Certificate = { fingerprint: string; expiresAt: string };
 
-/** How the caller, a command or a gateway, audits a change and gets a certificate. */
 export interface IssueOptions<C extends Certificate> {
   audit: Audit;
   /** Runs before anything is changed, so that its failure leaves the account as it was. */
@@ -20,7 +19,7 @@ function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, d
   return Math.max(nowS(clock), records.get(device)?.issue ?? 0, lockOuts.get(device) ?? 0) + 1;
 }
 
-/** Resolves with the issue number of its password, which no earlier removal or lock-out revokes. Throws USAGE, ACCOUNT_EXISTS. */
+/** Resolves with the new password's issue number, which no earlier removal or lock-out revokes. Throws USAGE, ACCOUNT_EXISTS. */
 export function addDevice<C extends Certificate>(
   editor: AccountEditor,
   device: string,
@@ -62,7 +61,7 @@ export async function removeDevice(editor: AccountEditor, device: string): Promi
   const retained = await editor.retained([`${MESH_ROOT}/${site}/${device}/#`, ...discoveryFilters(site, device)]);
   const topics = new Set(retained.flatMap((messages) => [...messages.keys()]));
   await Promise.all([...topics].map((topic) => editor.publish(topic, '', true)));
-  // At each broker, so that it queues behind the device's last readings on every path to a gateway.
+  // Published at each broker, so that it queues behind the device's last readings on every path to a gateway.
   await editor.publish(meshTopic(site, device, 'removed'), '{}', false);
   await untilIssue(editor.clock, issue);
 }
@@ -71,7 +70,7 @@ function nowS(clock: Clock): number {
   return Math.floor(clock.wallMs() / 1_000);
 }
 
-/** Issue numbers are Unix seconds, and `flash` and `lock-out` take theirs from the clock: it has to catch up first. */
+/** Waits for the clock to reach the issue number (Unix seconds), because `flash` and `lock-out` take theirs from the clock. */
 function untilIssue(clock: Clock, issue: number): Promise<void> {
   return delay(clock, Math.min(2_000, Math.max(0, issue * 1_000 - clock.wallMs())));
 }

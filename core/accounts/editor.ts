@@ -10,7 +10,7 @@ export abstract class AccountEditor {
   readonly site: string;
   readonly clock: Clock;
   directory = new AccountDirectory([]);
-  /** One for each broker that is online. */
+  /** One per online broker. */
   protected clients: MqttClient[] = [];
   /** Each rejects when its client's connection is lost. */
   protected disconnects: Promise<never>[] = [];

@@ -30,7 +30,7 @@ export interface FollowerOptions extends AccountScope {
 export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
   const { site, directory, dataDir, clock, log } = options;
   const own = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
-  // Another part's cache keeps revocations in force if this one's is gone.
+  // If this part's cache is missing, another part's keeps revocations in force.
   const others = own === 'missing' && dataDir !== undefined ? cachesOfMesh(dirname(resolve(dataDir))) : [];
   const cache = others.find((each) => typeof each !== 'string') ?? own;
   const messages: CachedMessages = typeof cache === 'string' ? new Map() : cache;
@@ -101,7 +101,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   };
 }
 
-/** Whether an applied message has given its account a record, or is a lock-out. */
+/** Whether an applied message produced an account record or is a lock-out. */
 function isIntact({ site, directory }: AccountScope, topic: string): boolean {
   const prefix = accountTopic(site, '');
   if (!topic.startsWith(prefix)) return parseMeshTopic(topic)?.kind === 'access';

@@ -2,7 +2,7 @@ import type { MqttClient } from 'mqtt';
 import { escapeUsername } from '../auth/index.ts';
 import { readRetained } from './retained.ts';
 
-/* Once the site key has been rotated, brokers retain for each device the id of the key behind its last login. */
+/* After a site key rotation, brokers retain the id of the key that each device last logged in with. */
 
 export function keyUseFilter(site: string): string {
   return `lattice/v1/${site}/key-use/+`;

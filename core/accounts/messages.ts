@@ -16,8 +16,8 @@ export function accountFilters(site: string): string[] {
 }
 
 /**
- * Applies a message on one of those topics and ignores any other. Returns whether it is worth caching: it changed the directory,
- * or is the same record encrypted anew. Previous site keys open only what `isCached`, never what comes from the network.
+ * Applies an account or lock-out message and ignores others. Returns whether to cache it: it changed the directory, or is the
+ * same record re-encrypted. Previous site keys decrypt only cached messages, never those from the network.
  */
 export function applyAccountMessage(scope: AccountScope, topic: string, payload: Buffer, isCached = false): boolean {
   const { site, directory, log } = scope;

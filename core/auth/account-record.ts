@@ -28,7 +28,6 @@ export const recordSchema = z.looseObject({
   issuedSince: z.int().optional(),
   /** The issue number of the last password that a command printed. */
   issue: z.int().optional(),
-  /** The fingerprint of the device's client certificate. */
   certificate: z.string().optional(),
   acl: grantsSchema.optional(),
   /** Imported from Mosquitto. */
@@ -62,7 +61,7 @@ export function encodeAccount(siteKey: string, topic: string, record: AccountRec
   return Buffer.concat([signed, Buffer.from(signerOf(siteKey).sign(statementOf(topic, signed)), 'hex')]);
 }
 
-/** Throws unless encodeAccount made the payload for this topic, with the site key behind this account key. */
+/** Throws unless the payload was encoded for this topic with the site key that accountKey derives from. */
 export function decodeAccount(accountKey: string, topic: string, payload: Buffer): AccountRecord {
   if (payload[0] !== VERSION) throw new Error(`unknown account record version ${payload[0]}`);
   const [secret = '', publicKey = ''] = accountKey.split('.');
@@ -72,7 +71,7 @@ export function decodeAccount(accountKey: string, topic: string, payload: Buffer
   throw new Error('invalid signature');
 }
 
-/** The same for a record on a broker's disk, which may be of version 1: unsigned, and encrypted with the site key itself. */
+/** Decodes a record from a broker's disk, which may be version 1: unsigned, and encrypted with the site key itself. */
 export function decodeStoredAccount(siteKey: string, topic: string, payload: Buffer): AccountRecord {
   return payload[0] === 1 ? decrypt(siteKey, topic, payload) : decodeAccount(accountKeyOf(siteKey), topic, payload);
 }
@@ -93,7 +92,7 @@ function secretOf(siteKey: string): string {
   return createHmac('sha256', siteKey).update('lattice/v1/account-secret').digest('base64url');
 }
 
-/** By site key, since importing an Ed25519 key costs more than all the rest of a record. */
+/** Cached by site key: importing an Ed25519 key is the slowest step in handling a record. */
 const signers = new Map<string, SigningKey>();
 
 function signerOf(siteKey: string): SigningKey {

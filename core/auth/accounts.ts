@@ -1,9 +1,9 @@
 import { z } from 'zod';
 
 /**
- * Who may do what. A `device` publishes and subscribes below its own name; a `gateway` serves shards and writes the store;
- * a `console` reads everything; an `operator` may do everything; a `reader` only reads; a `client` has only MQTT,
- * and only the topics granted to it; a `store` login reads and writes stores, and follows account changes.
+ * A `device` publishes and subscribes below its own name; a `gateway` serves shards and writes the store; a `console` reads
+ * everything; an `operator` may do everything; a `reader` only reads; a `client` has only MQTT, on the topics granted to it; a
+ * `store` login reads and writes stores, and follows account changes.
  */
 export const ROLES = ['operator', 'reader', 'device', 'gateway', 'console', 'client', 'store'] as const;
 export type Role = (typeof ROLES)[number];
@@ -11,13 +11,13 @@ export type Role = (typeof ROLES)[number];
 export interface Identity {
   username: string;
   role: Role;
-  /** Of a device whose password has one; see issued-passwords.ts. */
+  /** The issue number of a device's password, if any; see issued-passwords.ts. */
   issue?: number;
-  /** Of a device whose password follows from a site key that was replaced. */
+  /** Set if a device's password derives from a replaced site key. */
   previousKeyId?: string;
 }
 
-/** Whether the name is kept for the mesh's own processes and commands. */
+/** Whether the name is reserved for the mesh's own processes and commands. */
 export function isProcessName(name: string): boolean {
   return /^(console|store|lattice-admin|(broker|gateway|store)-\d+)$/.test(name);
 }

@@ -13,7 +13,6 @@ import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from '
 import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
 import { isInGrace, keyIdOf, type PreviousSiteKey } from './site-keys.ts';
 
-/** What a client gave, and the address that it comes from. */
 export interface Login {
   address: string;
   username: string;
@@ -24,9 +23,9 @@ export interface Login {
 
 export type LoginResult =
   | { outcome: 'known'; identity: Identity }
-  /** `isRetired`: a device's password of a previous site key whose grace period is over. */
+  /** `isRetired`: the device's password derives from a previous site key whose grace period is over. */
   | { outcome: 'wrong'; isRetired?: true }
-  /** The password was not looked at; the same login may be tried again after retryAfterS. */
+  /** The password was not checked; retry after retryAfterS. */
   | { outcome: 'throttled'; retryAfterS: number };
 
 /** The keys are read at each login, so they may be getters. */
@@ -40,15 +39,15 @@ const RESULTS_MAX = 10_000;
 const UNDER_WAY_PER_NETWORK_MAX = 8;
 const RETRY_MS_WHEN_FULL = 1_000;
 
-/** Every scrypt of the process goes through here: it runs on the same few threads of libuv that sync the disk. */
+/** Limits all scrypt calls in the process, because they share libuv's thread pool with disk syncs. */
 const scryptLine = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 16 });
 
 /**
- * Checks user names and passwords of people (scrypt) and of machines (derived from the site key).
+ * Checks the passwords of users (scrypt) and machines (derived from the site key).
  *
- * A machine's right password is always let in: it cannot be guessed, it is cheap to check, and a thousand devices come
- * back at once. Everything else is a try of a person's password. It is throttled by name and address and waits for its
- * turn to be computed; a name without an account costs the same, so that the time tells nothing about the names.
+ * A correct machine password is never throttled: it is unguessable and cheap to check, and whole fleets reconnect at once. Any
+ * other attempt counts as a user login: it is throttled by name and address, and queued for scrypt. An unknown name costs the
+ * same, so timing does not reveal which names exist.
  */
 export class Authenticator {
   readonly directory: AccountDirectory;
@@ -65,7 +64,7 @@ export class Authenticator {
   readonly #results = new Map<string, LoginResult>();
   /** The account entry against which a user's password was verified. */
   readonly #verifiedAgainst = new WeakMap<Identity, Account>();
-  /** Tries that are computed, by the same MAC: a page that opens ten connections at once costs one. */
+  /** Checks in flight, keyed by the same MAC, so ten parallel connections from one page cost one scrypt. */
   readonly #underWay = new Map<string, { network: string; result: Promise<LoginResult> }>();
 
   constructor(options: AuthenticatorOptions) {
@@ -76,7 +75,7 @@ export class Authenticator {
     this.#throttle = new LoginThrottle(options.clock);
   }
 
-  /** Whether a device may read releases by these; see release-passwords.ts. */
+  /** Checks a device's release password; see release-passwords.ts. */
   mayReadReleases({ username, password, socket }: Omit<Login, 'address'>): boolean {
     const isValid = (): boolean => !this.directory.isRevoked(username, releaseIssueOf(password));
     const { siteKey, previousSiteKeys = [] } = this.#keys;
@@ -89,7 +88,6 @@ export class Authenticator {
     return true;
   }
 
-  /** Whose credentials these are. */
   async login(login: Login): Promise<LoginResult> {
     if (!this.directory.isComplete && !this.#isProcess(login)) return throttled(RETRY_MS_WHEN_FULL);
     const result = await this.#verify(login);
@@ -101,14 +99,14 @@ export class Authenticator {
     return result;
   }
 
-  /** Whether it was proved with a previous site key whose grace period is over. */
+  /** Whether the login used a previous site key whose grace period is over. */
   isRetired({ previousKeyId }: Identity): boolean {
     if (previousKeyId === undefined) return false;
     const key = this.#keys.previousSiteKeys?.find(({ siteKey }) => keyIdOf(siteKey) === previousKeyId);
     return key === undefined || !isInGrace(key, this.#clock.wallMs());
   }
 
-  /** Whether the password that proved this identity is still valid. */
+  /** Whether the password that this identity logged in with is still valid. */
   isCurrent(identity: Identity): boolean {
     const { username, role, issue } = identity;
     if (this.isRetired(identity)) return false;
@@ -127,7 +125,7 @@ export class Authenticator {
     const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role]);
     const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
     const cached = this.#results.get(mac);
-    // A fleet may share one user's login. Only its right password skips the derivations, so the time says nothing about a name.
+    // A fleet may share one user's login. Only a correct password skips the derivations, so timing does not reveal names.
     const machine = cached?.outcome === 'known' ? undefined : this.#machine(username, password);
     if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
     const waitMs = this.#throttle.waitMs(address, username);
@@ -136,7 +134,7 @@ export class Authenticator {
   }
 
   #machine(username: string, password: string): Identity | undefined {
-    // No machine has a slash in its name, and what a password with an issue is derived from has: see issued-passwords.ts.
+    // Slashes are reserved for deriving issued passwords; see issued-passwords.ts.
     if (username.includes('/')) return undefined;
     const { siteKey, credentials } = this.#keys;
     if (siteKey === undefined) return credentials && verifiedMachine(credentials, username, password);
@@ -147,7 +145,7 @@ export class Authenticator {
     return role === undefined ? this.#deviceOfPreviousKey(username, password) : { username, role };
   }
 
-  /** A previous key proves devices only. */
+  /** A previous key authenticates only devices. */
   #deviceOfPreviousKey(username: string, password: string): Identity | undefined {
     for (const key of this.#keys.previousSiteKeys ?? []) {
       const issue = issueOf(key.siteKey, username, password);
@@ -191,8 +189,8 @@ export class Authenticator {
 }
 
 /**
- * Whoever has a previous key can make any password of it. One with a future issue number would escape revocation, and one
- * with the name of a gateway would share that gateway's sessions.
+ * The holder of a previous key can derive any password from it. Reject future issue numbers, which would escape revocation, and
+ * process names, which would share a gateway's sessions.
  */
 function couldIssue({ replacedMs }: PreviousSiteKey, device: string, issue = 0): boolean {
   return issue * 1_000 <= replacedMs && !isProcessName(device);

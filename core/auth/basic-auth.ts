@@ -1,4 +1,4 @@
-/** Takes the user name and password out of an HTTP Basic header (RFC 7617); undefined when there is none. */
+/** Parses an HTTP Basic header (RFC 7617). */
 export function parseBasicAuth(header: string | undefined): { username: string; password: string } | undefined {
   const match = /^Basic ([A-Za-z0-9+/=]+)$/i.exec(header ?? '');
   if (match === null) return undefined;

@@ -1,4 +1,4 @@
-/** Costly tasks, a few at once and the others in a line of bounded length. Whoever finds it full has to come again. */
+/** Runs a few tasks at once and queues a limited number of others. */
 export class BoundedSemaphore {
   readonly #atOnceMax: number;
   readonly #waitingMax: number;
@@ -10,7 +10,7 @@ export class BoundedSemaphore {
     this.#waitingMax = options.waitingMax;
   }
 
-  /** Runs the task when its turn comes; undefined, and nothing is run, when the line is full. */
+  /** Returns undefined without running the task if the queue is full. */
   enter<Result>(task: () => Promise<Result>): Promise<Result> | undefined {
     const isFull = this.#running >= this.#atOnceMax && this.#waiting.length >= this.#waitingMax;
     return isFull ? undefined : this.#run(task);
@@ -18,7 +18,7 @@ export class BoundedSemaphore {
 
   async #run<Result>(task: () => Promise<Result>): Promise<Result> {
     if (this.#running < this.#atOnceMax) this.#running += 1;
-    // Whoever ends hands his place to the next, so that nobody slips in between.
+    // A finishing task passes its slot directly to the next waiter, so a newcomer cannot take it.
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
       return await task();

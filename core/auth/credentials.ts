@@ -5,7 +5,7 @@ import type { Identity } from './accounts.ts';
 import { derivedPassword } from './passwords.ts';
 import { allSiteKeys, type PreviousSiteKey, previousSiteKeysSchema, type SiteKeyRing } from './site-keys.ts';
 
-/** What a store or the console holds instead of the site key. No other password follows from it, and it signs nothing. */
+/** Held by a store or the console instead of the site key. It cannot derive other passwords or sign account records. */
 export const credentialsSchema = z.strictObject({
   username: z.string().min(1).describe("The process's own login."),
   password: z.string().min(1).describe('Its password.'),
@@ -71,13 +71,13 @@ export function storeCredentials(keys: SiteKeyRing, name: string, writers: reado
   };
 }
 
-/** The process's own login: that of its credentials, or else the one that the site key gives `role` and `name`. */
+/** The login in the process's credentials, or else the one derived from the site key for `role` and `name`. */
 export function ownLogin(keys: KeySource, role: VerifiedRole, name: string): { username: string; password: string } {
   const { username, password } = keys.credentials ?? loginOf(keys.siteKey as string, role, name);
   return { username, password };
 }
 
-/** The keys that open account records, the current one first. */
+/** The keys that decrypt account records, the current one first. */
 export function accountKeysOf({ siteKey, previousSiteKeys, credentials }: KeySource): string[] {
   return credentials?.accountKeys ?? allSiteKeys({ siteKey: siteKey as string, previousSiteKeys }).map(accountKeyOf);
 }

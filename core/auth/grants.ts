@@ -3,7 +3,7 @@ import { z } from 'zod';
 const FILTER_BYTES_MAX = 1_024;
 const GRANT_FILTERS_MAX = 1_000;
 
-/** Why a text cannot be an ACL's topic filter; undefined if it can. */
+/** Returns why the filter is invalid in an ACL, or undefined. */
 export function aclFilterFault(filter: string): string | undefined {
   if (filter === '' || Buffer.byteLength(filter) > FILTER_BYTES_MAX) return `must be 1 to ${FILTER_BYTES_MAX} bytes`;
   if (/\p{Cc}/u.test(filter)) return 'must not contain control characters';
@@ -26,7 +26,6 @@ export type Grants = z.infer<typeof grantsSchema>;
 
 export const NO_GRANTS: Grants = { publish: [], subscribe: [], deny: [] };
 
-/** The union of several ACLs. */
 export function mergeGrants(...all: Partial<Record<keyof Grants, readonly string[] | undefined>>[]): Grants {
   const union = (key: keyof Grants): string[] => [...new Set(all.flatMap((grants) => grants[key] ?? []))];
   return { publish: union('publish'), subscribe: union('subscribe'), deny: union('deny') };

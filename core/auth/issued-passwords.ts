@@ -1,9 +1,8 @@
 import { derivedPassword, equalSecrets } from './passwords.ts';
 
 /*
- * A password that is written to a device's card carries the number of its issue, the second in which it was made. So a card that was lost can
- * be locked out by a single number, "issued since", that the brokers keep for the device; and the plain derived password with it, which has
- * no number. Nothing else has to be stored.
+ * A password written to a device's card includes an issue number: its creation time in Unix seconds. Brokers revoke a lost card
+ * by storing one number per device, `issuedSince`, which also revokes the plain derived password.
  */
 const FORM = /^(\d{1,12})\.([\w-]{32})$/;
 
@@ -11,7 +10,7 @@ export function issuedPassword(siteKey: string, device: string, issue: number): 
   return `${issue}.${macOf(siteKey, device, issue)}`;
 }
 
-/** The issue of the device's password; undefined when it is another's, or none that was issued. */
+/** The password's issue number; undefined unless it is a valid issued password for this device. */
 export function issueOf(siteKey: string, device: string, password: string): number | undefined {
   const [, digits, mac] = FORM.exec(password) ?? [];
   if (digits === undefined || mac === undefined) return undefined;
@@ -19,12 +18,12 @@ export function issueOf(siteKey: string, device: string, password: string): numb
   return equalSecrets(mac, macOf(siteKey, device, issue)) ? issue : undefined;
 }
 
-/** Whether a device that came with a password of that issue, or with one that has none, is locked out. `issuedSince` undefined: nobody is. */
+/** `issue` is undefined for a plain derived password; `issuedSince` is undefined if there is no lock-out. */
 export function isLockedOut(issue: number | undefined, issuedSince: number | undefined): boolean {
   return issuedSince !== undefined && (issue === undefined || issue < issuedSince);
 }
 
-/** No account can have this name, as names in topics have no slash. */
+/** Cannot collide with an account's password, because account names have no slash. */
 function macOf(siteKey: string, device: string, issue: number): string {
   return derivedPassword(siteKey, 'device', `issue/${issue}/${device}`);
 }

@@ -2,9 +2,9 @@ import { hash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import type { Clock } from '../time/index.ts';
 
-/** Wrong tries of one name from one network in a window. */
+/** Failed attempts per name and network in one window. */
 const NAME_TRIES_MAX = 10;
-/** Wrong tries of all names together from one network in a window. */
+/** Failed attempts per network in one window. */
 const NETWORK_TRIES_MAX = 100;
 const WINDOW_MS = 30_000;
 const BUCKETS_MAX = 10_000;
@@ -15,10 +15,9 @@ interface Bucket {
 }
 
 /**
- * Counts wrong logins by network and name, so that one misconfigured device does not lock out the people behind the same
- * address; and by network alone with a wider bound, so that guessing names is no way around the first. A name counts the
- * same whether it has an account or not: otherwise the throttle would tell which names have one. The table is bounded;
- * the oldest entry goes.
+ * Counts failed logins per network and name, so that one misconfigured device does not lock out users at the same address, and
+ * per network with a higher limit, so that varying the name does not help. Unknown names count the same, or the throttle would
+ * reveal which names exist. A full table evicts its oldest entry.
  */
 export class LoginThrottle {
   readonly #clock: Clock;
@@ -28,15 +27,15 @@ export class LoginThrottle {
     this.#clock = clock;
   }
 
-  /** How long this address must wait before it tries this name again, ms; 0 when it may try now. */
+  /** 0 if the address may try this name now. */
   waitMs(address: string, username: string): number {
     const network = networkOf(address);
     return Math.max(this.#waitMs(nameKey(network, username), NAME_TRIES_MAX), this.#waitMs(network, NETWORK_TRIES_MAX));
   }
 
   /**
-   * Counts a try before its outcome is known, so that a hundred at once are not all let through; returns what takes the
-   * count back once the password turns out to be right.
+   * Counts an attempt before its outcome is known, so that parallel attempts cannot exceed the limit. Returns a function that
+   * undoes the count after a successful login.
    */
   tried(address: string, username: string): () => void {
     const network = networkOf(address);
@@ -71,7 +70,7 @@ export class LoginThrottle {
   }
 }
 
-/** Names come from strangers and may have 64 KiB, so the table holds their digests. */
+/** Hashed, because unauthenticated clients can send names of up to 64 KiB. */
 function nameKey(network: string, username: string): string {
   return `${network} ${hash('sha256', username, 'base64')}`;
 }
@@ -79,7 +78,7 @@ function nameKey(network: string, username: string): string {
 const IPV6_GROUPS = 8;
 const IPV6_NETWORK_GROUPS = 4;
 
-/** What one stranger has at his disposal: one IPv4 address, or the 2^64 addresses of an IPv6 network (RFC 6177). */
+/** The addresses that one client controls: an IPv4 address, or an IPv6 /64 (RFC 6177). */
 export function networkOf(address: string): string {
   const mapped = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(address)?.[1];
   if (mapped !== undefined) return mapped;

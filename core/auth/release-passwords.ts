@@ -3,8 +3,8 @@ import { issuedPassword } from './issued-passwords.ts';
 import { derivedPassword, equalSecrets } from './passwords.ts';
 
 /*
- * What a device shows gateways to read releases: it follows from its password, and is good for nothing else. So the password itself never
- * travels over HTTP, which has no TLS here. The number of the issue stands in front, where the password has one.
+ * A device downloads releases with a password derived from its real one and valid for nothing else, because the download may use
+ * plain HTTP. It keeps the issue number prefix, if any.
  */
 const ISSUE = /^(\d{1,12})\./;
 

@@ -15,9 +15,9 @@ import { loadMirrored, readProtectedFile, removeIfThere, syncDirectory, writePro
 
 /** An Ed25519 key (RFC 8032). */
 export interface SigningKey {
-  /** The 32 bytes of the public key, in hexadecimal. */
+  /** 32 bytes, in hex. */
   publicKey: string;
-  /** The signature of the text's UTF-8 bytes, in hexadecimal. */
+  /** Signs the text's UTF-8 bytes; returns hex. */
   sign(text: string): string;
 }
 
@@ -26,9 +26,9 @@ export function createSigningKey(): SigningKey {
 }
 
 /**
- * The key in the file (PKCS #8, PEM), made there when there is none, readable by the owner alone. Rejects with
- * REFUSED_FOR_SAFETY when others can read the file, with CONFIG_UNREADABLE when it holds no Ed25519 key; it is never
- * replaced then, since what the old key has signed would have no author. Concurrent callers get the same key.
+ * Loads the key (PKCS #8 PEM), or creates it with mode 0600; concurrent callers get the same key. Rejects with REFUSED_FOR_SAFETY
+ * if others can read the file, and CONFIG_UNREADABLE if it holds no Ed25519 key. Such a file is never replaced, because existing
+ * signatures depend on it.
  */
 export async function loadOrCreateSigningKey(file: string, { isMirrored = true } = {}): Promise<SigningKey> {
   const load = async (): Promise<SigningKey | undefined> => {
@@ -36,7 +36,7 @@ export async function loadOrCreateSigningKey(file: string, { isMirrored = true }
       if (((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0) {
         throw new LatticeError('REFUSED_FOR_SAFETY', `${file} is readable by other users; set its mode to 0600.`);
       }
-      // Deleting the file is how a revoked key is replaced.
+      // Users replace a revoked key by deleting the file.
       return isMirrored
         ? await loadMirrored(file, parseKey, { isDeletable: true })
         : parseKey(await readProtectedFile(file));
@@ -52,7 +52,7 @@ export async function loadOrCreateSigningKey(file: string, { isMirrored = true }
   const draft = `${file}.${randomUUID()}`;
   await writeProtectedFile(draft, privateKey.export({ type: 'pkcs8', format: 'pem' }));
   try {
-    // Unlike a rename, a link fails if another process was first.
+    // Unlike rename, link fails if another process created the file first.
     await link(draft, file);
   } catch (error) {
     if (errnoOf(error) !== 'EEXIST') throw error;
@@ -70,7 +70,7 @@ function parseKey(pem: Buffer): SigningKey {
   return signingKey(key);
 }
 
-/** False also when the public key is none. */
+/** Also false for a malformed public key. */
 export function isSignedBy(publicKey: string, text: string, signature: string): boolean {
   try {
     const x = Buffer.from(publicKey, 'hex').toString('base64url');
@@ -81,10 +81,10 @@ export function isSignedBy(publicKey: string, text: string, signature: string): 
   }
 }
 
-/** What stands before the seed in a private key of Ed25519 as PKCS #8 (RFC 8410, section 7). */
+/** The bytes before the seed in a PKCS #8 Ed25519 private key (RFC 8410, section 7). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 
-/** The key of a seed of 32 bytes: the same seed gives the same key. */
+/** Derives a key from a 32-byte seed. */
 export function signingKeyOfSeed(seed: Buffer): SigningKey {
   return signingKey(createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' }));
 }

@@ -29,7 +29,6 @@ export function isInGrace({ graceUntilMs }: Pick<PreviousSiteKey, 'graceUntilMs'
   return graceUntilMs !== undefined && nowMs < graceUntilMs;
 }
 
-/** The current key, then the previous ones. */
 export function allSiteKeys({ siteKey, previousSiteKeys = [] }: SiteKeyRing): string[] {
   return [siteKey, ...previousSiteKeys.map((previous) => previous.siteKey)];
 }

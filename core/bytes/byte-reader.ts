@@ -3,8 +3,8 @@ import { isUtf8 } from 'node:buffer';
 const TWO_POW_28 = 2 ** 28;
 
 /**
- * Reads fields one after the other. Whatever does not fit, a field that overruns the bytes among it, throws the error that
- * `fault` makes of its description; nothing is allocated for a length that is claimed and not there.
+ * Reads binary fields in sequence. Invalid or truncated input throws `fault(description)`. A length prefix never causes an
+ * allocation beyond the input's size.
  */
 export class ByteReader {
   readonly #bytes: Buffer;
@@ -35,7 +35,7 @@ export class ByteReader {
     return value === 1;
   }
 
-  /** A whole number, LEB128, at most `max`, which is 2^53 - 1 when left out. */
+  /** Unsigned LEB128. */
   varint(max = Number.MAX_SAFE_INTEGER): number {
     const bytes = this.#bytes;
     let at = this.#at;
@@ -43,7 +43,7 @@ export class ByteReader {
     let byte = 0x80;
     for (let shift = 0; byte >= 0x80 && at < bytes.length && shift <= 49; shift += 7) {
       byte = bytes[at++] as number;
-      // Shifts work on 32 bits only; what is above is rare.
+      // Shifts are limited to 32 bits; larger values are rare.
       value = shift < 28 ? value | ((byte & 0x7f) << shift) : value + (byte & 0x7f) * 2 ** (shift - 28) * TWO_POW_28;
     }
     if (byte >= 0x80 || value > max) throw this.#fault('A number is truncated or out of range.');
@@ -76,18 +76,18 @@ export class ByteReader {
     this.#take(length);
   }
 
-  /** A view. */
+  /** Returns a view, not a copy. */
   bytes(length: number): Buffer {
     const start = this.#take(length);
     return this.#bytes.subarray(start, start + length);
   }
 
-  /** A view of bytes behind a varint of their number. */
+  /** A view of varint-length-prefixed bytes. */
   sized(bytesMax?: number): Buffer {
     return this.bytes(this.varint(bytesMax));
   }
 
-  /** Items behind a varint of their number. The list grows as they are read: a claimed number takes no memory. */
+  /** A list with a varint count. It grows as items are read, so a false count allocates nothing. */
   list<T>(readItem: (reader: this) => T): T[] {
     const count = this.varint();
     const items: T[] = [];
@@ -95,7 +95,7 @@ export class ByteReader {
     return items;
   }
 
-  /** One of the values, by its place in a byte. */
+  /** An enum, encoded as a one-byte index. */
   oneOf<T>(values: readonly T[]): T {
     const place = this.byte();
     const value = values[place];
@@ -103,7 +103,7 @@ export class ByteReader {
     return value;
   }
 
-  /** UTF-8 behind a varint of its bytes. */
+  /** UTF-8 with a varint length prefix. */
   text(bytesMax: number): string {
     const bytes = this.sized(bytesMax);
     if (!isUtf8(bytes)) throw this.#fault('A string is not valid UTF-8.');

@@ -1,15 +1,14 @@
-/** What is kept under some bytes. */
 export interface ByteEntry<Self> {
   /** The key. */
   readonly bytes: Uint8Array;
-  /** The next one with the same hash; set by the table. */
+  /** The next entry with the same hash; set by the table. */
   next: Self | undefined;
 }
 
-/** More keys than that with one hash come from somebody who looked for them. */
+/** Longer chains indicate a hash-flooding attack. */
 const CHAIN_MAX = 8;
 
-/** Entries by a run of bytes in a packet, which is then neither decoded nor copied to be looked up. Begun anew at the bound. */
+/** A hash table keyed by a byte range, so a lookup neither decodes nor copies the key. Cleared when full. */
 export class ByteTable<Entry extends ByteEntry<Entry>> {
   readonly #entries = new Map<number, Entry>();
   readonly #max: number;
@@ -19,14 +18,13 @@ export class ByteTable<Entry extends ByteEntry<Entry>> {
     this.#max = max;
   }
 
-  /** The entry of the bytes at [start, end). */
   find(bytes: Uint8Array, start: number, end: number): Entry | undefined {
     let entry = this.#entries.get(hashOf(bytes, start, end));
     while (entry !== undefined && !isKey(entry.bytes, bytes, start, end)) entry = entry.next;
     return entry;
   }
 
-  /** Adds an entry that is not there. False when there is no place for it. */
+  /** The key must be new. Returns false if its hash chain is full. */
   add(entry: Entry): boolean {
     if (this.#size >= this.#max) {
       this.#entries.clear();
@@ -44,10 +42,9 @@ export class ByteTable<Entry extends ByteEntry<Entry>> {
   }
 }
 
-/** Whether a key is the bytes at [start, end). */
 export function isKey(key: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
   if (key.length !== end - start) return false;
-  // From the end, where the topics of a mesh differ.
+  // Compare backwards, because mesh topics differ at the end.
   for (let at = key.length - 1; at >= 0; at--) if (key[at] !== bytes[start + at]) return false;
   return true;
 }

@@ -1,13 +1,12 @@
-/** Bytes that a varint takes at most. */
 const VARINT_BYTES_MAX = 8;
 const BYTES_MIN = 256;
-/** Whose length is one byte, as a varint. */
+/** Shorter lengths fit in a one-byte varint. */
 const SHORT_CHARS = 0x80;
 const IS_IN_NAME = new Uint8Array(SHORT_CHARS);
 for (const char of 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-')
   IS_IN_NAME[char.charCodeAt(0)] = 1;
 
-/** Writes fields one after the other into a buffer that grows and is used again. The counterpart of ByteReader. */
+/** Writes binary fields into a growing, reusable buffer. The counterpart of ByteReader. */
 export class ByteWriter {
   #buffer: Buffer;
   #at = 0;
@@ -20,7 +19,7 @@ export class ByteWriter {
     return this.#at;
   }
 
-  /** Begins anew, behind `at` bytes that the caller writes later. */
+  /** Restarts, leaving `at` bytes for the caller to fill in later. */
   reset(at = 0): void {
     this.#reserve(at - this.#at);
     this.#at = at;
@@ -31,14 +30,14 @@ export class ByteWriter {
     this.#buffer[this.#at++] = value;
   }
 
-  /** A whole number from 0 to 2^53 - 1. */
+  /** Unsigned LEB128, up to 2^53 - 1. */
   varint(value: number): void {
     this.#reserve(VARINT_BYTES_MAX);
     const buffer = this.#buffer;
     let at = this.#at;
     let rest = value;
     while (rest > 0x7f) {
-      // `&` takes the low 32 bits of whatever number; the division is exact below 2^53.
+      // `&` takes the low 32 bits of any number; the division is exact below 2^53.
       buffer[at++] = (rest & 0x7f) | 0x80;
       rest = rest < 0x80000000 ? rest >>> 7 : Math.floor(rest / 0x80);
     }
@@ -70,25 +69,25 @@ export class ByteWriter {
     this.#at += value.length;
   }
 
-  /** The bytes at [start, end), without making a view of them. */
+  /** Copies [start, end) without allocating a view. */
   range(source: Buffer, start: number, end: number): void {
     this.#reserve(end - start);
     this.#at += source.copy(this.#buffer, this.#at, start, end);
   }
 
-  /** Bytes behind a varint of their number. */
+  /** Bytes with a varint length prefix. */
   sized(value: Uint8Array): void {
     this.varint(value.length);
     this.bytes(value);
   }
 
-  /** Items behind a varint of their number. */
+  /** A list with a varint count. */
   list<T>(items: readonly T[], writeItem: (writer: this, item: T) => void): void {
     this.varint(items.length);
     for (const item of items) writeItem(this, item);
   }
 
-  /** A text whose characters are all ASCII. */
+  /** The value must be ASCII. */
   ascii(value: string): void {
     const { length } = value;
     this.#reserve(length);
@@ -98,7 +97,7 @@ export class ByteWriter {
     this.#at = start + length;
   }
 
-  /** A text of letters, digits, dots, dashes and underscores, at least one; false for any other, of which nothing is written. */
+  /** Writes a value matching /^[\w.-]+$/. Otherwise writes nothing and returns false. */
   name(value: string): boolean {
     const { length } = value;
     this.#reserve(length);
@@ -118,9 +117,9 @@ export class ByteWriter {
     this.#at += this.#buffer.write(value, this.#at);
   }
 
-  /** UTF-8 behind a varint of its bytes. Returns these bytes. */
+  /** UTF-8 with a varint length prefix. Returns the byte length. */
   text(value: string): number {
-    // Most are names: to ask for their length and to have them encoded takes longer than to look at them.
+    // Fast path: most values are short names, and a loop beats Buffer.byteLength plus write.
     if (value.length < SHORT_CHARS) {
       const start = this.#at;
       this.byte(value.length);
@@ -134,12 +133,11 @@ export class ByteWriter {
     return length;
   }
 
-  /** What was written so far: a view, good until the next write. */
+  /** A view, valid until the next write. */
   written(from = 0): Buffer {
     return this.#buffer.subarray(from, this.#at);
   }
 
-  /** What was written so far, in bytes of its own. */
   copy(): Buffer {
     const copied = Buffer.allocUnsafe(this.#at);
     this.#buffer.copy(copied, 0, 0, this.#at);

@@ -2,23 +2,23 @@ const LENGTH_BYTES = 4;
 const PARTIAL_BYTES_MIN = 256;
 
 /**
- * Cuts a byte stream into frames of `u32 length, content`, big-endian, the length without its own four bytes. Memory follows
- * the bytes that came, not the length that a header announces; a frame that lies whole in a chunk is a view of it.
+ * Splits a byte stream into frames: a big-endian u32 content length, then the content. Memory grows with the bytes received, not
+ * the announced length. A frame contained in one chunk is returned as a view.
  */
 export class FrameCutter {
-  /** Content bytes; may be changed between two frames. */
+  /** Maximum content length; may change between frames. */
   frameBytesMax: number;
   readonly #fault: (detail: string) => Error;
   #partial: Buffer = Buffer.alloc(0);
   #partialBytes = 0;
 
-  /** `fault` makes the error that is thrown for a length of 0 or more than frameBytesMax. */
+  /** `fault` creates the error for a length of 0 or above frameBytesMax. */
   constructor(frameBytesMax: number, fault: (detail: string) => Error) {
     this.frameBytesMax = frameBytesMax;
     this.#fault = fault;
   }
 
-  /** The contents of the frames that the chunk completes, one at a time, so that the limit may change between two. */
+  /** Yields the content of each completed frame lazily, so the limit may change between frames. */
   *feed(chunk: Buffer): Generator<Buffer> {
     let at = 0;
     while (this.#partialBytes > 0 && at < chunk.length) {

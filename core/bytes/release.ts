@@ -1,4 +1,4 @@
-/** Below this, Node may have cut the buffer out of its shared pool, and freeing it is not worth a call. */
+/** Smaller buffers may come from Node's shared pool, and are not worth freeing. */
 const BYTES_MIN = 32 * 1024;
 
 /**

@@ -15,20 +15,19 @@ import {
 } from '../mesh-time/index.ts';
 
 export interface FollowedClockOptions {
-  /** The machine's own. */
+  /** The system clock. */
   clock: Clock;
   random: Random;
   servers: readonly string[];
-  /** Sends a question, at once or not at all. */
+  /** Sends a request immediately or drops it; never queues. */
   ask: (server: string, question: TimeQuestion) => void;
   onNote?: ((note: FollowerNote) => void) | undefined;
   follower?: Partial<Omit<FollowerOptions, 'servers'>>;
 }
 
 /**
- * A clock whose wall time is the mesh's, once it is synchronised, and the machine's before; monotonic time and timers are the machine's
- * always. It jumps when it is first synchronised, and when mesh time does. Whoever carries questions and answers calls `answered`
- * and `malformed`.
+ * A clock whose wall time is mesh time once synchronised, and system time before. Monotonic time and timers are always the
+ * system's. It steps at the first synchronisation and when mesh time steps. The transport calls `answered` and `malformed`.
  */
 export class FollowedClock implements Clock {
   readonly #options: FollowedClockOptions;
@@ -45,13 +44,13 @@ export class FollowedClock implements Clock {
     );
   }
 
-  /** Begins to ask, with a burst; once more when there is a way to the servers that was not there before. */
+  /** Starts polling with a burst. Call again when the servers become reachable. */
   start(): void {
     this.#isRunning = true;
     this.#step({ type: 'reachable' });
   }
 
-  /** Asks no more, and goes on by what it knows. Safe twice. */
+  /** Stops polling; the clock keeps running on its last estimate. Idempotent. */
   stop(): void {
     this.#isRunning = false;
     this.#timer?.cancel();
@@ -61,7 +60,7 @@ export class FollowedClock implements Clock {
     return this.#options.clock.monotonicMs();
   }
 
-  /** Whole ms, as of the machine's clock; `now` has the fractions. */
+  /** Whole ms, like the system clock; `now` includes fractions. */
   wallMs(): number {
     const { clock } = this.#options;
     return this.#follower.isSynchronised ? Math.floor(this.#follower.at(clock.monotonicMs()).ms) : clock.wallMs();
@@ -71,17 +70,17 @@ export class FollowedClock implements Clock {
     return this.#options.clock.setTimer(delayMs, callback, precision);
   }
 
-  /** How far wallMs may be wrong; infinite before it is synchronised. */
+  /** The error bound of wallMs; infinite until synchronised. */
   uncertaintyMs(): number {
     return this.now().uncertaintyMs;
   }
 
-  /** Mesh time; of kind `none` before it is synchronised. */
+  /** Mesh time; its kind is `none` until synchronised. */
   now(): MeshTime & { kind: TimeKind } {
     return this.at(this.monotonicMs());
   }
 
-  /** The same at a moment that has just passed, as that at which a datagram came. */
+  /** Mesh time at a recent instant, such as a datagram's arrival. */
   at(monotonicMs: number): MeshTime & { kind: TimeKind } {
     return { ...this.#follower.at(monotonicMs), kind: this.#follower.kind };
   }
@@ -90,7 +89,6 @@ export class FollowedClock implements Clock {
     return this.#follower.isSynchronised;
   }
 
-  /** The clock that is steered, for its target and the quality of that. */
   get slewed(): SlewedClock {
     return this.#follower.clock;
   }
@@ -103,7 +101,7 @@ export class FollowedClock implements Clock {
     return this.#follower.serverId;
   }
 
-  /** An answer came in at receivedMs of monotonic time. */
+  /** receivedMs is monotonic time. */
   answered(answer: TimeAnswer, receivedMs: number): void {
     this.#step({ type: 'answer', answer, receivedMs });
   }
@@ -116,7 +114,7 @@ export class FollowedClock implements Clock {
     if (!this.#isRunning) return;
     const { ask, onNote } = this.#options;
     const nowMs = this.monotonicMs();
-    // Until now this clock has shown the machine's, which may have been set since the follower started from it.
+    // Until now this clock showed system time, which may have been set since the follower started.
     const movedMs = this.isSynchronised ? 0 : this.#options.clock.wallMs() - this.#follower.at(nowMs).ms;
     for (const effect of this.#follower.step(event, nowMs)) {
       if (effect.type === 'ask') ask(effect.server, effect.question);

@@ -10,7 +10,6 @@ const TEXTS = {
   heardAgain: ['info', 'a mesh time source is reachable again'],
 } as const satisfies Record<FollowerNote['kind'], [string, string]>;
 
-/** Writes what happened to a follower into a log. */
 export function logNote(log: { info: Say; warn: Say }, { kind, ...fields }: FollowerNote): void {
   const [level, text] = TEXTS[kind];
   log[level](fields, text);

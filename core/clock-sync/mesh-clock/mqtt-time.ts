@@ -2,11 +2,11 @@ import { decodeTimeAnswer, encodeTimeQuestion } from '../mesh-time/index.ts';
 import { FollowedClock, type FollowedClockOptions } from './followed-clock.ts';
 
 export interface MqttTimeOptions extends Omit<FollowedClockOptions, 'ask'> {
-  /** Publishes to the topic `time` of the device that `servers` names, at QoS 0. */
+  /** Publishes at QoS 0 to the `time` topic of the device named in `servers`. */
   publish: (server: string, payload: string) => void;
 }
 
-/** Follows the mesh's time through the brokers: what a device publishes to its topic `time` is answered on its topic `now`. */
+/** Follows mesh time over MQTT: requests go to the device's `time` topic, and responses arrive on its `now` topic. */
 export class MqttTime {
   readonly clock: FollowedClock;
 
@@ -17,7 +17,7 @@ export class MqttTime {
     });
   }
 
-  /** Takes what came in on the topic `now`, the moment that it comes. */
+  /** Call as soon as a message arrives on the `now` topic. */
   heard(payload: Uint8Array): void {
     const receivedMs = this.clock.monotonicMs();
     const answer = decodeTimeAnswer(payload);

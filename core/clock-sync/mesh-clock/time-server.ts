@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** Where the time is asked for over UDP. An address costs no look-up of a name, which would make each question slower. */
+/** A UDP time server. Prefer an IP address: a DNS lookup would delay each request. */
 export interface TimeServer {
   host: string;
   port: number;
@@ -21,7 +21,6 @@ function parseTimeServer(text: string): TimeServer | undefined {
   return number >= 1 && number <= 65_535 ? { host: (v6 ?? host) as string, port: number } : undefined;
 }
 
-/** As a person writes it; different for different servers. */
 export function formatTimeServer({ host, port }: TimeServer): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

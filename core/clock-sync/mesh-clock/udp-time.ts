@@ -7,14 +7,14 @@ import { formatTimeServer, type TimeServer } from './time-server.ts';
 
 export interface UdpTimeOptions extends Omit<FollowedClockOptions, 'ask' | 'servers'> {
   servers: readonly TimeServer[];
-  /** The account of whoever asks: a device's name, and the password that the site key gives it. */
+  /** The client's device name and derived password. */
   device: string;
   password: string | (() => string);
 }
 
 type Family = 'udp4' | 'udp6';
 
-/** Follows the mesh's time by authenticated datagrams to the gateways. What is lost or refused on the way shows as silence. */
+/** Follows mesh time by authenticated UDP requests to the gateways. Lost and rejected requests just get no response. */
 export class UdpTime {
   readonly clock: FollowedClock;
   readonly #options: UdpTimeOptions;
@@ -35,7 +35,7 @@ export class UdpTime {
     this.clock.start();
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   stop(): void {
     this.clock.stop();
     for (const socket of this.#sockets.values()) socket.close();
@@ -58,7 +58,7 @@ export class UdpTime {
     if (open !== undefined) return open;
     const socket = createSocket(family);
     socket.on('message', (bytes) => this.#heard(bytes));
-    // One that broke is closed; the next question opens another.
+    // Close a failed socket; the next request opens a new one.
     socket.on('error', () => {
       if (this.#sockets.get(family) !== socket) return;
       this.#sockets.delete(family);

@@ -6,27 +6,25 @@ import { DEVICE_WANDER_PPM_PER_S, type FollowerOptions } from './options.ts';
 import { type RoundOutcome, Rounds } from './rounds.ts';
 
 /*
- * Follows the mesh's time as a client of the gateways (Cristian 1989): it asks one of them in rounds, keeps for each direction the bounds of
- * the quickest messages (see LineTracker), and steers a clock of its own along the line that they allow. The clock is set once, when the first
- * round has been answered, and goes by its rate from then on; it is stepped again only when it is far off, because mesh time was
- * stepped or the machine slept.
+ * Follows mesh time as a client of the gateways (Cristian 1989). It polls one gateway in rounds, keeps the fastest samples in
+ * each direction (see LineTracker), and slews a local clock towards the line fitted to them. The clock is stepped after the first
+ * round, and later only when far off, because mesh time stepped or the machine slept.
  *
- * Answers are told apart by the id of their question, which only who was asked has seen: a second one, or one to a question that was never
- * asked, is counted and changes nothing. Whether an answer is a gateway's is settled before: by the rights of the broker over
- * MQTT, by an HMAC over UDP.
+ * Responses are matched by a random request id; duplicate and unsolicited ones are counted and ignored. The transport
+ * authenticates the gateway: by broker ACL over MQTT, by HMAC over UDP.
  */
 
 export type FollowerEvent =
   | { type: 'tick' }
-  /** There is a way to the servers that was not there before. */
+  /** The servers have become reachable. */
   | { type: 'reachable' }
-  /** receivedMs: when it came in, by the monotonic clock. */
+  /** receivedMs is monotonic time. */
   | { type: 'answer'; answer: TimeAnswer; receivedMs: number }
-  /** Something came in that is no answer, or whose sender could not be believed. */
+  /** An invalid or unauthenticated packet arrived. */
   | { type: 'malformed' };
 
 export type FollowerEffect =
-  /** To be sent at once: its t1 is now. */
+  /** Send immediately: t1 is the current time. */
   { type: 'ask'; server: string; question: TimeQuestion } | { type: 'note'; note: FollowerNote };
 
 export type FollowerNote =
@@ -38,14 +36,14 @@ export type FollowerNote =
 export interface FollowerCounts {
   asked: number;
   answered: number;
-  /** Answers to no question of ours, or to one of long ago. */
+  /** Responses to an unknown or expired request. */
   unasked: number;
-  /** Answers to a question that was answered before. */
+  /** Duplicate responses. */
   replayed: number;
   malformed: number;
-  /** Answers whose times cannot be. */
+  /** Responses with inconsistent timestamps. */
   impossible: number;
-  /** Answers of servers that have no mesh time themselves. */
+  /** Responses from servers that have no mesh time. */
   unready: number;
 }
 
@@ -62,7 +60,7 @@ export class TimeFollower {
   readonly #random: Random;
   readonly #tracker: LineTracker;
   readonly #rounds: Rounds;
-  /** By id, in the order of asking; at the bound the oldest is forgotten, and an answer to it counts as unasked. */
+  /** Requests by id, oldest first. At the limit the oldest is evicted, and a response to it counts as `unasked`. */
   readonly #questions = new Map<string, Asked>();
   readonly #counts = { asked: 0, answered: 0, unasked: 0, replayed: 0, malformed: 0, impossible: 0, unready: 0 };
   #last: TimeAnswer | undefined;
@@ -78,7 +76,7 @@ export class TimeFollower {
     this.#rounds = new Rounds(options, start.random, start.monotonicMs);
   }
 
-  /** When it wants its next tick. */
+  /** When the next tick is due. */
   get nextDueMs(): number {
     return this.#rounds.dueMs;
   }
@@ -91,7 +89,7 @@ export class TimeFollower {
     return this.clock.kind !== 'none';
   }
 
-  /** Who told the time last. */
+  /** The server that responded last. */
   get serverId(): string | undefined {
     return this.#last?.serverId;
   }
@@ -169,7 +167,7 @@ export class TimeFollower {
     this.#rounds.answered(true, receivedMs);
   }
 
-  /** Whether the answer is too far from the earlier ones for any delay to explain. */
+  /** Whether the response differs from earlier ones by more than network delay can explain. */
   #isAfterStep({ t1Ms, t2Ms, t3Ms, uncertaintyMs }: TimeAnswer, t4Ms: number): boolean {
     const known = this.#tracker.estimate(t4Ms);
     if (known === undefined || !(t3Ms >= t2Ms && t3Ms - t2Ms <= t4Ms - t1Ms)) return false;
