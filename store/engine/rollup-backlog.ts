@@ -3,33 +3,33 @@ import { bucketStart, inBuckets, type Span, union, without } from '../../core/ti
 import type { SiteTime } from './site-time.ts';
 
 const MINUTE_MS = ROLLUP_BUCKET_MS['1m'];
-/** Whole hours around every timestamp of 64 bits. */
+/** Whole hours that enclose every 64-bit timestamp. */
 export const ALL_TIME: Span = [-9_360_000_000_000, 9_360_000_000_000];
-/** Minutes that are collected before they become spans. */
+/** Changed minutes are buffered up to this many, then folded into spans. */
 const NOTED_MAX = 1_024;
 
-/** As the log and the catalogue hold it. */
+/** The form stored in the log and the catalogue. */
 export interface StoredBacklog {
   spans: Span[];
   time: SiteTime;
-  /** Readings before it may have expired, also under a retention that has ended. */
+  /** Earlier readings may have expired, possibly under a previous retention setting. */
   expiredBeforeMs?: number | undefined;
-  /** Readings from `fromMs` on may have a wrong timestamp, and stay for `leftMs` of trusted time so that they can be moved. */
+  /** Readings from `fromMs` on may have wrong timestamps. They are kept for `leftMs` of trusted time so that they can be corrected. */
   hold?: { fromMs: number; leftMs: number } | undefined;
 }
 
 /**
- * The minutes of a database whose rollups may not match its readings. It starts as all time, so a store from before it existed
- * rolls up whatever it holds. Nothing in it expires.
+ * The minutes of a database whose rollups may be stale. Their points do not expire. It starts as all time, so that data from
+ * older versions gets rolled up.
  */
 export class RollupBacklog {
   time: SiteTime = { disputedMs: 0 };
   hold: StoredBacklog['hold'];
   expiredBeforeMs = ALL_TIME[0];
-  /** Set while the store writes rollups itself, which add nothing to do. */
+  /** Set while the store writes rollups, so that those writes do not add to the backlog. */
   isWriting = false;
   #spans: Span[] = [ALL_TIME];
-  /** Being rolled up. */
+  /** Spans being rolled up. */
   #taken: Span[] = [];
   readonly #noted = new Set<number>();
   #lastNoted = Number.NaN;
@@ -41,13 +41,13 @@ export class RollupBacklog {
     return Math.min(...[this.#spans[0]?.[0], this.#taken[0]?.[0], this.hold?.fromMs].map((ms) => ms ?? ALL_TIME[1]));
   }
 
-  /** Points from then on are in the backlog already. */
+  /** Points from this time on are already in the backlog. */
   get watchedUntilMs(): number {
     const [fromMs, toMs] = this.#spans.at(-1) ?? [0, 0];
     return toMs >= ALL_TIME[1] ? fromMs : ALL_TIME[1];
   }
 
-  /** A point of that time was written. Called for each, so it costs little for those of one minute. */
+  /** Records a written point. This is a hot path, so repeats within a minute return early. */
   note(atMs: number): void {
     const startMs = bucketStart(atMs, MINUTE_MS);
     if (startMs === this.#lastNoted || this.isWriting) return;
@@ -59,7 +59,10 @@ export class RollupBacklog {
     this.#spans = union(this.#spans, inBuckets(spans, MINUTE_MS));
   }
 
-  /** Hands out what lies before a minute's start. It stays in the backlog until `finish`, and what is written meanwhile stays longer. */
+  /**
+   * Returns the spans before `untilMs`, a minute boundary. They stay in the backlog until `finish`; concurrent writes stay beyond
+   * that.
+   */
   take(untilMs: number): Span[] {
     this.#fold();
     this.#taken = without(this.#spans, [untilMs, Number.POSITIVE_INFINITY]);
@@ -82,7 +85,7 @@ export class RollupBacklog {
     };
   }
 
-  /** The snapshot as JSON, unless it is the one that was taken last. */
+  /** The snapshot as JSON; undefined if unchanged since the last call. */
   takeChanged(): string | undefined {
     const [before, now] = [this.#stored, JSON.stringify(this.snapshot())];
     this.#stored = now;

@@ -1,8 +1,8 @@
 import { bucketStart, inBuckets, minus, type Span, union } from '../../core/time/index.ts';
 
-/** Beyond it the shortest span is forgotten: its readings are read as they are. */
+/** Beyond this, the shortest span is dropped and queries read its raw readings. */
 const VERIFIED_MAX = 1_024;
-/** Buckets that are noted before they become spans. */
+/** Changed buckets are buffered up to this many, then folded into spans. */
 const NOTED_MAX = 4_096;
 
 export interface StoredRollups {
@@ -11,18 +11,18 @@ export interface StoredRollups {
 }
 
 /**
- * For which times the points of a level of rollups are what the readings come to. The store does not take anybody's word for it: it compares them itself
- * (rollups/), and notes from then on where either has changed.
+ * The time spans in which one rollup level matches the raw readings. The store verifies this itself (rollups/), and invalidates a
+ * span when either side changes.
  */
 export class RollupState {
   readonly bucketMs: number;
   #verified: Span[];
-  /** Written and not compared yet. */
+  /** Written but not yet verified. */
   #pending: Span[];
-  /** Whether something changed since it was stored. */
+  /** Whether there are unsaved changes. */
   #isChanged = false;
   #checking: Span | undefined;
-  /** What changed while it was compared. */
+  /** Spans that changed during the current check. */
   #meanwhile: Span[] = [];
   readonly #measured = new Set<number>();
   readonly #rolledUp = new Set<number>();
@@ -44,7 +44,7 @@ export class RollupState {
     return this.#pending;
   }
 
-  /** Readings that come from then on, ms, need not be told of. */
+  /** Readings from this time on need not be reported. */
   get watchedUntilMs(): number {
     return Math.max(
       this.#verified.at(-1)?.[1] ?? Number.NEGATIVE_INFINITY,
@@ -52,7 +52,7 @@ export class RollupState {
     );
   }
 
-  /** A reading of that time was written. Called for each, so it costs little for those of one bucket. */
+  /** Records a written reading. This is a hot path, so repeats within a bucket return early. */
   noteMeasured(atMs: number): void {
     const startMs = bucketStart(atMs, this.bucketMs);
     if (startMs === this.#lastMeasured) return;
@@ -60,12 +60,12 @@ export class RollupState {
     this.#note(this.#measured, startMs);
   }
 
-  /** The point of a bucket was written. */
+  /** Records a written rollup point. */
   noteRolledUp(atMs: number): void {
     this.#note(this.#rolledUp, bucketStart(atMs, this.bucketMs));
   }
 
-  /** Something was deleted or is kept for another time: what was compared has to be compared again. */
+  /** Moves a span from verified back to pending, after a deletion or a retention change. */
   doubt(span: Span): void {
     this.#fold();
     const buckets = inBuckets([span], this.bucketMs);
@@ -74,7 +74,7 @@ export class RollupState {
     this.#meanwhile = union(this.#meanwhile, buckets);
   }
 
-  /** Takes a span off what is pending. Until endCheck, whatever changes in it counts. */
+  /** Removes a span from `pending` and tracks changes to it until endCheck. */
   beginCheck(span: Span): void {
     this.#fold();
     this.#checking = span;
@@ -82,7 +82,7 @@ export class RollupState {
     this.#pending = minus(this.#pending, [span]);
   }
 
-  /** Tells of the times of the span whose points are right. */
+  /** Marks the matching spans as verified, except where they changed during the check. */
   endCheck(right: readonly Span[]): void {
     this.#fold();
     this.#checking = undefined;
@@ -90,13 +90,13 @@ export class RollupState {
     this.#change(union(this.#verified, found, Number.POSITIVE_INFINITY), this.#pending);
   }
 
-  /** Puts the span back, for when it could not be compared. */
+  /** Returns the span to `pending` after a failed check. */
   abandonCheck(): void {
     if (this.#checking !== undefined) this.#pending = union(this.#pending, [this.#checking]);
     this.#checking = undefined;
   }
 
-  /** What has to be stored, if something has changed since the last time. What is being compared is pending again after a crash. */
+  /** The state to persist, or undefined if unchanged. A span being checked is saved as pending. */
   takeChanged(): StoredRollups | undefined {
     this.#fold();
     if (!this.#isChanged) return undefined;

@@ -8,14 +8,14 @@ import type { RollupState } from './rollup-state.ts';
 const MS_PER_S = 1_000;
 const NS_PER_MS = 1_000_000;
 
-/** What is known of the rollups of a measurement, level by level; it is kept with the measurements of the same name that hold them. */
+/** A measurement's rollup state for each level, held by the same-named measurement of that level's policy. */
 export function rollupsOf({ name, policy }: MeasurementRecord): RollupState[] {
   return ROLLUP_LEVELS.flatMap((level) => policy.database.policies.get(level)?.measurements.get(name)?.rollup ?? []);
 }
 
 /**
- * Has a table report the rows that may change what is known: all rows of rollups, and readings of times for which there are some.
- * Readings mostly are of now, so that all it costs them is a comparison.
+ * Makes a table report rows that can invalidate rollups: every rollup row, and readings for times already rolled up. Current
+ * readings cost only a comparison.
  */
 export function watch(table: HeadTable, measurement: MeasurementRecord): void {
   const { rollup, name, policy } = measurement;
@@ -33,7 +33,7 @@ export function watch(table: HeadTable, measurement: MeasurementRecord): void {
   });
 }
 
-/** To be called when the backlog of a database has shrunk. */
+/** Call after a database's backlog has shrunk. */
 export function watchAll({ policies }: DatabaseRecord): void {
   for (const { measurements } of policies.values()) {
     const measurement = measurements.get(MEASUREMENTS.reading);

@@ -1,9 +1,9 @@
 /*
- * The time by which a site's database expires points. It comes from the site's leader, not from the store's own clock, and follows
- * a jump only after the jump has lasted. Until then it advances by running time alone, so whatever expires is truly that old.
+ * The time by which a site's database expires points. It comes from the site's leader, and follows a jump only once the jump has
+ * persisted. Until then it advances by uptime alone, so expired points really are that old.
  */
 const HOUR_MS = 3_600_000;
-/** A clock that was never set starts in 1970, and does not run for ten years. */
+/** An unset clock starts in 1970 and will not run for ten years. */
 export const UNSET_CLOCK_BEFORE_MS = Date.UTC(1980, 0);
 
 export interface SiteTime {
@@ -16,11 +16,11 @@ export interface SiteTime {
 export interface TimeReport {
   /** Undefined if the leader doubts its time. */
   reportedMs: number | undefined;
-  /** Running time since the last report. */
+  /** Uptime since the last report. */
   elapsedMs: number;
   /** The store's own estimate, against which the first report is checked. */
   ownMs: number;
-  /** After running for as long as readings are kept, all from before a jump are due, whichever clock is right. */
+  /** Caps the wait at the retention period: by then all readings from before a jump have expired, whichever clock is right. */
   waitMsMax: number;
 }
 
@@ -32,7 +32,7 @@ export function nextSiteTime(time: SiteTime, report: TimeReport): SiteTime & { i
   }
   const expectedMs = runningMs ?? (ownMs < UNSET_CLOCK_BEFORE_MS ? reportedMs : Math.min(ownMs, reportedMs));
   const jumpMs = reportedMs - expectedMs;
-  // Going back deletes nothing, so it waits only for a clock that is about to be corrected.
+  // A backward jump deletes nothing, so it waits only the minimum hour.
   const waitMs = Math.max(HOUR_MS, Math.min(jumpMs, waitMsMax));
   if (Math.abs(jumpMs) <= HOUR_MS || time.disputedMs >= waitMs) {
     return { nowMs: reportedMs, disputedMs: 0, isTrusted: true };

@@ -32,8 +32,8 @@ const ALL_NS = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n };
 type ExpiryTime = (policy: PolicyRecord) => bigint;
 
 /**
- * The store as a fold of its requests: the same ones in the same order lead to the same catalogue and points, whether they
- * come from a client or, after a crash, from the log.
+ * The store as a deterministic state machine: the same requests in the same order give the same catalogue and points, whether
+ * they come from clients or from log replay.
  */
 export class StoreState {
   readonly catalogue = new Catalogue();
@@ -41,7 +41,7 @@ export class StoreState {
   readonly fences = new Map<string, number>();
   readonly #admission: SeriesAdmission;
   readonly #limits: IngestLimits;
-  /** For what the store has had before. */
+  /** No limits, for data that the store already accepted once. */
   readonly #unbounded: Pick<IngestContext, 'limits' | 'admission'>;
 
   constructor(limits: IngestLimits & SeriesLimits & { cacheBytesMax: number }) {
@@ -54,7 +54,7 @@ export class StoreState {
     };
   }
 
-  /** Takes as much of a long body as can be done at once: see `taken`. */
+  /** May consume only part of a long body: see `taken`. */
   write(request: WriteRequest, nowMs: number, expiryNs: ExpiryTime): IngestResult {
     const fencedBy = request.fence && this.#admit(request.fence);
     if (fencedBy !== undefined) return nothingOf(request, fencedBy);
@@ -63,14 +63,14 @@ export class StoreState {
     return this.#ingest(request, nowMs, { ...bounds, expiryNs, isInTurns: true, requiresUtf8: true });
   }
 
-  /** Takes a request from the log: what stands there was acknowledged, whatever the limits are by now. */
+  /** Applies a logged request. It was acknowledged, so the current limits do not apply. */
   replay(request: WriteRequest, nowMs: number): void {
     if (request.fence !== undefined) this.#admit(request.fence);
     if (request.body.byteLength > 0) this.#makeHome(request);
     this.#ingest(request, nowMs, { ...this.#unbounded, expiryNs: undefined, isInTurns: false, requiresUtf8: false });
   }
 
-  /** Points are in the log only when there was a place for them; the record that made it may be damaged. */
+  /** Recreates the write's database and policy, in case the log record that created them is damaged. */
   #makeHome({ database, policy }: WriteRequest): void {
     this.change({ type: 'createDatabase', name: database });
     if (policy !== undefined) this.change({ type: 'createPolicy', database, name: policy });
@@ -85,7 +85,7 @@ export class StoreState {
   ): IngestResult {
     const database = this.catalogue.databases.get(request.database);
     const policy = database === undefined ? undefined : findPolicy(database, request.policy);
-    // Both were there when the request came in; dropped in between, they take the points with them.
+    // The database or policy was dropped after the request arrived, so its points are dropped too.
     if (policy === undefined) return nothingOf(request);
     return ingest(request.body, {
       catalogue: this.catalogue,
@@ -100,7 +100,7 @@ export class StoreState {
     });
   }
 
-  /** Makes a change; one that was made before, or whose object is gone, changes nothing. */
+  /** Idempotent: a repeated change, or one whose target is gone, has no effect. */
   change(change: Change): void {
     const { catalogue } = this;
     if (change.type === 'createDatabase') {
@@ -156,7 +156,7 @@ export class StoreState {
     if (rollupPolicies(database) !== policiesBefore) database.backlog.add([ALL_TIME]);
   }
 
-  /** Removes the rollups that hold points which are about to be deleted, and has what remains of their buckets rolled up again. */
+  /** Deletes the rollups that include the deleted points, and queues their buckets for recomputation. */
   #deleteRollups(database: DatabaseRecord, name: string, range: PointRange): void {
     if (name !== MEASUREMENTS.reading || !hasRollups(database)) return;
     const chain = [undefined, ...ROLLUP_LEVELS].map((policy) => findPolicy(database, policy)?.measurements.get(name));
@@ -170,12 +170,12 @@ export class StoreState {
       this.#deleteRange(home, rollups);
       database.backlog.add([rollups.recompute]);
     }
-    // The delete itself takes the whole of the buckets in which it ends.
+    // The delete removes the whole buckets in which it ends, so recompute those too.
     const endMs = Number(range.toNs / NS_PER_MS);
     database.backlog.add([[endMs - 1, endMs + 1]]);
   }
 
-  /** What is deleted, kept for another time, or written to another policy from now on may leave rollups and readings that do not fit any more. */
+  /** Marks rollups as unverified after a deletion, a retention change or a new default policy. */
   #doubtRollups(database: DatabaseRecord, change: Change): void {
     if (change.type === 'createDatabase' || change.type === 'dropExpired' || change.type === 'rolledUp') return;
     if (change.type === 'createPolicy' && change.isDefault !== true) return;
@@ -191,13 +191,13 @@ export class StoreState {
     }
   }
 
-  /** Closes the present batch, so that it can be sealed. */
+  /** Closes the active batch so that it can be sealed. */
   freeze(): void {
     const generation = this.catalogue.newId();
     this.points.freeze(generation, this.catalogue.takeChanges());
   }
 
-  /** Keeps the token; gives the greater one when that was seen before. */
+  /** Records the fencing token, or returns the highest one seen if this one is stale. */
   #admit({ scope, token }: FencingToken): number | undefined {
     const highest = this.fences.get(scope) ?? -1;
     if (token < highest) return highest;
@@ -230,7 +230,7 @@ export class StoreState {
     this.catalogue.removeMeasurement(measurement);
   }
 
-  /** Marks what is there now as deleted; what is written from here on has a later generation. */
+  /** Adds a tombstone for the existing points; later writes get a later generation and survive. */
   #deleteRange(measurement: MeasurementRecord, { keys, fromNs, toNs }: PointRange): void {
     const found = keys.flatMap((key) => measurement.seriesByKey.get(key) ?? []);
     if (found.length === 0) return;
@@ -272,7 +272,7 @@ export function findPolicy(database: DatabaseRecord, name: string | undefined): 
   return undefined;
 }
 
-/** Changes when readings or rollups go to another policy. */
+/** A key that changes when readings or rollups move to another policy. */
 function rollupPolicies(database: DatabaseRecord): string {
   return [undefined, ...ROLLUP_LEVELS].map((name) => findPolicy(database, name)?.id).join();
 }

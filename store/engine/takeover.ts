@@ -5,9 +5,8 @@ import { escapeName, quoteString } from '../../core/store-client/index.ts';
 import type { Engine, FieldType } from './types.ts';
 
 /*
- * The first versions kept a row per point in SQLite (points.db: a table per measurement, a column per field). A store that is
- * started on such a folder writes all of it anew and then removes the file; a start that is interrupted begins again, and
- * points that are written twice stay one.
+ * Migrates the first versions' SQLite store (points.db: a table per measurement, a column per field) by rewriting all points and
+ * then removing the file. An interrupted migration starts over, which is safe because writes are idempotent.
  */
 const BODY_BYTES = 1024 * 1024;
 
@@ -16,7 +15,7 @@ interface Named {
   name: string;
 }
 
-/** Takes over what an earlier version has left in the folder. Resolves with the number of points. Rejects with DATA_LOCKED. */
+/** Resolves with the number of points migrated. Rejects with DATA_LOCKED. */
 export async function takeOverRows(dataDir: string, engine: Engine): Promise<number> {
   const file = `${dataDir}/points.db`;
   if (!existsSync(file)) return 0;
@@ -47,7 +46,7 @@ export async function takeOverRows(dataDir: string, engine: Engine): Promise<num
   return points;
 }
 
-/** An earlier version that still runs holds SQLite's own lock on this file. */
+/** A running earlier version holds an SQLite lock on this file. */
 function assertUnused(dataDir: string): void {
   const db = new DatabaseSync(`${dataDir}/lock`);
   try {

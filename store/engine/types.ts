@@ -5,18 +5,18 @@ import type { Span } from '../../core/time/index.ts';
 import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
 
-/** What the query language and the HTTP side need of storage. */
+/** The storage interface used by the query language and the HTTP layer. */
 export type { FieldType, FieldValue };
 
 export interface Field {
-  /** Its place among the measurement's fields. */
+  /** Index among the measurement's fields. */
   readonly id: number;
   readonly name: string;
   readonly type: FieldType;
 }
 
 export interface Series {
-  /** Within its measurement. */
+  /** Unique within its measurement. */
   readonly id: number;
   /** Measurement and sorted tags, escaped as in line protocol. */
   readonly key: string;
@@ -27,33 +27,31 @@ export interface Series {
 export interface Measurement {
   readonly name: string;
   readonly fields: ReadonlyMap<string, Field>;
-  /** In order of their keys. */
+  /** Sorted by key. */
   series(): readonly Series[];
   find(key: string): Series | undefined;
   /**
-   * The newest value of a field, without reading anything when it is asked for again; only of points that are in this process. What is older than
-   * `fromNs` may be left out: a series without the field would be read to its beginning.
+   * A field's newest value, cached; only for local points. The search may stop at `fromNs`, to avoid scanning a whole series that
+   * lacks the field.
    */
   newest?(series: Series, field: Field, fromNs: bigint): NewestValue | undefined;
-  /** What is kept of it by the hour and by the minute, the longest buckets first. */
+  /** The hourly and minute rollups, longest buckets first. */
   rollups(): Rollup[];
   /**
-   * One page of a series in order of time (or from the newest, when descending): each row is the time stamp and then one
-   * value per field, null where the point has none. Rows without any of the fields are left out. An empty page is the end;
-   * the next page starts beyond the last stamp of this one.
+   * One page of a series in scan order. Each row is the timestamp and one value or null per field; rows with none of the fields
+   * are skipped. Start the next page after this page's last timestamp. An empty page is the end.
    */
   page(series: Series, fields: readonly Field[], range: ScanRange): ScanRow[];
   /**
-   * The same points as columns, which aggregates read some fifty times as fast: runs in order of time (the latest first, when
-   * descending; within a run time always ascends), read from disk as they are asked for. A stamp is in one run only. Take
-   * all of them before anything else may change the store, or ask again from where you were.
+   * The same points as columns, about 50 times faster for aggregates. Runs are read lazily, in scan order, and never overlap;
+   * time always ascends within a run. Consume them before the store can change, or restart from the last timestamp.
    */
   runs(series: Series, range: Omit<ScanRange, 'rowsMax'>): Iterable<Run>;
-  /** Only where points are in other stores: has those of these series here, so that page() and runs() within the range find them. */
+  /** Store groups only: fetches these series from other stores, so that page() and runs() find them within the range. */
   fetch?(series: readonly Series[], fields: readonly Field[], range: ScanRange): Promise<void>;
-  /** Sentences about the damage known so far in a range, of these series or of all. Reading may find more. */
+  /** Describes the known damage in a range, for these series or all. Reading may find more. */
   warnings?(range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): readonly string[];
-  /** Lets go of what was fetched of a series. */
+  /** Frees a series' fetched points. */
   release?(series: Series): void;
 }
 
@@ -62,24 +60,24 @@ export interface NewestValue {
   value: FieldValue;
 }
 
-/** A measurement rolled up; core/protocol/rollups.ts says what its points look like. */
+/** One rollup level of a measurement; see core/protocol/rollups.ts for its points. */
 export interface Rollup {
   readonly level: RollupLevel;
   readonly bucketMs: number;
   readonly measurement: Measurement;
-  /** Whole buckets, ms, whose points are what the readings come to, as long as both are kept. */
+  /** Spans of whole buckets (ms) in which the rollups match the readings and neither has expired. */
   verified(): Span[];
-  /** What was written and not compared with the readings yet. */
+  /** Spans written but not yet compared with the readings. */
   pending(): readonly Span[];
-  /** From now until endCheck or abandonCheck, whatever changes in the span counts. One at a time. */
+  /** Tracks changes in the span until endCheck or abandonCheck. One check at a time. */
   beginCheck(span: Span): void;
-  /** Tells of the buckets whose points are right. */
+  /** Reports the buckets that matched. */
   endCheck(right: readonly Span[]): void;
   abandonCheck(): void;
 }
 
 export interface ScanRange {
-  /** Both ends belong to the range. */
+  /** Both ends are inclusive. */
   fromNs: bigint;
   toNs: bigint;
   descending: boolean;
@@ -90,7 +88,7 @@ export type ScanRow = [timeNs: bigint, ...values: (FieldValue | null)[]];
 
 export interface RetentionPolicy {
   readonly name: string;
-  /** 0 keeps for ever. */
+  /** 0 keeps points forever. */
   readonly durationNs: bigint;
   readonly isDefault: boolean;
   measurement(name: string): Measurement | undefined;
@@ -112,29 +110,29 @@ export interface PolicyChange {
 
 export interface WriteRequest {
   database: string;
-  /** The database's default policy when left out. */
+  /** Default: the database's default policy. */
   policy?: string | undefined;
   /** Line protocol. */
   body: Uint8Array;
-  /** The same points as numbers, which spares parsing the body. */
+  /** The same points pre-parsed, which saves parsing the body. */
   rows?: BodyRows | undefined;
-  /** What one unit of a stamp is, in ns. */
+  /** Nanoseconds per timestamp unit. */
   stampUnitNs: bigint;
-  /** In whose name the points are written; nothing of them is stored when a later holder has written before. */
+  /** The writer's fencing token. Nothing is stored if a later token has been seen. */
   fence?: FencingToken | undefined;
-  /** What the store has had before, in another form: no limit keeps it out. */
+  /** Migrated or repaired data, which is exempt from limits. */
   isOld?: boolean;
 }
 
-/** What became of one write. Everything that is not named here is stored and synced. */
+/** Every point not reported here is stored and synced. */
 export interface WriteOutcome {
   stored: number;
-  /** Lines that could not be parsed, in InfluxDB's words. */
+  /** Parse errors, worded as in InfluxDB. */
   malformed: string[];
-  /** Points that were refused, and why the first of them was. */
+  /** Rejected points, and the reason for the first. */
   dropped: number;
   dropReason?: string;
-  /** The greater token that was seen before, because of which nothing was stored. */
+  /** The higher fencing token that blocked the write. */
   fencedBy?: number;
 }
 
@@ -144,32 +142,32 @@ export interface EngineStats {
   series: number;
   pointsWritten: number;
   pointsDropped: number;
-  /** Of those dropped, the ones of new series beyond a limit. */
+  /** Dropped points that belonged to new series over a limit. */
   pointsQuarantined: number;
-  /** Syncs of the log; writes that come together share one. */
+  /** Log syncs; concurrent writes share one. */
   commits: number;
-  /** Writes that were refused for an older token, since the start. */
+  /** Writes rejected for a stale fencing token since startup. */
   fenced: number;
-  /** Of the files on disk. */
+  /** Total size on disk. */
   bytes: number;
-  /** Of those, the files of packed points. */
+  /** The chunk files' share of `bytes`. */
   chunkBytes: number;
-  /** Points that are in memory and in the log only, with what they take. */
+  /** Memory used by unsealed points. */
   headBytes: number;
   cacheBytes: number;
-  /** Parts of the files or the log that could not be read, since the start. */
+  /** Unreadable chunks and log records since startup. */
   damaged: number;
 }
 
-/** Points that the store had and cannot read. */
+/** Stored points that can no longer be read. */
 export interface Loss {
-  /** The file and what is lost, as a sentence. */
+  /** A sentence that names the file and the lost data. */
   readonly text: string;
   /** Damaged chunks or log records. */
   readonly parts: number;
-  /** Where the points were; undefined when that is unknown. */
+  /** The affected ranges, if known. */
   readonly extents: readonly LostExtent[] | undefined;
-  /** Ends the loss, because it is healed or accepted. Rejects with DISK_FULL, DISK_FAILED. */
+  /** Clears the loss once it is healed or accepted. Rejects with DISK_FULL or DISK_FAILED. */
   settle(): Promise<void>;
 }
 
@@ -178,19 +176,19 @@ export interface LostExtent {
   policy: string;
   measurement: string;
   keys: readonly string[];
-  /** Both ends belong to it. */
+  /** Both ends are inclusive. */
   fromNs: bigint;
   toNs: bigint;
-  /** It has at least so many points once it is healed. */
+  /** The minimum number of points in the extent once it is healed. */
   rowsMin: number;
 }
 
 export interface StoreDamage {
-  /** What is known to be lost, and neither healed nor accepted. It is found again after a restart. */
+  /** Known losses that are neither healed nor accepted. They survive a restart. */
   losses(): Loss[];
   /** Verifies the next chunks, about `bytesMax` of them. Returns true at the end of a pass over all files. */
   scrub(bytesMax: number): boolean;
-  /** Rewrites the files whose faults have cost nothing, and resolves with their paths. */
+  /** Rewrites damaged files that lost no points, and resolves with their paths. */
   repair(): Promise<string[]>;
 }
 
@@ -203,7 +201,7 @@ export interface Maintenance {
 }
 
 /**
- * A change can be seen at once, and its promise resolves when it is durable. Promises reject with DISK_FULL, DISK_FAILED,
+ * A change is visible at once, and its promise resolves when it is durable. Promises reject with DISK_FULL, DISK_FAILED,
  * STORE_BUSY or LOG_CLOSED.
  */
 export interface Engine {
@@ -218,10 +216,7 @@ export interface Engine {
   dropPolicy(database: string, name: string): Promise<void>;
   dropMeasurement(database: string, name: string): Promise<void>;
   dropSeries(database: string, measurement: string, series: readonly Pick<Series, 'key'>[]): Promise<void>;
-  /**
-   * Deletes the points of the series between two stamps, both included, in every policy. A series that has none left goes
-   * too.
-   */
+  /** Deletes the series' points in an inclusive range, in every policy. Series left empty are dropped. */
   deleteRange(
     database: string,
     measurement: string,
@@ -230,15 +225,15 @@ export interface Engine {
     toNs: bigint,
   ): Promise<void>;
   write(request: WriteRequest): Promise<WriteOutcome>;
-  /** Removes files of which nothing is within retention; says how many points went. Points are hidden once they are too old. */
+  /** Removes expired files and returns the number of points removed. Queries hide expired points even before that. */
   expire(): Promise<number>;
-  /** Brings the rollups of this store's own readings up to date, and moves the time by which the database expires points. */
+  /** Updates the rollups of this store's own readings, and advances the database's expiry time. */
   rollUp(request: RollupRequest): Promise<RollupOutcome>;
-  /** Packs what is in memory and merges the files. */
+  /** Flushes the head and merges the files. */
   compact(): Promise<Maintenance>;
-  /** Reads every chunk, and says how many are damaged. */
+  /** Reads every chunk and counts the damaged ones. */
   check(): Promise<Maintenance>;
-  /** Copies the store as it is now into a new folder, which a store can be started on. Rejects when the folder is there. */
+  /** Copies the store into a new folder that a store can start from. Rejects if the folder exists. */
   backup(directory: string): Promise<Maintenance>;
   stats(): EngineStats;
   close(): Promise<void>;

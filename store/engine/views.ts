@@ -19,7 +19,6 @@ import { watch } from './rollup-watch.ts';
 import { findPolicy } from './state.ts';
 import type { Database, Field, Measurement, RetentionPolicy, Rollup, ScanRange, ScanRow, Series } from './types.ts';
 
-/** What readers see of the store at a time. */
 export interface ViewContext {
   points: Points;
   damage: Pick<Damage, 'warnings'>;
@@ -102,7 +101,7 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
     measurement: measurementView(home, context),
     verified() {
       const horizons = [source.policy, policy].map((one) => Number(context.nowNs(one) / NS_PER_MS) - keepMsOf(one));
-      // Where the horizon has moved back for the sake of the backlog, points may be gone already.
+      // The backlog can move the horizon back, to times whose points have already expired.
       const dueMs =
         (policy.database.backlog.time.nowMs ?? ALL_TIME[0]) - Math.min(keepMsOf(source.policy), keepMsOf(policy));
       const oldestMs = bucketStart(Math.max(dueMs, ...horizons), bucketMs) + 2 * bucketMs;
@@ -118,7 +117,7 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
   };
 }
 
-/** Points as rows, out of runs in the order that is asked for. */
+/** Converts runs, given in scan order, to one page of rows. */
 export function pageOf(runs: Iterable<Run>, fields: readonly Field[], { rowsMax, descending }: ScanRange): ScanRow[] {
   const rows: ScanRow[] = [];
   for (const run of runs) {

@@ -2,10 +2,10 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { RunningQueries } from '../influxql/index.ts';
 
-/** Runs a member's share of a query. `hold` counts its memory until it has ended, and throws QUERY_LIMIT. */
+/** Runs a member's share of a query. `hold` reserves memory until the work ends, and throws QUERY_LIMIT. */
 export type Budgeted = <T>(work: (hold: (bytes: number) => void) => Promise<T>) => Promise<T>;
 
-/** Within the budget of this store's own queries. */
+/** Shares the memory budget of this store's own queries. */
 export function budgeted(running: RunningQueries, clock: Pick<Clock, 'monotonicMs'>): Budgeted {
   return async (work) => {
     const query = running.start('(part of a query of the store group)', '', clock.monotonicMs());
@@ -14,7 +14,7 @@ export function budgeted(running: RunningQueries, clock: Pick<Clock, 'monotonicM
         try {
           running.hold(query, bytes);
         } catch (cause) {
-          // Never STORE_BUSY: the coordinator must not take this member for offline.
+          // Never STORE_BUSY, which the coordinator would treat as this member being offline.
           throw new LatticeError('QUERY_LIMIT', messageOf(cause), { cause });
         }
       });

@@ -6,27 +6,27 @@ import type { Clock } from '../../core/time/index.ts';
 import type { Schema } from './member.ts';
 import type { PartSources } from './shared-measurement.ts';
 
-/** How much a store is sure to have of its parts; the greater is asked first. */
+/** How complete a store's data is known to be; higher ranks are queried first. */
 export const COMPLETENESS = {
-  /** A new disk: what came before is with the others. */
+  /** A new disk: only the other stores have the earlier data. */
   new: 0,
-  /** It was complete before it was started; what came while it was away is on its way. */
+  /** Complete before the restart; writes missed while down are still to come. */
   restarted: 1,
-  /** Compared with the others since its start. */
+  /** Compared with the other stores since startup. */
   compared: 2,
 } as const;
 
 const MARK = 'complete';
-/** Gateways tell more often for as long as it is so. */
+/** A `behind` report expires after this long; gateways repeat it more often while it holds. */
 const BEHIND_MS = 15_000;
 
-/** Whether this store has been repaired since its start, and ever; and which stores of its group are behind, as gateways say. */
+/** Tracks whether this store has been repaired (since startup, or ever), and which group members the gateways report as behind. */
 export class Completeness {
   readonly #path: string;
   readonly #clock: Clock;
   readonly #startedMs: number;
   #rank: number;
-  /** Until when it holds, by name. */
+  /** Expiry time by member name. */
   readonly #behind = new Map<string, number>();
 
   constructor(dataDir: string, clock: Clock) {
@@ -44,7 +44,7 @@ export class Completeness {
     return this.#rank;
   }
 
-  /** Whoever repairs it has found that it has all that the others have. */
+  /** Records that repair found this store to have all of the others' data. */
   async note(): Promise<void> {
     await writeFileAtomic(this.#path, '');
     this.#rank = COMPLETENESS.compared;
@@ -60,12 +60,12 @@ export class Completeness {
   }
 }
 
-/** Stores that were started together differ by less. */
+/** Stores whose uptimes differ by less count as started together. */
 const TOGETHER_MS = 3_000;
 
 /**
- * Whom to ask about each part: its owners, the one first that is likely to have most, and then the others. Owners that are new, as when a store
- * that was alone gets company, have what came since; the rest is with whoever had it before, until they are repaired.
+ * Orders the members to query for each partition: its owners, most complete first, then the rest. If all owners are new, as when
+ * a single store becomes a group, older data is still on other members until repair, so all are queried.
  */
 export function sourcesByPart(
   placement: Placement,
@@ -75,7 +75,7 @@ export function sourcesByPart(
   const longestMs = Math.max(...[...schemas.values()].map(({ uptimeMs }) => uptimeMs));
   const rankOf = (member: number): number => schemas.get(member)?.completeness ?? COMPLETENESS.new;
   const scoreOf = (member: number): number => {
-    // It lacks the newest readings, which are asked for most; a new one lacks all others.
+    // A member that is behind lacks the newest, most queried readings, but still ranks above a new one.
     if (isBehind(member)) return Math.min(2 * rankOf(member), 2 * COMPLETENESS.restarted - 0.5);
     const isLate = (schemas.get(member)?.uptimeMs ?? 0) < longestMs - TOGETHER_MS;
     return 2 * rankOf(member) + Number(!isLate);
@@ -83,7 +83,7 @@ export function sourcesByPart(
   const isAnyOld = [...schemas.keys()].some((member) => rankOf(member) > COMPLETENESS.new);
   return placement.parts.map((part) => {
     const there = placement.preferenceOf(part).filter((member) => schemas.has(member));
-    // Among equals the order of preference stays.
+    // The sort is stable, so ties keep the preference order.
     const owners = there.filter((member) => placement.isOwner(member, part)).sort((a, b) => scoreOf(b) - scoreOf(a));
     const others = there.filter((member) => !placement.isOwner(member, part));
     const isUnited = isAnyOld && owners.every((member) => rankOf(member) === COMPLETENESS.new);

@@ -1,8 +1,8 @@
 const WORD_BYTES = 8;
 
 /*
- * How stores answer each other: u32 bytes of the header, the header as JSON, and then columns of doubles one behind the other, in the
- * machine's order (all that Node runs on are little-endian), each as long as the header's `lengths` say.
+ * The response format between stores: a u32 header length, a JSON header, then columns of doubles with the header's `lengths`.
+ * Doubles are in native byte order, assumed little-endian.
  */
 export function encodeFrame(header: object, columns: readonly Float64Array[]): Buffer {
   const lengths = columns.map(({ length }) => length);
@@ -19,7 +19,7 @@ export function encodeFrame(header: object, columns: readonly Float64Array[]): B
   return frame;
 }
 
-/** Throws when it is no frame. */
+/** Throws on an invalid frame. */
 export function decodeFrame(frame: Buffer): { header: unknown; columns: Float64Array[] } {
   const textEnd = 4 + frame.readUInt32LE(0);
   const header = JSON.parse(frame.toString('utf8', 4, textEnd)) as { lengths: number[] };
@@ -27,7 +27,7 @@ export function decodeFrame(frame: Buffer): { header: unknown; columns: Float64A
   const columns = header.lengths.map((length) => {
     const end = at + length * WORD_BYTES;
     if (end > frame.length) throw new RangeError('the frame is truncated');
-    // A copy, since doubles have to begin at a multiple of eight.
+    // Copied, since a Float64Array must be 8-byte aligned.
     const column = new Float64Array(new Uint8Array(frame.subarray(at, end)).buffer);
     at = end;
     return column;

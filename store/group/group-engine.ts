@@ -19,27 +19,24 @@ import {
 import type { GroupChange, MeasurementSchema, Place, PolicySchema, Schema } from './member.ts';
 import { type Reading, SharedMeasurement } from './shared-measurement.ts';
 
-/** What several stores are asked to do. */
+/** Operations that fan out to several stores. */
 export interface Spreading {
   change(change: GroupChange): Promise<void>;
   write(request: WriteRequest): Promise<WriteOutcome>;
 }
 
-/** Where members disagree about a field, the wider type counts. */
+/** If members disagree on a field's type, the wider type wins. */
 const WIDTH: Record<FieldType, number> = { float: 0, integer: 1, string: 2, boolean: 3 };
 
-/**
- * The data of a group as one store, for one statement: what the members have, united. What belongs to the process that was asked (its
- * files, its counters) is that store's own.
- */
+/** Presents a group's data as one store, for one statement. File operations and counters apply only to the local store. */
 export class GroupEngine implements Engine {
   readonly #own: Engine;
   readonly #spreading: Spreading;
   readonly #databases: ReadonlyMap<string, Database>;
-  /** Every measurement, with the version that each member's series have. */
+  /** Every measurement, with each member's series list version. */
   readonly measurements: { place: Place; shared: SharedMeasurement; versions: ReadonlyMap<number, string> }[] = [];
 
-  /** `schemas`: by the member's place in the group. */
+  /** `schemas` is keyed by member index. */
   constructor(own: Engine, schemas: ReadonlyMap<number, Schema>, reading: Reading, spreading: Spreading) {
     this.#own = own;
     this.#spreading = spreading;
@@ -168,13 +165,13 @@ function databaseOf(name: string, policies: readonly RetentionPolicy[]): Databas
     policy: (wanted) => policies.find((policy) => policy.name === wanted),
     get defaultPolicy() {
       const defaults = policies.filter(({ isDefault }) => isDefault);
-      // A store that is new may still have the one that it began with.
+      // A new store may still have its initial default policy.
       return defaults.find((policy) => policy.name !== DEFAULT_POLICY) ?? defaults[0];
     },
   };
 }
 
-/** What members have under each name, by the member. */
+/** Groups the members' children by name, then by member. */
 function grouped<T, C extends { name: string }>(
   members: ReadonlyMap<number, T>,
   childrenOf: (one: T) => readonly C[],

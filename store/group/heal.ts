@@ -16,9 +16,9 @@ import type { Member, Place, PolicySchema, Schema } from './member.ts';
 
 export interface Healing {
   members: readonly Member[];
-  /** This store's place among them. */
+  /** This store's index in `members`. */
   own: number;
-  /** Of the members that respond. */
+  /** Schemas of the reachable members. */
   schemas: ReadonlyMap<number, Schema>;
   placement: Placement;
   placedBy: string;
@@ -32,8 +32,8 @@ const PAGE_VALUES = 32_768;
 const ALL_TIME = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n };
 
 /**
- * Copies what the other stores have within a loss and this one lacks; where the extent is unknown, that compares everything. Resolves
- * with whether the loss is made up for: every shard has another owner that is complete and met no damage itself.
+ * Copies a loss's missing points from the other stores; if its extent is unknown, compares everything. Resolves true if the loss
+ * is healed: every shard has another owner that is complete and undamaged.
  */
 export async function heal(loss: Loss, healing: Healing): Promise<boolean> {
   const { members, own, schemas, placement, engine } = healing;
@@ -82,7 +82,7 @@ async function copyPolicy(
         const rows = pageOf(new HeldPoints(found, fields, range).runs(range), fields, range);
         const lacking = lackingOf(engine, place, key, fields, rows);
         if (lacking.length > 0) {
-          // The record that created them may be the one that was lost.
+          // The lost log record may be the one that created the database or policy.
           await engine.createDatabase(database);
           if (engine.database(database)?.policy(policy.name) === undefined)
             await engine.createPolicy(database, policy.name, policy);
@@ -97,13 +97,13 @@ async function copyPolicy(
   }
 }
 
-/** The rows that this store lacks or has with another value: a lost chunk may have overwritten an older one. */
+/** The rows that are missing or different here: a lost chunk may have overwritten older values. */
 function lackingOf(engine: Engine, place: Place, key: string, fields: readonly Field[], rows: ScanRow[]): ScanRow[] {
   const measurement = measurementAt(engine, place);
   const series = measurement?.find(key);
   const [first, last] = [rows[0], rows.at(-1)];
   if (measurement === undefined || series === undefined || first === undefined || last === undefined) return rows;
-  // No column has the place -1.
+  // Id -1 matches no column.
   const ownFields = fields.map((field) => measurement.fields.get(field.name) ?? { ...field, id: -1 });
   const range = { fromNs: first[0], toNs: last[0], descending: false, rowsMax: 2 * rows.length };
   const own = new Map(measurement.page(series, ownFields, range).map((row) => [row[0], row]));

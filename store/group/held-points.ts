@@ -12,18 +12,18 @@ import type { Piece, SeriesPoints } from './member.ts';
 
 type Range = Omit<ScanRange, 'rowsMax'>;
 
-/** Points of one series that were brought here, and for what they do. */
+/** The fetched points of one series, and the range that they cover. */
 export class HeldPoints {
   readonly bytes: number;
   readonly #runs: readonly Run[];
-  /** The column of each field, by its id. */
+  /** Column index by field id. */
   readonly #places: ReadonlyMap<number, number>;
-  /** Every point within is here. */
+  /** The range in which the points are complete. */
   readonly #fromNs: bigint;
   readonly #toNs: bigint;
   readonly #isCut: boolean;
 
-  /** `found`: what each store that was asked has of the range; where they disagree the last one counts. */
+  /** `found` has each queried store's points; on conflict the last store wins. */
   constructor(found: readonly SeriesPoints[], fields: readonly Field[], { fromNs, toNs, descending }: Range) {
     this.#places = new Map(fields.map(({ id }, place) => [id, place]));
     const pieces = found.flatMap((one) => one.pieces);
@@ -42,14 +42,14 @@ export class HeldPoints {
     this.#toNs = toNs;
   }
 
-  /** Whether a read of the range finds here all that it wants. */
+  /** Whether the held points satisfy this read. */
   serves(fields: readonly Field[], { fromNs, toNs, descending, rowsMax }: ScanRange): boolean {
     if (!fields.every(({ id }) => this.#places.has(id))) return false;
     if (fromNs >= this.#fromNs && toNs <= this.#toNs) return true;
     const begins = descending
       ? toNs <= this.#toNs && toNs >= this.#fromNs
       : fromNs >= this.#fromNs && fromNs <= this.#toNs;
-    // Rows were counted by these fields, and with fewer of them some would not count.
+    // The row limit was applied over these fields; with fewer fields, some rows would not count.
     if (!this.#isCut || !begins || fields.length !== this.#places.size) return false;
     return this.#rowsWithAny({ fromNs, toNs, descending }) >= rowsMax;
   }
@@ -87,7 +87,7 @@ export class HeldPoints {
   }
 }
 
-/** One run for each era, in order of time. */
+/** Merges the runs into one per era, in time order. */
 function united(runs: readonly Run[]): Run[] {
   const eras = [...Map.groupBy(runs, ({ era }) => era)].sort(([a], [b]) => a - b);
   return eras.map(([, some]) => mergeRuns(some));

@@ -2,7 +2,8 @@ import type { FieldType } from '../engine/index.ts';
 import { accumulatorsFor, type VectorResult, type VectorWindow } from '../influxql/index.ts';
 
 /**
- * What each store computes of a function whose points lie in several. The others, such as median and percentile, take the points themselves.
+ * The partial aggregates that each store computes for a function. Unlisted functions, such as median and percentile, need the raw
+ * points.
  */
 const PARTS: Readonly<Record<string, readonly string[]>> = {
   count: ['count'],
@@ -20,12 +21,12 @@ export function partsOf(name: string): readonly string[] | undefined {
   return Object.hasOwn(PARTS, name) ? PARTS[name] : undefined;
 }
 
-/** Puts the windows of several stores together. `answers`: by store, the windows of each part of the function. */
+/** Combines several stores' partial aggregates. `answers` is indexed by store, then by partial aggregate. */
 export function joinWindows(
   { name, type }: { name: string; type: FieldType },
   answers: readonly (readonly VectorWindow[][])[],
 ): VectorWindow[] {
-  // By window, for each store that has points in it, what the parts come to.
+  // Per window, the partial results of each store that has points in it.
   const found = new Map<number, VectorResult[][]>();
   for (const parts of answers) {
     const here = new Map<number, VectorResult[]>();
@@ -56,7 +57,7 @@ function join(name: string, type: FieldType, stores: readonly VectorResult[][]):
   }
 }
 
-/** Selectors go by the rules that hold among points, and so does the spread between the least and the greatest. */
+/** Applies a selector or spread to the partial results as if they were points. */
 function chosen(name: string, type: FieldType, results: readonly VectorResult[]): VectorResult {
   const accumulator = accumulatorsFor(name, type)();
   for (const { value, timeNs } of results) accumulator.add(value, timeNs ?? 0n, undefined, NOTHING_BESIDE);
@@ -67,7 +68,7 @@ function chosen(name: string, type: FieldType, results: readonly VectorResult[])
 
 const NOTHING_BESIDE = { besideOf: () => [] };
 
-/** Chan, Golub and LeVeque 1979. NaN for a single point. */
+/** Parallel variance (Chan, Golub and LeVeque 1979). NaN for a single point. */
 function joinedDeviation(stores: readonly VectorResult[][]): number {
   let [count, mean, squares] = [0, 0, 0];
   for (const results of stores) {

@@ -8,14 +8,13 @@ export interface Place {
   measurement: string;
 }
 
-/** What a store has, without its series and points. */
+/** A store's databases, policies and measurements, without series or points. */
 export interface Schema {
   databases: { name: string; policies: PolicySchema[] }[];
   /** See completeness.ts. */
   completeness: number;
-  /** How long it has run. */
   uptimeMs: number;
-  /** Names of stores that lack readings, as gateways have told this one, and its own while it is damaged. */
+  /** Stores that gateways report as lacking readings, plus this store while it is damaged. */
   behind: string[];
 }
 
@@ -29,17 +28,17 @@ export interface PolicySchema {
 export interface MeasurementSchema {
   name: string;
   fields: [name: string, type: FieldType][];
-  /** Changes when series come or go. */
+  /** Changes when series are added or dropped. */
   version: string;
 }
 
-/** In order of their keys; the ids are those of the store that has them. */
+/** Sorted by key. The ids are local to the responding store. */
 export interface SeriesList {
   ids: readonly number[];
   keys: readonly string[];
 }
 
-/** Which series of a place, by the ids of the store that is asked, and from when to when; both ends belong to it. */
+/** Series, by the queried store's ids, and an inclusive time range. */
 export interface Selection extends Place {
   series: readonly number[];
   fromNs: bigint;
@@ -49,13 +48,13 @@ export interface Selection extends Place {
 export interface ColumnsRequest extends Selection {
   fields: readonly string[];
   isDescending: boolean;
-  /** Of each series, the first so many that have one of the fields; all when left out. */
+  /** Per series, counting rows that have any of the fields. Default: no limit. */
   rowsMax?: number | undefined;
-  /** Of the answer. */
+  /** Size limit of the response. */
   bytesMax: number;
 }
 
-/** Points of one series in one era, in order of time, with a column for each field that was asked for. */
+/** One series' points in one era, in time order, with a column per requested field. */
 export interface Piece {
   era: number;
   timesNs: Float64Array;
@@ -63,9 +62,9 @@ export interface Piece {
 }
 
 export interface SeriesPoints {
-  /** In order of time. */
+  /** In time order. */
   pieces: Piece[];
-  /** There are more than the rows that were asked for. */
+  /** Truncated at `rowsMax`. */
   isCut: boolean;
 }
 
@@ -79,13 +78,13 @@ export interface FoldCall {
 export interface FoldsRequest extends Omit<Selection, 'series'> {
   calls: readonly FoldCall[];
   grid?: { lengthNs: bigint; offsetNs: bigint } | undefined;
-  /** Series that are folded together. */
+  /** The series of each list are aggregated together. */
   lists: readonly (readonly number[])[];
 }
 
 export interface FoldsAnswer {
   rows: number;
-  /** For each list and each function its windows; undefined when it takes the points. */
+  /** Indexed by list, then by function; undefined if the raw points are needed instead. */
   windows: VectorWindow[][][] | undefined;
 }
 
@@ -94,7 +93,7 @@ export interface EndsRequest extends Selection {
   isLast: boolean;
 }
 
-/** What changes more than points. Changes that were made before change nothing. */
+/** An idempotent schema change or deletion. */
 export type GroupChange =
   | { type: 'createDatabase' | 'dropDatabase'; name: string }
   | {
@@ -115,19 +114,19 @@ export type GroupChange =
       toNs: bigint;
     };
 
-/** Told of damage within what was read. */
+/** Reports damage in the data that was read. */
 export type Warn = (text: string) => void;
 
 /**
- * A store of a group, as the one sees it that was asked: itself, or another over HTTP. What is not there any more is left out of the
- * answers. Calls reject with STORE_MEMBER_AWAY when the store does not answer, else with what it says.
+ * A store of the group as the coordinator sees it: itself, or a peer over HTTP. Responses omit dropped series. Calls reject with
+ * STORE_MEMBER_AWAY if the store is unreachable, otherwise with its error.
  */
 export interface Member {
   readonly name: string;
-  /** Asked with patience, a store that has too much to do is not taken for one that is away. */
+  /** `isPatient` uses a longer timeout, so that a busy store is not considered down. */
   schema(isPatient?: boolean): Promise<Schema>;
   series(place: Place): Promise<SeriesList>;
-  /** In the order of the series in the request. */
+  /** Results are in the order of the request's series. */
   columns(request: ColumnsRequest, warn: Warn): Promise<SeriesPoints[]>;
   folds(request: FoldsRequest, warn: Warn): Promise<FoldsAnswer>;
   ends(request: EndsRequest, warn: Warn): Promise<(EndPoint | undefined)[]>;

@@ -2,17 +2,17 @@ import type { WriteRequest } from '../engine/index.ts';
 import type { Member } from './member.ts';
 import { MemberOffline } from './remote-member.ts';
 
-/** Of all members together. What is beyond is left to repair, as is all of it when this process ends. */
+/** Total for all members. Writes beyond it, and all hints after a restart, are left to repair. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Writes that one owner has taken and another could not, for when that one is back: hinted handoff (DeCandia et al. 2007, Dynamo, 4.6).
- * Members are named by their places in the group.
+ * Hinted handoff (DeCandia et al. 2007, Dynamo, 4.6): keeps the writes that an owner missed until it returns. Members are
+ * identified by index.
  */
 export class MissedWrites {
   readonly #byMember = new Map<number, WriteRequest[]>();
   #bytes = 0;
-  /** Writes for which there was no room. */
+  /** Writes dropped at the size limit. */
   dropped = 0;
 
   has(member: number): boolean {
@@ -28,16 +28,16 @@ export class MissedWrites {
     this.#bytes += byteLength;
     const kept = this.#byMember.get(member) ?? [];
     this.#byMember.set(member, kept);
-    // Its token was looked at when the other owner took it: a later one seen since must not keep it out.
+    // Another owner already checked the fencing token; a newer token must not block the replay.
     kept.push({ ...request, fence: undefined });
   }
 
-  /** Gives a member what it missed, in order. Rejects with STORE_MEMBER_AWAY, and keeps what it has not taken. */
+  /** Replays a member's missed writes in order. Rejects with STORE_MEMBER_AWAY, keeping the undelivered ones. */
   async deliver(place: number, member: Pick<Member, 'write'>): Promise<void> {
     const kept = this.#byMember.get(place) ?? [];
     for (let next = kept[0]; next !== undefined; next = kept[0]) {
       await member.write(next).catch((error: unknown) => {
-        // What it refuses, for a policy that it has not got yet, is left to repair: it would refuse it for ever.
+        // A rejected write (for a policy that the member lacks, say) would block the queue forever, so it is left to repair.
         if (error instanceof MemberOffline) throw error;
       });
       kept.shift();

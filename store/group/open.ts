@@ -12,17 +12,13 @@ import { OwnMember } from './own-member.ts';
 import { RemoteMember } from './remote-member.ts';
 import { StoreGroup } from './store-group.ts';
 
-/** What a store is to its group, and the group to it. */
 export interface SharedStore {
   group: StoreGroup;
   own: Member;
   completeness: Completeness;
 }
 
-/**
- * The group that a store's configuration names, and this store's part in it; undefined for a store that is alone. That one has everything, and notes
- * so for the day when it gets company.
- */
+/** Opens the configured store group. A standalone store gets undefined, and is marked complete in case it joins a group later. */
 export async function openGroup(
   { group, limits, dataDir, ...keys }: Pick<StoreProcessConfig, 'group' | 'limits' | 'dataDir'> & KeySource,
   {
@@ -34,7 +30,7 @@ export async function openGroup(
 ): Promise<SharedStore | undefined> {
   const completeness = new Completeness(dataDir, clock);
   if (group === undefined) {
-    // Without the note, company costs a longer search for what it has; a full disk must not keep it from its start.
+    // A missing mark only slows down a later join, so a full disk must not block startup.
     if (completeness.rank === COMPLETENESS.new) await completeness.note().catch(() => {});
     return undefined;
   }

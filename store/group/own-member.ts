@@ -32,11 +32,11 @@ import type {
 } from './member.ts';
 import { MemberOffline } from './remote-member.ts';
 
-/** Rows that are copied before other requests get their turn. */
+/** Rows copied between yields to other requests. */
 const TURN_ROWS = 65_536;
 const ROW_BYTES = 8;
 
-/** The store that was asked, or whose points another store asks for. */
+/** The local store as a group member, for local queries and for peers' requests. */
 export class OwnMember implements Member {
   readonly name: string;
   readonly #engine: Engine;
@@ -48,7 +48,7 @@ export class OwnMember implements Member {
   readonly #byId = new WeakMap<readonly Series[], ReadonlyMap<number, Series>>();
   #lists = 0;
 
-  /** `pause` lets other work of the process go first. */
+  /** `pause` yields to the event loop. */
   constructor(
     name: string,
     engine: Engine,
@@ -78,7 +78,7 @@ export class OwnMember implements Member {
       })),
     }));
     const { rank: completeness, uptimeMs, behind } = this.#completeness;
-    // Then every coordinator, also an older one, asks another replica first.
+    // A damaged store lists itself as behind, so that every coordinator, even an older version, prefers another replica.
     const isDamaged = this.#engine.damage.losses().length > 0;
     return { databases, completeness, uptimeMs, behind: isDamaged ? [...behind, this.name] : behind };
   }
@@ -137,7 +137,7 @@ export class OwnMember implements Member {
   ): Promise<FoldsAnswer> {
     const measurement = this.#measurement(selection);
     if (measurement === undefined) return { rows: 0, windows: lists.map(() => calls.map(() => [])) };
-    // A field that no series of this store has, and one of another type than elsewhere.
+    // A field may be missing on this store, or have a different type here.
     const known = calls.map((call) => ({ call, field: measurement.fields.get(call.field) }));
     if (known.some(({ call, field }) => field !== undefined && field.type !== call.type)) {
       return { rows: 0, windows: undefined };
@@ -150,7 +150,7 @@ export class OwnMember implements Member {
       if (Math.floor(rows / TURN_ROWS) !== Math.floor((rows + some) / TURN_ROWS)) await this.#pause();
       rows += some;
     };
-    // Who joins the last points of several stores goes by their stamps, and rollups have none.
+    // Joining `last` across stores needs exact timestamps, which rollups lack.
     const isJoinedByStamp = here.some(({ name }) => name === 'last');
     const parts = isJoinedByStamp ? [selection] : partsOf(measurement, here, selection, grid);
     const windows: FoldsAnswer['windows'] = [];
@@ -188,7 +188,7 @@ export class OwnMember implements Member {
         return engine.dropDatabase(change.name);
       case 'createPolicy':
       case 'alterPolicy':
-        // A store that was away may lack what the others have.
+        // A store that was down may lack the database.
         await engine.createDatabase(change.database);
         return engine.createPolicy(change.database, change.name, change);
       case 'dropPolicy':
@@ -211,11 +211,11 @@ export class OwnMember implements Member {
   async write(request: WriteRequest): Promise<WriteOutcome> {
     const { database, policy } = request;
     try {
-      // It may have lost its disk, and what the others have is on its way.
+      // The store may have lost its disk and not be repaired yet.
       if (!this.#has(database)) await this.#engine.createDatabase(database);
       if (policy === undefined || this.#has(database, policy)) return await this.#engine.write(request);
     } catch (error) {
-      // With a full disk, say: another owner may take it, and this one has missed it then as one that is far would.
+      // A local failure, such as a full disk, counts as offline, so that another owner can take the write.
       throw new MemberOffline(this.name, error);
     }
     throw new LatticeError('STORE_NOT_FOUND', `retention policy not found: ${policy}`);
@@ -243,7 +243,7 @@ export class OwnMember implements Member {
     return getOrCreate(this.#versions, series, () => `${this.#start}/${this.#lists++}`);
   }
 
-  /** Undefined for those that were dropped since. */
+  /** Undefined for series that have since been dropped. */
   #seriesOf(measurement: Measurement | undefined, ids: readonly number[]): (Series | undefined)[] {
     const all = measurement?.series() ?? [];
     const byId = getOrCreate(this.#byId, all, () => new Map(all.map((series) => [series.id, series])));
@@ -251,7 +251,7 @@ export class OwnMember implements Member {
   }
 }
 
-/** `taken`: how many of them count. */
+/** `taken` counts the rows that apply toward the row limit. */
 interface Rows {
   from: number;
   to: number;
@@ -266,7 +266,7 @@ function tooMuch(bytesMax: number): LatticeError {
 
 const all = ({ from, to }: Run): Rows => ({ from, to, taken: 0 });
 
-/** The rows of a run up to the last one that is wanted, counted from where the query begins. */
+/** A run's rows up to the `wanted`th that has a value, in scan order. */
 function firstRows(run: Run, columns: readonly (Column | undefined)[], wanted: number, isDescending: boolean): Rows {
   let taken = 0;
   const step = isDescending ? -1 : 1;
@@ -277,7 +277,7 @@ function firstRows(run: Run, columns: readonly (Column | undefined)[], wanted: n
   return isDescending ? { from: at + 1, to: run.to, taken } : { from: run.from, to: at, taken };
 }
 
-/** A copy, since the columns of the newest points are written on. */
+/** Copied, because the head's columns keep changing. */
 function copyOf(run: Run, columns: readonly (Column | undefined)[], from: number, to: number): Piece {
   return {
     era: run.era,

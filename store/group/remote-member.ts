@@ -27,13 +27,13 @@ import type {
 import { outcomeSchema, schemaSchema, seriesSchema, toJson } from './requests.ts';
 import { decodeEnds, decodeFolds, decodePoints } from './responses.ts';
 
-/** A store that answers at all mostly says at once what it has. */
+/** A healthy store returns its schema almost at once. */
 const QUICK_TIMEOUT_MS = 2_000;
 const PATIENT_TIMEOUT_MS = 10_000;
-/** How often one that takes its time is asked whether it is still there. */
+/** Ping interval during a long request. */
 const LOOK_INTERVAL_MS = 1_000;
 
-/** A member that does not answer; the query is tried again without it. */
+/** An unreachable member; the query is retried without it. */
 export class MemberOffline extends LatticeError {
   readonly member: string;
 
@@ -43,7 +43,7 @@ export class MemberOffline extends LatticeError {
   }
 }
 
-/** Another store of the group, over HTTP. The other end is routes.ts. */
+/** An HTTP client for another store of the group. The server side is routes.ts. */
 export class RemoteMember implements Member {
   readonly name: string;
   readonly #http: HttpClient;
@@ -121,7 +121,7 @@ export class RemoteMember implements Member {
     );
   }
 
-  /** A query may take minutes, so a store that stands still is told by another sign than time. */
+  /** A query may take minutes, so a hung store is detected by pings instead of a timeout. */
   async #watched(http: HttpClient, request: HttpRequest): Promise<RawAnswer> {
     if (http !== this.#http) return http.exchange(request);
     const [answered, lost] = [new AbortController(), new AbortController()];
@@ -152,7 +152,7 @@ export class RemoteMember implements Member {
       }
     }
     const { error, code } = refusalIn(bytes);
-    // Its own fault is a reason to ask another; what is wrong with the question is not.
+    // A server error fails over to another member; an invalid request does not.
     if (code === undefined || status >= 500) throw new MemberOffline(this.name, new Error(error));
     throw new LatticeError(code, error);
   }

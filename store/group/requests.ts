@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { FieldType } from '../engine/index.ts';
 
-/* What stores of a group ask each other, as JSON; stamps and durations are decimal ns. The types are in member.ts. */
+/* JSON requests between a group's stores. Timestamps and durations are decimal ns. The types are in member.ts. */
 
 const ns = z
   .string()
@@ -55,7 +55,7 @@ export const schemaSchema = z.object({
   databases: z.array(z.object({ name, policies: z.array(policySchema) })),
   completeness: z.int(),
   uptimeMs: z.number(),
-  // Stores of earlier versions do not tell.
+  // Earlier versions omit it.
   behind: z.array(name).default([]),
 });
 export const behindSchema = z.object({ members: z.array(name) });
@@ -68,7 +68,7 @@ export const outcomeSchema = z.object({
   fencedBy: z.int().optional(),
 });
 
-/** As JSON, with whole numbers of 64 bits as texts. */
+/** Encodes bigints as strings. */
 export function toJson(value: object): string {
   return JSON.stringify(value, (_key, one: unknown) => (typeof one === 'bigint' ? String(one) : one));
 }

@@ -4,7 +4,7 @@ import type { EndPoint, VectorWindow } from '../influxql/index.ts';
 import { decodeFrame, encodeFrame } from './frame.ts';
 import type { FoldCall, FoldsAnswer, SeriesPoints } from './member.ts';
 
-/* Answers that are mostly numbers, in the form of frame.ts. Each function has its reverse below it. */
+/* Encoders and decoders for numeric responses, in the format of frame.ts. */
 
 const columnSchema = z.object({
   texts: z.array(z.string()).optional(),
@@ -63,7 +63,7 @@ export function decodePoints(frame: Buffer): SeriesPoints[] {
 const foldsSchema = z.object({ rows: z.int(), isExact: z.boolean() });
 const COLUMNS_PER_CALL = 4;
 
-/** For each list and function the windows, their values, and of selectors the eras and the stamps in them. */
+/** Four columns per list and function: windows, values, and for selectors the eras and offsets. */
 export function encodeFolds({ rows, windows }: FoldsAnswer): Buffer {
   const columns = (windows ?? []).flat().flatMap((each) => {
     const times = each.flatMap(({ timeNs }) => (timeNs === undefined ? [] : [toEraTime(timeNs)]));

@@ -7,13 +7,13 @@ import type { SharedStore } from './open.ts';
 import { behindSchema, changeSchema, columnsSchema, endsSchema, foldsSchema, placeSchema, toJson } from './requests.ts';
 import { encodeEnds, encodeFolds, encodePoints } from './responses.ts';
 
-/** It has to fit into a header. */
+/** A warning must fit in an HTTP header. */
 const WARNING_LENGTH_MAX = 1_500;
 
-/** Answers nobody but machines of the site; undefined when the reply is on its way already. */
+/** Admits only the site's machine accounts. Resolves false if it has already sent a refusal. */
 export type Admit = (request: FastifyRequest, reply: FastifyReply) => Promise<boolean>;
 
-/** POST /store/group/…: what the other stores of a group ask this one about its own data. The other end is remote-member.ts. */
+/** POST /store/group/…: serves this store's data to the rest of its group. The client is remote-member.ts. */
 export function groupRoutes(app: FastifyInstance, { own, completeness }: SharedStore, admit: Admit): void {
   const serve = (what: string, answer: (request: FastifyRequest, warn: Warn) => Promise<string | Buffer>): void => {
     app.post(`/store/group/${what}`, async (request, reply) => {
@@ -63,7 +63,7 @@ function fenceOf(request: FastifyRequest): FencingToken | undefined {
   return header === undefined ? undefined : parseFence(String(header));
 }
 
-/** Throws what is answered with 400. */
+/** Throws an error with status 400. */
 function read<S extends z.ZodType>(request: FastifyRequest, schema: S): z.output<S> {
   const parsed = schema.safeParse(JSON.parse((request.body as Buffer).toString('utf8')));
   if (parsed.success) return parsed.data;

@@ -6,27 +6,27 @@ import { joinWindows, partsOf } from './join.ts';
 import type { FoldCall, Member, Place, SeriesPoints, Warn } from './member.ts';
 import { NONE, type SharedSeries } from './shared-series.ts';
 
-/** Whom to ask about a part of the data, by their places in the group. */
+/** The members to query for a partition, by index. */
 export interface PartSources {
-  /** Members that answer, the best to ask first: of them the first that has a series is asked. */
+  /** Reachable members, best first. The first that has a series is queried for it. */
   order: readonly number[];
-  /** None of them is sure to have everything, so all that have a series are asked. */
+  /** No member is known to be complete, so all that have a series are queried. */
   isUnited: boolean;
 }
 
-/** What a statement goes by: who answers, and how much may be brought here. */
+/** A statement's read context: the members to query and the memory limit. */
 export interface Reading {
   members: readonly Member[];
   sourcesOf(part: number): PartSources;
-  /** Counts points that are held for the statement; throws QUERY_LIMIT. */
+  /** Reserves memory for fetched points. Throws QUERY_LIMIT. */
   hold(bytes: number): void;
   bytesMax: number;
 }
 
-/** Series by the member that is asked about them, with their places in the request. */
+/** The series to request from each member, with their indexes in the original request. */
 type ByMember = ReadonlyMap<number, { places: number[]; ids: number[] }>;
 
-/** A measurement whose points are in the stores of a group, as one statement reads it. */
+/** One statement's view of a measurement that is spread over a group. */
 export class SharedMeasurement implements FarMeasurement {
   readonly name: string;
   readonly fields: ReadonlyMap<string, Field>;
@@ -44,7 +44,7 @@ export class SharedMeasurement implements FarMeasurement {
     this.#reading = reading;
   }
 
-  /** To be called before the statement is run. */
+  /** Call before running the statement. */
   takeSeries(shared: SharedSeries): void {
     this.#shared = shared;
   }
@@ -57,12 +57,12 @@ export class SharedMeasurement implements FarMeasurement {
     return this.#loaded.list.find((one) => one.key === key);
   }
 
-  /** Each store reads its own. */
+  /** Each member applies its own rollups. */
   rollups(): [] {
     return [];
   }
 
-  /** What the members have reported with the points that were read. */
+  /** Damage reported by the members for the points read. */
   warnings(): string[] {
     return [...this.#warnings];
   }
@@ -207,7 +207,7 @@ export class SharedMeasurement implements FarMeasurement {
     return members;
   }
 
-  /** None when only stores have it that are away: then the answer is declared to be a part. */
+  /** Empty if only unreachable stores have the series; the result is then marked partial. */
   #sourcesOf(series: number): readonly number[] {
     const { parts, idsOf } = this.#loaded;
     const { order, isUnited } = this.#reading.sourcesOf(parts[series] as number);

@@ -3,10 +3,10 @@ import type { Statement } from '../influxql/index.ts';
 type Select = Extract<Statement, { type: 'select' }>;
 type Source = Select['sources'][number];
 
-/** Whether a statement may ask for the series of a measurement. Those of other databases and policies count too: the name decides. */
+/** Whether a statement may need a measurement's series. Matches by name only, ignoring database and policy. */
 export function isWanted(statement: Statement, measurement: string): boolean {
   if (!('sources' in statement)) return false;
-  // SHOW and DELETE without a FROM are about everything.
+  // SHOW and DELETE without FROM cover every measurement.
   return statement.sources.length === 0 || statement.sources.some((source) => names(source, measurement));
 }
 

@@ -1,6 +1,6 @@
 import type { Run } from '../columns.ts';
 
-/** The first row from `from` on whose stamp is not before the time; `to` when there is none. */
+/** The first row in [from, to) with a timestamp >= `timeNs`, or `to`. */
 export function lowerBound(timesNs: Float64Array, from: number, to: number, timeNs: number): number {
   let low = from;
   let high = to;
@@ -12,12 +12,11 @@ export function lowerBound(timesNs: Float64Array, from: number, to: number, time
   return low;
 }
 
-/** The rows of a run from one stamp to another, both included. */
+/** The rows of a run in an inclusive time range. */
 export function between(run: Run, firstNs: number, lastNs: number): Run {
   const { era, timesNs } = run;
   if ((timesNs[run.from] as number) >= firstNs && (timesNs[run.to - 1] as number) <= lastNs) return run;
   const from = lowerBound(timesNs, run.from, run.to, firstNs);
-  // Stamps are whole, so what follows the last one begins 1 ns later.
   const to = lowerBound(timesNs, from, run.to, lastNs + 1);
   return { era, timesNs, from, to, column: (place) => run.column(place) };
 }

@@ -3,7 +3,7 @@ import type { HeadTable } from '../head/index.ts';
 import { type Deletion, isDeleted, withoutDeleted } from './deletions.ts';
 import type { Source } from './runs.ts';
 
-/** A chunk file's part in the reading of a series. */
+/** The chunks of a file that may hold the series. */
 export function* fileSources(
   file: ChunkFile,
   generation: number,
@@ -16,7 +16,7 @@ export function* fileSources(
   for (const group of file.groups(measurement)) {
     for (let at = file.firstFor(group, series); at < group.end && entries.firstSeries(at) <= series; at++) {
       const span = { era: group.era, firstNs: entries.firstNs(at), lastNs: entries.lastNs(at) };
-      // To find out that nothing is left after a DELETE, all that was deleted would be read.
+      // Skips fully deleted chunks without reading them.
       if (isDeleted(span, series, generation, deletions)) continue;
       yield {
         ...span,

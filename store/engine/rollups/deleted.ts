@@ -8,14 +8,14 @@ import { bucketOf } from './summaries.ts';
 
 export interface PointRange {
   keys: readonly string[];
-  /** Both ends belong to it. */
+  /** Both ends are inclusive. */
   fromNs: bigint;
   toNs: bigint;
 }
 
 /**
- * The rollups of a level that hold points which are about to be deleted from `sources`: a bucket starts before its points, and its
- * series may have fewer tags, so the same delete does not reach it. `recompute` is where other points may share those buckets.
+ * Finds the rollups that include points about to be deleted from `sources`. The delete itself misses them, since a bucket starts
+ * before its points and its series may have fewer tags. `recompute` covers buckets that other points may share.
  */
 export function rollupsToDelete(
   points: Points,

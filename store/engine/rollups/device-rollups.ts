@@ -22,41 +22,41 @@ import {
 } from './summaries.ts';
 
 const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
-/** Hours times metrics in one piece, which is written as one request. */
+/** Hours times metrics per piece; each piece is one write request. */
 const PIECE_SIZE = 480;
-/** Other tags are merged. */
+/** Series that differ only in other tags are merged. */
 const GROUPED_BY = ['device', 'site'];
-/** A series that has these tags alone, as gateways write it. */
+/** A series key with only these tags, as gateways write it. */
 const GATEWAY_KEY = /^reading,device=[\w.-]+,site=[\w.-]+$/;
 
 type Source = 'raw' | RollupLevel;
 
-/** The rollups of one device that have to be written, as line protocol with timestamps in ms. */
+/** One device's rollups to write, as line protocol with ms timestamps. */
 export interface Update {
   span: Span;
   lines: Record<RollupLevel, string[]>;
-  /** Buckets whose rollup stays although there are other readings for it. */
+  /** Buckets whose stored rollup was kept although the readings differ. */
   kept: number;
   /** The first minute with readings. */
   oldestMs: number;
 }
 
 export interface RollupRules {
-  /** Hours that end later are left out. */
+  /** Hours that end later are skipped. */
   untilMs: number;
-  /** For each level, the time before which what it is computed from may have expired. */
+  /** Per level, the time before which its source points may have expired. */
   partialBeforeMs: Record<RollupLevel, number>;
 }
 
 /**
- * Computes rollups device by device, from the fields that each one has.
+ * Computes rollups device by device.
  *
- * A write never removes a value, and a delete removes the rollups that held it. So fewer values than a rollup counts mean that some
- * have expired, are damaged or are still on another store, and the rollup stays. Where values may have expired, it also stays for the
- * same number: the same file imported again and other readings cannot be told apart.
+ * Writes never remove values, and deletes remove the affected rollups. So if there are fewer values than a rollup counts, some
+ * are expired, damaged or still on another store, and the rollup is kept. Where values may have expired, an equal count keeps it
+ * too: a repeated import is indistinguishable from new readings.
  */
 export class DeviceRollups {
-  /** By the series key of a device's rollups, the keys of its raw series. */
+  /** Maps a device's rollup series key to its raw series keys. */
   readonly #devices = new Map<string, string[]>();
   readonly #database: Database;
   readonly #rules: RollupRules;
@@ -73,7 +73,7 @@ export class DeviceRollups {
     for (const { key } of this.#measurement('1m')?.series() ?? []) getOrCreate(this.#devices, key, () => []);
   }
 
-  /** Each is computed when it is asked for, and must be written before anything else changes the store. */
+  /** Lazy. Each update must be written before anything else changes the store. */
   *updates(spans: readonly Span[]): Generator<Update> {
     // An hour is computed from its stored minutes and the new ones, so no two pieces may share it.
     const joined: Span[] = [];
@@ -91,7 +91,7 @@ export class DeviceRollups {
     }
   }
 
-  /** The first part of a span that is worth computing: at most a day, and without a long time that has no points. */
+  /** The next piece of a span to compute: at most a day long, skipping leading time without points. */
   #nextPiece(device: string, [fromMs, toMs]: Span): Span | undefined {
     if (toMs - fromMs <= this.#pieceMs) return fromMs < toMs ? [fromMs, toMs] : undefined;
     let firstMs = toMs;
@@ -129,7 +129,7 @@ export class DeviceRollups {
     return update;
   }
 
-  /** Changes `stored` as the lines will. */
+  /** Adds the lines to `update` and applies the same changes to `stored`. */
   #apply(level: RollupLevel, device: string, computed: Buckets, stored: Buckets, update: Update): void {
     for (const [startMs, metrics] of computed) {
       const known = getOrCreate(stored, startMs, () => new Map<string, Summary>());
@@ -161,7 +161,7 @@ export class DeviceRollups {
     return buckets;
   }
 
-  /** Looked up each time, since they may be dropped and written again between two pieces. */
+  /** Looked up each time, since a series may be dropped and recreated between pieces. */
   #series(source: Source, device: string): [Measurement, Series][] {
     const measurement = this.#measurement(source);
     return (source === 'raw' ? (this.#devices.get(device) ?? []) : [device]).flatMap((key) => {
@@ -191,7 +191,7 @@ function rawMetrics(fields: Measurement['fields']): MetricSource[] {
 }
 
 export function rollupKey(series: Series): string {
-  // Its tags would be parsed and kept.
+  // Avoids parsing and caching the series' tags.
   if (GATEWAY_KEY.test(series.key)) return series.key;
   const { tags } = series;
   const kept = GROUPED_BY.flatMap((tag) => (tags.has(tag) ? `,${tag}=${escapeName(tags.get(tag) as string)}` : []));

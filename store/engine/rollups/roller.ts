@@ -11,13 +11,13 @@ import type { Database, RetentionPolicy, WriteOutcome, WriteRequest } from '../t
 import { DeviceRollups, type Update } from './device-rollups.ts';
 
 const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
-/** Most readings of a minute are stored this long after its end; a later one costs a second computation. */
+/** Grace period after a minute ends; a later reading causes a recomputation. */
 const REST_MS = 10_000;
-/** Work between two chances for requests, and the amount of lines after which it ends early. */
+/** Time and output budget between yields to other requests. */
 const TURN_MS = 10;
 const TURN_CHARACTERS = 64 * 1024;
 const HOLD_MS = HOUR_MS;
-/** How long a forward jump of the time waits at most where readings are kept for ever, for the sake of the rollups. */
+/** The longest that a forward time jump is distrusted if readings are kept forever; it protects the rollups. */
 const JUMP_WAIT_MS = 30 * 24 * HOUR_MS;
 
 export interface RollerHost {
@@ -28,16 +28,16 @@ export interface RollerHost {
   openedMs: number;
   /** See ExpiryClock. */
   ownMs(): number;
-  /** Lets other requests run, and resolves when there is memory for more points. */
+  /** Yields to other requests, and resolves when the head has room. */
   pause(): Promise<void>;
-  /** Changes the store before it returns, so that no delete comes between computing a rollup and writing it. */
+  /** Must apply the write synchronously, so that no delete falls between computing a rollup and writing it. */
   commit(request: WriteRequest): Promise<WriteOutcome>;
-  /** Makes all that is in memory durable. */
+  /** Makes all in-memory points durable. */
   seal(): Promise<void>;
   save(backlog: StoredBacklog): Promise<void>;
 }
 
-/** Works off the backlog of one database, and moves the time by which its points expire. One run at a time. */
+/** Processes one database's rollup backlog and advances its expiry time. Runs are serialized. */
 export class Roller {
   readonly #host: RollerHost;
   #reportedAtMs: number;
@@ -52,7 +52,7 @@ export class Roller {
     this.#reportedAtMs = host.openedMs;
   }
 
-  /** Rejects with STORE_REJECTED after rolling up all that it can, or as a write does. */
+  /** Rejects with a write's error, or with STORE_REJECTED after rolling up everything else. */
   run(request: RollupRequest): Promise<RollupOutcome> {
     const reportedAtMs = this.#host.clock.monotonicMs();
     const done = this.#running.then(() => this.#run(request, reportedAtMs));
@@ -74,7 +74,7 @@ export class Roller {
     });
     backlog.time = time;
     const { hold } = backlog;
-    // Readings that a clock which is ahead has stamped are far from expiring.
+    // Only a slow clock matters: readings with future timestamps are far from expiring.
     this.#mayBeBehind = !isTrusted && (isTimeDoubtful || nowMs < (time.nowMs ?? ALL_TIME[1]));
     const leftMs = this.#mayBeBehind ? HOLD_MS : (hold?.leftMs ?? 0) - elapsedMs;
     backlog.hold = hold && leftMs > 0 ? { fromMs: hold.fromMs, leftMs } : undefined;
@@ -89,7 +89,7 @@ export class Roller {
     return outcome;
   }
 
-  /** Resolves with the reason for which a rollup was refused; its time stays in the backlog. */
+  /** Resolves with the reason if a rollup was rejected; its span stays in the backlog. */
   async #rollUp(untilMs: number, outcome: RollupOutcome): Promise<string | undefined> {
     const { record, view, clock, pause, seal } = this.#host;
     const { backlog } = record;
@@ -98,7 +98,7 @@ export class Roller {
     const dueMs = (policy: RetentionPolicy | undefined): number =>
       Math.max(ALL_TIME[0], (backlog.time.nowMs ?? untilMs) - keepMsOf(policy));
     backlog.expiredBeforeMs = Math.max(backlog.expiredBeforeMs, dueMs(view.defaultPolicy));
-    // A clock that was ahead must not leave it in the future.
+    // Clamped, in case an earlier clock was ahead.
     backlog.expiredBeforeMs = Math.min(backlog.expiredBeforeMs, backlog.time.nowMs ?? untilMs);
     const partialBeforeMs = { '1m': backlog.expiredBeforeMs, '1h': dueMs(view.policy('1m')) };
     const taken = backlog.take(untilMs);
@@ -106,10 +106,10 @@ export class Roller {
     let undone = taken;
     try {
       watchAll(record);
-      // Where minutes have expired, their hour needs all of them again.
+      // Where minute rollups have expired, the whole hour must be recomputed.
       const old = inBuckets(without(taken, [partialBeforeMs['1h'] + HOUR_MS, ALL_TIME[1]]), HOUR_MS);
       const spans = without(union(taken, old), [untilMs, ALL_TIME[1]]);
-      // The hour that has not ended is computed with its last minute.
+      // The unfinished hour stays in the backlog until its last minute.
       let later: Span[] = [[untilMs, -bucketStart(-untilMs, HOUR_MS)]];
       let refusal: string | undefined;
       await pause();

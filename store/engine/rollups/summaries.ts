@@ -7,21 +7,20 @@ import type { Measurement, Series } from '../types.ts';
 
 const NS_PER_MS = 1_000_000;
 const COUNT_SUFFIX = rollupField('', 'count');
-/** A sum depends on the order in which it was added up: by so much of its greatest part, times the square of their number, at most. */
+/** Sums depend on the order of addition. The tolerance is this times the largest value times the count squared. */
 const ROUNDING = 1e-15;
 
 /** One metric in one bucket. `lastAt` orders the values of a bucket. */
 export type Summary = Record<RollupPart, number> & { lastAt: number };
-/** By the start of the bucket, ms, and the metric. Only what has a value is there. */
+/** Keyed by bucket start (ms), then by metric. Empty entries are absent. */
 export type Buckets = Map<number, Map<string, Summary>>;
 
-/** Where a metric is read from: a field for each of ROLLUP_PARTS, or the one field of raw readings. */
+/** A metric's field ids: one for each of ROLLUP_PARTS, or a single one for raw readings. */
 export interface MetricSource {
   name: string;
   places: readonly number[];
 }
 
-/** The metrics of a measurement that holds rollups. */
 export function rolledUpMetrics({ fields }: Pick<Measurement, 'fields'>): MetricSource[] {
   return [...fields.keys()].flatMap((field) => {
     if (!field.endsWith(COUNT_SUFFIX)) return [];
@@ -36,7 +35,7 @@ export function runsIn(measurement: Measurement, series: Series, [fromMs, toMs]:
   return measurement.runs(series, { fromNs, toNs: endNs - 1n, descending: false });
 }
 
-/** The start of the bucket of a row. An era is a whole number of hours. */
+/** A row's bucket start. Eras are whole hours, so buckets never straddle them. */
 export function bucketOf({ era, timesNs }: Run, row: number, bucketMs: number): number {
   const offsetNs = timesNs[row] as number;
   return era * ERA_S * 1_000 + (offsetNs - (offsetNs % (bucketMs * NS_PER_MS))) / NS_PER_MS;
@@ -70,7 +69,7 @@ export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSourc
   }
 }
 
-/** The same values in longer buckets. */
+/** Merges buckets into longer ones. */
 export function coarser(buckets: Buckets, bucketMs: number): Buckets {
   const result: Buckets = new Map();
   for (const [startMs, metrics] of [...buckets].sort(([a], [b]) => a - b)) {
