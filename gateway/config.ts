@@ -19,7 +19,6 @@ import { bufferConfigSchema } from './pipeline/buffer/index.ts';
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const port = z.int().min(0).max(65_535);
 
-/** The configuration of one gateway process. */
 export const gatewayConfigSchema = z.strictObject({
   id: meshName.describe('Gateway id, unique in the site.'),
   site: meshName.describe('Site name, as used in topics.'),
@@ -131,12 +130,12 @@ export const gatewayConfigSchema = z.strictObject({
 
 export type GatewayConfig = z.output<typeof gatewayConfigSchema>;
 
-/** The brokers of a gateway, its own first. */
+/** A gateway's broker URLs, the preferred one first. */
 export function brokersOf({ url, urls }: GatewayConfig['broker']): string[] {
   return [...new Set(url === undefined ? urls : [url, ...urls])];
 }
 
-/** The other sites that this one shares state with, each with the secret that the two have. */
+/** The federated sites, each with its link key. */
 export function otherSitesOf({ agreement }: GatewayConfig): readonly { site: string; linkKey: string }[] {
   return agreement?.driver === 'raft' ? agreement.sites : [];
 }

@@ -39,7 +39,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
-  /** This gateway's own state. */
+  /** Builds this gateway's own report. */
   report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
   /** Its wall time is mesh time. */
   clock: Clock;
@@ -48,7 +48,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   log: Logger;
 }
 
-/** Runs alerting in one gateway. Each evaluates its own readings; the leader also keeps the state and delivers. */
+/** Runs alerting in one gateway. Each gateway evaluates its own readings; the leader also keeps the state and delivers notifications. */
 export class Engine {
   readonly mirror: Mirror;
   readonly watcher: Watcher;
@@ -70,9 +70,9 @@ export class Engine {
   #rulesVersion = 0;
   /** Whether this gateway's own report is recent. A lone gateway without rules makes none. */
   #isReporting = false;
-  /** Resumes the loops that have nothing to do. */
+  /** Callbacks that resume the idle loops. */
   readonly #sleepers: (() => void)[] = [];
-  /** Until then, by the monotonic clock, the site's state is not judged. */
+  /** End of the warm-up (monotonic), during which site conditions are not evaluated. */
   #warmMs = 0;
   #fullRoundMs = Number.NEGATIVE_INFINITY;
 
@@ -130,7 +130,7 @@ export class Engine {
     };
     this.#running = [
       this.mirror.run(signal, () => this.#onMirrored()),
-      // Apart from the flush, which blocks while there is no quorum.
+      // Separate from the flush, which blocks while there is no quorum.
       this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
       this.#every(INTERVAL_MS.flush, hasUnsent, () => this.#writer.flush(signal)),
       this.#every(INTERVAL_MS.report, needsReport, () => this.#report()),
@@ -139,12 +139,12 @@ export class Engine {
     ];
   }
 
-  /** Resolves when `reports` has a recent one of this gateway. */
+  /** Resolves when `reports` has a recent report from this gateway. */
   async refreshReport(): Promise<void> {
     if (!this.#isReporting) this.reports.share(await this.#ownReport(), this.gateways);
   }
 
-  /** Safe twice. Call it after ingestion has stopped and before the agreement does. */
+  /** Idempotent. Call it after ingestion stops and before consensus does. */
   async stop(): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + 1_000;
@@ -173,7 +173,7 @@ export class Engine {
     };
   }
 
-  /** False once the last rule is gone and everything that followed from it is done. */
+  /** False once the last rule is removed and its alerts and notifications are finished. */
   #isInUse(): boolean {
     const { revision, rules, states, inbox, queue } = this.mirror;
     const records = rules.size + states.size + inbox.size + queue.size;
@@ -182,7 +182,7 @@ export class Engine {
 
   #onMirrored(): void {
     this.#writer.forgetApplied();
-    // The watcher needs the time before the first rule meets a reading.
+    // The watcher needs the current time before it evaluates the first rule.
     if (this.#rulesVersion !== this.mirror.rulesVersion) this.#tick();
     this.#rulesVersion = this.mirror.rulesVersion;
     this.#wake();
@@ -250,7 +250,7 @@ export class Engine {
     const { clock, seenLagMs } = this.#options;
     if (step.cause === 'suspend' || Math.abs(step.byMs) < CLOCK_STEP_MS) return;
     this.#evaluator.clockStep = step;
-    // The owners of the devices are about to move the last-seen times.
+    // The devices' owners are about to adjust the last-seen times.
     this.#warmMs = Math.max(this.#warmMs, clock.monotonicMs() + STEP_SPREAD_MS + seenLagMs);
     this.#seenMs.clear();
   }
@@ -264,7 +264,7 @@ export class Engine {
     const isWarm = clock.monotonicMs() >= this.#warmMs;
     const nowMs = clock.wallMs();
     const seenMs = new Map<string, number>();
-    // A backfill can set the shared time back, and so can a step of mesh time; only the second must count.
+    // Both a backfill and a step of mesh time can set a last-seen time back; only the step must count.
     for (const [device, atMs] of isNeeded && isWarm ? devices.lastSeen(site) : []) {
       const knownMs = this.#seenMs.get(device);
       // A time in the future is from a wrong clock: the device counts as seen when that is first noticed.

@@ -44,7 +44,6 @@ export interface EvaluatorOptions {
 export class Evaluator {
   /** Breaches of rules that are at their limit of alerts. */
   untracked = 0;
-  /** The last large step of mesh time. */
   clockStep: ClockStep | undefined;
   readonly #options: EvaluatorOptions;
 
@@ -52,7 +51,7 @@ export class Evaluator {
     this.#options = options;
   }
 
-  /** Without `site`, only the rules with new observations. Rejects as the committer does. */
+  /** Without `site`, evaluates only the rules with new observations. Rejects with the committer's errors. */
   async round(site: SiteView | undefined, isSettled: boolean, signal: AbortSignal): Promise<void> {
     const { mirror, committer } = this.#options;
     const names = new Set(mirror.inbox.keys());
@@ -90,7 +89,7 @@ export class Evaluator {
       ...entries.flatMap(([, entry]) => (entry.ruleId === rule.id ? entry.observations : [])),
       ...(site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled)),
     ];
-    // The state of nodes does not wait for readings, and a dead node is the usual reason why they are late.
+    // Node conditions do not wait for readings, since a dead node is the usual reason why readings are late.
     const isCurrent = isAboutDevices(rule.condition)
       ? isSettled && entries.length === waiting.length
       : site?.isWarm === true;

@@ -6,10 +6,10 @@ import type { TimeSeriesStore, Volatility, WriteResult } from '../outputs/index.
 export type HistoryStore = Pick<TimeSeriesStore, 'write' | 'volatility'>;
 
 const CHECK_MS = 2_000;
-/** A further write fails, so its event stays in the notification queue. */
+/** At this limit a write fails, so its event stays in the notification queue. */
 const UNFLUSHED_MAX = 10_000;
 
-/** Writes alert history to one store. If that acknowledges from memory, points are resent when it restarts before a flush. */
+/** Writes alert history to one store. If the store acknowledges from memory and restarts before a flush, the points are resent. */
 export class HistoryWriter {
   readonly #store: HistoryStore;
   readonly #clock: Clock;

@@ -17,7 +17,7 @@ interface Queued {
 interface Batch {
   id: string;
   items: Queued[];
-  /** Of its write. */
+  /** The KV revision of the batch's write. */
   revision?: number;
 }
 
@@ -27,7 +27,6 @@ export interface InboxWriterOptions {
   gateway: string;
   /** Differs between runs of this gateway. */
   bootId: string;
-  /** There is something to flush. */
   onQueued: () => void;
 }
 

@@ -25,7 +25,7 @@ export interface MirrorOptions {
 /** This gateway's copy of the alert keys, kept current by a watch. It stays readable without a quorum. */
 export class Mirror {
   readonly rules = new Map<string, Rule>();
-  /** By rule name, as are the inbox's entries, which are in the order of their writes. */
+  /** By rule name, as is `inbox`, whose entries are in write order. */
   readonly states = new Map<string, RuleState>();
   readonly inbox = new Map<string, Map<string, InboxEntry>>();
   /** By device: the rules under which it is pending or firing. */
@@ -47,7 +47,6 @@ export class Mirror {
     this.#options = options;
   }
 
-  /** Ends when the signal aborts. */
   async run(signal: AbortSignal, onChange: () => void): Promise<void> {
     const { group, clock, log } = this.#options;
     while (!signal.aborted) {

@@ -39,7 +39,7 @@ export class QuorumAlarm {
     return this.#lost !== undefined;
   }
 
-  /** `isSpeaker`: this gateway is the first of those that it can reach. */
+  /** `isSpeaker`: this gateway sorts first among the reachable gateways, and so sends the notifications. */
   async note(hasQuorum: boolean, isSpeaker: boolean, signal: AbortSignal): Promise<void> {
     const { mirror, clock } = this.#options;
     if (hasQuorum) {

@@ -22,7 +22,7 @@ export interface Head extends Omit<AlertDeliveries, 'queued'> {
 
 export interface Bucket {
   ruleId: string;
-  /** For the history, once the rule is gone. */
+  /** The condition, kept for the history after the rule is removed. */
   when: string;
   alerts: [string, Alert][];
 }
@@ -45,7 +45,6 @@ export interface EventRecord {
   targets: Target[];
 }
 
-/** Where a rule's notifications go. */
 export function targetsOf({ destinations }: Pick<Rule, 'destinations'>): Target[] {
   return ['mqtt', ...destinations.map((_, at): Target => `to/${at}`)];
 }

@@ -22,7 +22,7 @@ export class Reports {
     this.#clock = clock;
   }
 
-  /** Returns how to stop. */
+  /** Returns an unsubscribe function. */
   listen(): () => void {
     return this.#transport.onFrame(CHANNEL, (peer, bytes) => {
       const report = tryParseJson(bytes, reportSchema);

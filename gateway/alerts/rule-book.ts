@@ -59,7 +59,7 @@ export class RuleBook {
     });
   }
 
-  /** Throws ALERT_RULE_UNKNOWN, as do the others. */
+  /** Throws ALERT_RULE_UNKNOWN, as do the methods below. */
   async remove(name: string, by: string): Promise<void> {
     await this.#change(name, { act: ALERTS.remove.audit, details: { by } }, (known) => void existing(name, known));
   }

@@ -65,7 +65,7 @@ function indexOf(target: Target): number {
   return Number(target.slice(target.indexOf('/') + 1));
 }
 
-/** The sequence number below the millisecond keeps events apart, and a repeated write the same. */
+/** The sequence number in the nanoseconds keeps events distinct and makes a repeated write idempotent. */
 function pointOf({ site, rule, device, state, value, atMs }: AlertNotification, sequence: number): Point {
   return {
     measurement: MEASUREMENTS.alert,

@@ -31,7 +31,7 @@ interface Watched {
   index: RuleIndex;
   /** The timestamp of its newest reading. */
   newestMs: number;
-  /** Of its last observation; strictly increasing. */
+  /** The time of the device's last observation; strictly increasing. */
   observedMs: number;
 }
 
@@ -109,7 +109,7 @@ export class Watcher {
     const merged = { ...held?.metrics, ...metricsOf(batch, index) };
     if (mustWait) {
       if (this.#held.size >= DEVICES_MAX) this.#held.clear();
-      // A device that is sending its buffer gains on the present, which extends the wait. A slow clock does not.
+      // The lag of a device that is sending its buffer shrinks, which extends the wait. The lag of a slow clock does not.
       const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
       this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
       return;
@@ -162,7 +162,7 @@ export class Watcher {
     }
   }
 
-  /** The shards have other owners, who may know newer readings. */
+  /** Call when shards move to other owners, which may have newer readings. */
   forget(shards: ReadonlySet<number>): void {
     for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
     this.lagging.clear();

@@ -4,7 +4,7 @@ import { isLoopback } from '../../core/net/index.ts';
 import { describeSite } from '../admin/index.ts';
 import type { GatewayConfig } from '../config.ts';
 
-/** What the routes that use the site key share. `required` throws if a part of the configuration is missing. */
+/** Helpers for the routes that use the site key. `required` throws if a configuration section is missing. */
 export function adminAccess(config: GatewayConfig) {
   const { id } = config;
   const required = <T>(value: T | undefined, key: string): T => {

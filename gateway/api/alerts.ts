@@ -5,7 +5,6 @@ import { ALERTS } from '../../core/operations/alerts.ts';
 import type { AlertService } from '../alerts/index.ts';
 import { router } from './router.ts';
 
-/** `alerts` is undefined on a gateway without consensus. */
 export function alertRoutes(app: FastifyInstance, alerts: AlertService | undefined): void {
   const route = router(app, { invalid });
   const service = (): AlertService => {

@@ -22,8 +22,8 @@ export function actorOf({ identity, delegation }: FastifyRequest): Record<string
 }
 
 /**
- * Enters the audit event of a request's operation, with its user as `by`, before it is carried out. Resolves with a function that
- * enters its failure. Rejects as the audit log does; a gateway without consensus has none.
+ * Writes a request's audit event before the operation runs. Resolves with a function that records a failure, or undefined on a
+ * gateway without consensus.
  */
 export async function enterRequest(parts: AuditParts, request: FastifyRequest, details: Act['details']) {
   const [log, act] = [auditLogOf(parts), request.routeOptions.config.operation?.audit];
@@ -33,12 +33,12 @@ export async function enterRequest(parts: AuditParts, request: FastifyRequest, d
   if (!entered.succeeded) throw new LatticeError('COORDINATION_REJECTED', 'The audit entry could not be written.');
   return async (error: unknown): Promise<void> => {
     const failure = { sequence: entered.entry.sequence, code: codeOf(error), reason: messageOf(error).slice(0, 500) };
-    // The user has to hear of the first error, even if it cannot be entered.
+    // The user needs the original error, even if the audit write fails.
     await auditedTransaction(log, { act: `${act}.failed`, details: { ...failure, ...who } }).catch(() => {});
   };
 }
 
-/** Enters the request's event, carries out `action`, and enters its failure if it fails. */
+/** Writes the request's audit event, runs `action`, and records any failure. */
 export async function auditedRequest<T>(
   parts: AuditParts,
   request: FastifyRequest,

@@ -13,7 +13,6 @@ export interface DeliveryApi {
   acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]>;
 }
 
-/** The readings that did not reach the store: dead letters and gaps. */
 export function deliveryRoutes(route: Route, api: DeliveryApi): void {
   route(DELIVERY.deadLetters, async ({ query }) => {
     const letters = await api.letters.list(query.from, query.limit);

@@ -22,7 +22,6 @@ const HELP: Record<string, string> = {
   unsent: 'Messages not sent for lack of a route',
 };
 
-/** Puts into a registry which gateways seem to be there, and what it took to know. */
 export function fillMembershipMetrics(registry: Registry, membership: MembershipStatus): void {
   const gauge = (name: string, help: string, value: number): void => {
     addGauge(registry, `lattice_membership_${name}`, help).set(value);

@@ -6,7 +6,6 @@ import { fillStateMetrics } from './state-metrics.ts';
 import { fillRepairMetrics, fillStoreMetrics } from './store-metrics.ts';
 import { fillTimeMetrics } from './time-metrics.ts';
 
-/** Puts one status of a gateway into a registry. */
 export function fillMetrics(registry: Registry, status: GatewayStatus): void {
   const gauge = (name: string, help: string, value: (status: GatewayStatus) => number): void => {
     addGauge(registry, `lattice_gateway_${name}`, help).set(value(status));

@@ -23,7 +23,7 @@ export type Route = <Op extends Operation>(op: Op, handler: Handler<Op>) => void
 interface RouterOptions {
   /** Throws unless an operator's request may use the operations with `admin` access. Without it, none may. */
   assertAdmin?: (request: FastifyRequest) => void;
-  /** The rest is for the areas whose errors were released in a form of their own. */
+  /** The remaining options preserve the released error formats of some routes. */
   invalid?: (error: z.ZodError) => LatticeError;
   errorHandler?: ErrorHandler;
   nestingCode?: ErrorCode;

@@ -37,7 +37,6 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   shared?: SessionState | undefined;
   /** Runs a fleet query. Throws QUERY_INVALID. */
   query?: ((text: string) => Answer) | undefined;
-  /** Adds further Prometheus metrics. */
   fillMetrics?: (registry: Registry) => void;
   fleet?: Fleet | undefined;
   shadows?: ShadowsApi | undefined;

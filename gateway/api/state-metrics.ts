@@ -2,7 +2,6 @@ import type { Registry } from 'prom-client';
 import { addCounter, addGauge } from '../../core/net/http/index.ts';
 import type { StateStatus } from '../../core/protocol/index.ts';
 
-/** Puts into a registry how this gateway is with the state that the gateways share. */
 export function fillStateMetrics(registry: Registry, state: StateStatus): void {
   const gauge = (name: string, help: string, value: number): void => {
     addGauge(registry, `lattice_state_${name}`, help).set(value);

@@ -1,7 +1,6 @@
 import type { Registry } from 'prom-client';
 import { addCounter } from '../../core/net/http/index.ts';
 
-/** Puts into a registry what the fleet's statistics lack, by the cause. */
 export function fillStatisticsMetrics(registry: Registry, leftOut: Readonly<Record<string, number>>): void {
   const counter = addCounter(
     registry,

@@ -2,7 +2,6 @@ import type { Registry } from 'prom-client';
 import { addCounter, addGauge } from '../../core/net/http/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 
-/** What a gateway knows of each store that it copies to. */
 export function fillStoreMetrics(registry: Registry, stores: NonNullable<GatewayStatus['stores']>): void {
   const gauge = (name: string, help: string, value: (store: (typeof stores)[number]) => number): void => {
     const each = addGauge(registry, `lattice_gateway_store_${name}`, help, ['store']);
@@ -17,7 +16,6 @@ export function fillStoreMetrics(registry: Registry, stores: NonNullable<Gateway
   );
 }
 
-/** What the leader has copied from one store to another. */
 export function fillRepairMetrics(registry: Registry, repairs: NonNullable<GatewayStatus['repairs']>): void {
   const counter = (name: string, help: string, value: (repair: (typeof repairs)[number]) => number): void => {
     const each = addCounter(registry, `lattice_gateway_repair_${name}_total`, help, ['from', 'to']);

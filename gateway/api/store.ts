@@ -15,10 +15,10 @@ import { router } from './router.ts';
 const DAY_MS = 86_400_000;
 /** VictoriaMetrics' default, for a store that does not report its retention. */
 const ASSUMED_RETENTION_MS = 31 * DAY_MS;
-/** More than a probe may take, and than the clocks of its sender and this gateway should differ. */
+/** Longer than a probe's timeout plus the expected clock skew. */
 const PROBE_WINDOW_MS = 15 * 60_000;
 
-/** Answers the questions of `status` and `doctor` about the store, so that they need neither its credentials nor its query language. */
+/** Store queries for `status` and `doctor`, which then need neither the store's credentials nor its query language. */
 export function storeRoutes(
   app: FastifyInstance,
   { site, store, dataDir }: { site: string; store: StoreConfig; dataDir: string },

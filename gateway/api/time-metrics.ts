@@ -3,7 +3,7 @@ import { addCounter, addGauge } from '../../core/net/http/index.ts';
 import { type ClockMemberStatus, type ClockStatus, clockStatusSchema, isMaster } from '../../core/protocol/index.ts';
 import type { HlcClock } from '../../core/time/index.ts';
 
-/** Puts how the clock of the gateway of this name goes into a registry. What is not known has no series, rather than a 0. */
+/** An unknown value gets no series, rather than 0. */
 export function fillTimeMetrics(registry: Registry, gateway: string, time: ClockStatus): void {
   const gauge = (name: string, help: string, value: number | undefined): void => {
     if (value !== undefined) addGauge(registry, `lattice_time_${name}`, help).set(value);
@@ -31,7 +31,7 @@ export function fillTimeMetrics(registry: Registry, gateway: string, time: Clock
   fillMembers(registry, time.members);
 }
 
-/** What a master knows of the others. */
+/** The time master's measurements of the other members. */
 function fillMembers(registry: Registry, members: readonly ClockMemberStatus[]): void {
   const gauge = (name: string, help: string, value: (member: ClockMemberStatus) => number | undefined): void => {
     const family = addGauge(registry, `lattice_time_member_${name}`, help, ['member']);
@@ -53,7 +53,6 @@ function fillMembers(registry: Registry, members: readonly ClockMemberStatus[]):
   }
 }
 
-/** The hybrid clock that stamps what this gateway tells the others. */
 export function fillHlcMetrics(registry: Registry, hlc: HlcClock): void {
   const driftHelp = 'How far the hybrid logical clock runs ahead of the wall clock';
   addGauge(registry, 'lattice_hlc_drift_ms', driftHelp).set(hlc.driftMs);

@@ -8,15 +8,15 @@ import { Detector } from './detector.ts';
 export interface AlertsOptions {
   gatewayId: string;
   config: AnomaliesConfig;
-  /** Rejects while the broker is away. */
+  /** Rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
 }
 
-/** Watches the readings that a gateway takes, and publishes what is unusual in them. */
+/** Detects anomalies in the gateway's readings and publishes them. */
 export class Alerts {
   readonly #options: AlertsOptions;
   readonly #detector: Detector | undefined;
-  /** Alerts that found no broker. They are news: later they are none. */
+  /** Alerts dropped while the broker was unreachable. They are not queued, since they would be stale. */
   #unsaid = 0;
 
   constructor(options: AlertsOptions) {

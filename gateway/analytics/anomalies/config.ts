@@ -1,9 +1,8 @@
 import { z } from 'zod';
 
-/** What is watched when nothing else is said: quantities that do not jump by themselves. */
+/** Default metrics, with their noise floors: quantities that normally change gradually. */
 const METRICS = { temperature: 0.2, humidity: 0.5, pressure: 0.5, co2: 10 };
 
-/** How a gateway looks for what is unusual in readings. */
 export const anomaliesConfigSchema = z.strictObject({
   enabled: z.boolean().default(true).describe('Detect anomalies.'),
   metrics: z

@@ -4,11 +4,11 @@ import { isWarm } from './forecast.ts';
 import { type Series, type SeriesEvent, startSeries, step } from './series.ts';
 
 export interface DetectorOptions {
-  /** Who says it. */
+  /** The detector's name in its alerts. */
   by: string;
-  /** The metrics that are watched, each with the smallest deviation that is worth a word, in its own unit. */
+  /** The monitored metrics, each with its noise floor in its own unit. */
   metrics: Readonly<Record<string, number>>;
-  /** Devices that are watched at most; further ones are not, and counted. */
+  /** Further devices are skipped and counted. */
   devicesMax: number;
   onAlert: (site: string, device: string, alert: Alert) => void;
 }
@@ -29,7 +29,7 @@ const CACHED_NAMES_MAX = 4_096;
 /** These jump by design. */
 const SETPOINT = /target|set_?point/i;
 
-/** What is unusual in the readings of many devices, for each metric by itself. */
+/** Detects anomalies in each metric of each device independently. */
 export class Detector {
   readonly #options: DetectorOptions;
   readonly #metrics: ReadonlyMap<string, number>;
@@ -37,9 +37,8 @@ export class Detector {
   /** Rows only refer to these, since `devicesMax` may exceed the size of the series table. */
   readonly #devices = new Map<string, Watched>();
   readonly #recorded = new SeriesTable();
-  /** Readings of devices that are beyond the bound. */
+  /** Readings of devices beyond `devicesMax`. */
   unwatched = 0;
-  /** Alerts that were raised. */
   alerts = 0;
 
   constructor(options: DetectorOptions) {
@@ -78,7 +77,7 @@ export class Detector {
     return this.#noiseFloorOf(metric) !== null;
   }
 
-  /** These shards have other owners, who learn anew. */
+  /** Call when shards move to other owners, which learn their series from scratch. */
   forget(shards: ReadonlySet<number>): void {
     for (const [key, watched] of this.#devices) {
       watched.isForgotten = shards.has(watched.shard);
@@ -91,7 +90,7 @@ export class Detector {
     const cached = WATCHED.get(device);
     const watched = cached?.isForgotten === false ? cached : this.#watch(device, batch.shard[index] as number);
     const tsMs = batch.tsMs[index] as number;
-    // What comes late, as after an outage, would look like a jump there and one back.
+    // Skips out-of-order readings, as after an outage, which would look like two jumps.
     if (watched === undefined || tsMs < watched.lastMs) return;
     watched.lastMs = tsMs;
     const at = batch.valueAt[index] as number;

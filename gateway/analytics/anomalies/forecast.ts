@@ -9,33 +9,32 @@
  * Three numbers for each series, and no window to sort.
  */
 export interface Forecast {
-  /** What is expected next. */
+  /** The predicted next value. */
   level: number;
   /** Standard deviation of the errors. */
   scale: number;
-  /** Values so far, as long as it learns its scale. */
+  /** Values seen; counted only during the warm-up. */
   count: number;
 }
 
 const K = 2;
-/** Makes the scale that of a normal distribution, with k = 2. */
+/** Makes the scale consistent with a normal distribution for k = 2. */
 const RHO_MAX = 2.52;
 const LEVEL_WEIGHT = 0.3;
 const SCALE_WEIGHT = 0.02;
 /** Standard deviation of a normal distribution over its mean absolute deviation. */
 const SD_PER_MEAN_ABSOLUTE = 1.2533;
-/** From how many values the first scale is learnt. */
 const WARM_UP_VALUES = 60;
 
 export function isWarm({ count }: Forecast): boolean {
   return count >= WARM_UP_VALUES;
 }
 
-/** Takes the next value in. scaleMin: the scale never falls below it, so that a quiet series does not make its last digit news. */
+/** Updates the forecast. `scaleMin` keeps a very stable series from alerting on its last digit. */
 export function learn(forecast: Forecast, value: number, scaleMin: number): void {
   const error = value - forecast.level;
   if (!isWarm(forecast)) {
-    // There is no scale yet to say what an outlier is: the mean of the absolute errors has to do.
+    // Without a scale, outliers cannot be identified yet, so use the mean absolute error.
     forecast.scale += (Math.abs(error) * SD_PER_MEAN_ABSOLUTE - forecast.scale) / forecast.count;
     forecast.level += LEVEL_WEIGHT * error;
     forecast.count++;

@@ -1,14 +1,14 @@
 import { type Forecast, isWarm, learn } from './forecast.ts';
 
 /**
- * Deviations from the forecast, in scales, at which an alert begins, and below which a value is usual again. Far apart from what
- * chance does (a normal value is beyond 12 never): values of real sensors have heavy tails.
+ * Deviations from the forecast, in scales, that open an alert and that count as normal again. They are high because real sensor
+ * noise has heavy tails.
  */
 const OPEN_DEVIATIONS = 12;
 const USUAL_DEVIATIONS = 6;
-/** So many usual values in a row end an alert. */
+/** Consecutive normal values that end an alert. */
 const USUAL_VALUES = 12;
-/** After so many values what was unusual is how things are now. */
+/** After this many values, the anomaly is accepted as the new normal. */
 const ALERT_VALUES_MAX = 240;
 
 /** One metric of one device. */
@@ -21,7 +21,7 @@ export interface Series extends Forecast {
 
 interface OpenAlert {
   fromMs: number;
-  /** The last unusual value, and its stamp. */
+  /** The last anomalous value. */
   last: Unusual;
   values: number;
   usualValues: number;
@@ -44,8 +44,8 @@ export function startSeries(metric: string, value: number, scaleMin: number): Se
 }
 
 /**
- * Takes the next value of a series. Says when an alert begins, and when it is over. While one holds nothing is learnt, so that
- * what is unusual does not become usual by lasting.
+ * Processes a value, and returns an event when an alert opens or ends. Learning pauses during an alert, so that the anomaly does
+ * not skew the forecast.
  */
 export function step(series: Series, value: number, tsMs: number): SeriesEvent | undefined {
   const { level: expected, scaleMin, alert } = series;

@@ -10,34 +10,33 @@ import {
 } from '../statistics/index.ts';
 import type { Aggregate, Condition, Group, Query } from './query.ts';
 
-/** Rows of one answer. */
 const ROWS_MAX = 1_000;
-/** A gateway that has not written for so long is away, or cannot be heard here. */
+/** A gateway that has not written for this long is reported as offline. */
 const AWAY_MS = 4 * FLUSH_INTERVAL_MS;
 
-/** What it is told by, with what was asked for. */
+/** A group's labels and its result. */
 export type Row = Partial<Record<Group, string>> & {
   value: MetricValue;
-  /** Readings behind it, where it comes from statistics. */
+  /** The number of readings, for a value from statistics. */
   count?: number;
-  /** The value that a device had at the begin of the time, where it is told how much it changed; and what it has now. */
+  /** For `changes`: the device's values at the start and the end of the span. */
   from?: number;
   to?: number;
-  /** When the device was heard last, where it is its newest value. */
+  /** For `last`: when the device was last seen. */
   seenMs?: number | undefined;
 };
 
 export interface Answer {
   rows: Row[];
-  /** Rows beyond those that are told at once. */
+  /** Rows beyond ROWS_MAX. */
   omitted: number;
-  /** When it was given, by the time of the mesh. */
+  /** Mesh time of the query. */
   atMs: number;
-  /** Where the statistics begin that it is made from: they are kept by windows, so that may be somewhat earlier than was asked for. */
+  /** Start of the first window used, which may be earlier than requested. */
   fromMs?: number;
-  /** The value is within this part of the true one; for distinct counts that is one standard deviation. 0 is exact. */
+  /** 0 means exact. For distinct counts, this is one standard deviation. */
   relativeError: number;
-  /** The gateways that the answer is made from, and when this one has heard last what they have counted. */
+  /** The contributing gateways, each with the time of its last known write. */
   sources: { gateway: string; writtenMs: number; isAway: boolean }[];
 }
 
@@ -50,7 +49,7 @@ export interface Fleet {
 
 type Found = Pick<Answer, 'rows' | 'relativeError'> & Pick<Partial<Answer>, 'fromMs'>;
 
-/** Answers from what this gateway knows of the fleet, whoever can be reached. */
+/** Answers from the local replica of the statistics, so it works during a partition. */
 export function answerQuery(query: Query, fleet: Fleet, nowMs: number): Answer {
   const { rows, ...rest } = find(query, fleet, nowMs);
   const inOrder = query.top === undefined ? rows.sort(byLabels) : rows.sort(bySize).slice(0, query.top);
@@ -72,7 +71,7 @@ function find({ source, by, where, lastMs = 0 }: Query, { statistics, devices }:
   switch (source.kind) {
     case 'numbers': {
       const { aggregate, metric } = source;
-      // What different metrics have in common is their count at most.
+      // Different metrics cannot be aggregated together, so group by metric.
       const groups = metric === undefined && !by.includes('metric') ? [...by, 'metric' as const] : by;
       const folded = fold(statistics.numbers(metric, fromMs).filter(isAsked), groups, () => new Numbers());
       const relativeError = aggregate.kind === 'quantile' ? RELATIVE_ERROR : 0;
@@ -146,7 +145,7 @@ function totalsOf(totals: readonly { site: string; value: number }[], by: readon
   return [{ value: totals.reduce((sum, { value }) => sum + value, 0) }];
 }
 
-/** Gateways and devices may be named with their site or without. */
+/** The site prefix of a gateway or device name is optional. */
 function fits({ group, value, isEqual }: Condition, labels: Labels): boolean {
   const label = labels[group];
   return (label === value || label?.endsWith(`/${value}`) === true) === isEqual;
@@ -164,7 +163,7 @@ function bySize(one: Row, other: Row): number {
 
 const labelsOf = ({ site, gateway, metric, device }: Row): string => [site, gateway, metric, device].join('\n');
 
-/** What is no number has none, and comes last. */
+/** Non-numeric values sort last. */
 const sizeOf = ({ value, from }: Row): number =>
   typeof value !== 'number' ? Number.NEGATIVE_INFINITY : from === undefined ? value : Math.abs(value);
 

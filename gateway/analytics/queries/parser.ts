@@ -13,7 +13,7 @@ const SIMPLE = ['count', 'mean', 'sum', 'min', 'max'] as const;
 const FUNCTIONS = ['p95', 'median', 'quantile', ...SIMPLE, 'distinct', 'last', 'changes', 'total'];
 const CLAUSES = ['by', 'where', 'last'] as const;
 
-/** What each kind of source can be told by, and what conditions it takes. */
+/** The groupings and conditions that each kind of source supports. */
 const GROUPS_OF: Record<Source['kind'], { by: readonly Group[]; where: readonly Group[] }> = {
   numbers: { by: ['site', 'gateway', 'metric'], where: ['site', 'gateway', 'metric'] },
   distinct: { by: ['site', 'gateway'], where: ['site', 'gateway'] },
@@ -23,7 +23,7 @@ const GROUPS_OF: Record<Source['kind'], { by: readonly Group[]; where: readonly 
   total: { by: ['site'], where: ['site'] },
 };
 
-/** Reads a question; its forms stand in query.ts. Throws QUERY_INVALID, which says where, and what was expected there. */
+/** The grammar is in query.ts. Throws QUERY_INVALID with the position and the expected token. */
 export function parseQuery(text: string): Query {
   return new Parser(text).query();
 }

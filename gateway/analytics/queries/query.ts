@@ -19,10 +19,10 @@ export type Group = (typeof GROUPS)[number];
 export type Aggregate = { kind: 'quantile'; part: number } | { kind: 'count' | 'mean' | 'sum' | 'min' | 'max' };
 
 export type Source =
-  /** Undefined is every metric. */
+  /** An undefined metric means all metrics. */
   | { kind: 'numbers'; aggregate: Aggregate; metric: string | undefined }
   | { kind: 'distinct' }
-  /** Readings, whatever metrics they have. */
+  /** Counts readings, regardless of their metrics. */
   | { kind: 'readings' }
   | { kind: 'last'; metric: string }
   | { kind: 'changes'; metric: string }
@@ -38,8 +38,8 @@ export interface Query {
   source: Source;
   by: readonly Group[];
   where: readonly Condition[];
-  /** Undefined for what has no time: newest values and totals. */
+  /** Undefined for `last` and `total`, which have no time range. */
   lastMs: number | undefined;
-  /** The greatest alone. */
+  /** Keeps only the N largest rows. */
   top: number | undefined;
 }

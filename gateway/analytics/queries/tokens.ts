@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 export interface Token {
   kind: 'word' | 'quoted' | 'number' | 'duration' | 'sign' | 'end';
   text: string;
-  /** Of its first character, from 1. */
+  /** 1-based position of the first character. */
   at: number;
 }
 
@@ -11,7 +11,7 @@ const TEXT_MAX = 1_000;
 const TOKEN =
   /\s*(?:(?<duration>\d+(?:ms|[smhd])(?![\w./-]))|(?<number>\d+(?:\.\d+)?(?![\w./-]))|(?<word>[\p{L}\w.-][\p{L}\p{M}\w./-]*)|(?<quoted>"[^"]+")|(?<sign>!=|[(),=*]))/uy;
 
-/** Throws QUERY_INVALID, which says where. */
+/** Throws QUERY_INVALID with the position. */
 export function tokensOf(text: string): Token[] {
   if (text.length > TEXT_MAX)
     throw new LatticeError('QUERY_INVALID', `The query is longer than ${TEXT_MAX} characters.`);

@@ -5,19 +5,17 @@ import type { Summary } from './summaries.ts';
 import { coarserOf, nthOf, placeOf, type Window, windowAt } from './windows.ts';
 
 /*
- * A cell holds a window of a series: which one, and the summary. It lies in one of a few places, which a later window takes over. With a name for
- * each window every minute would leave a removal behind, and removals are kept until every gateway knows of them: with one away for weeks, the
- * state of all others would grow for as long.
+ * A cell holds a window's number and its summary. Windows reuse a ring of slots: unique keys would leave a tombstone every
+ * minute, and tombstones accumulate for as long as any gateway is offline.
  */
 
-/** Makes summaries of one kind, and reads them. */
 export interface SummaryKind<T> {
   new (): T;
-  /** Undefined for what is none. */
+  /** Undefined for invalid bytes. */
   decode(bytes: unknown): T | undefined;
 }
 
-/** Undefined for a cell of no window. */
+/** Undefined for an invalid cell. */
 export function windowOfCell({ window: place, value }: Pick<WindowCell, 'window' | 'value'>): Window | undefined {
   const cell = split(value);
   return cell && windowAt(place, cell.nth);
@@ -27,7 +25,7 @@ export function summaryOfCell<T>(kind: SummaryKind<T>, { value }: Pick<WindowCel
   return kind.decode(split(value)?.summary);
 }
 
-/** The own cell of the window becomes what it was with the summary added; the summary is used up. */
+/** Merges a summary into this replica's cell for the window. Mutates `summary`. */
 export function addToCell<T extends Summary<T>>(
   kind: SummaryKind<T>,
   cells: WindowCells,
@@ -48,7 +46,7 @@ export function addToCell<T extends Summary<T>>(
   cells.set(place, Uint8Array.from(writer.written()));
 }
 
-/** What a gateway that was away for hours had not put into coarser windows yet. */
+/** Moves an overwritten window into its coarser one, for a gateway that was offline too long to compact it. */
 function keepAged<T extends Summary<T>>(kind: SummaryKind<T>, cells: WindowCells, window: Window, summary: T): void {
   const coarser = coarserOf(window, Number.POSITIVE_INFINITY);
   if (coarser !== undefined) addToCell(kind, cells, coarser, summary);

@@ -1,19 +1,18 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
 import { readBytes } from './read-bytes.ts';
 
-/** Spans over which changes are told, in minutes; those of half an hour and an hour may begin up to five minutes earlier. */
+/** Spans for change rankings, in minutes. The 30 and 60 minute spans may start up to five minutes early. */
 export const CHANGE_SPANS_MIN = [1, 5, 10, 30, 60] as const;
-/** Devices that a gateway tells of for each span. Each device has one owner, so the greatest of all are among the greatest of each. */
+/** Devices that a gateway reports per span. Each device has one owner, so the global top N is among the gateways' top N. */
 export const CHANGES_MAX = 20;
 
-/** How a device's value has changed. */
 export interface DeviceChange {
   device: string;
   from: number;
   to: number;
 }
 
-/** Of one metric of a site, for each of the spans: the devices that changed most, the greatest change first. */
+/** For one metric of a site and each span: the devices that changed most, largest change first. */
 export type Changes = DeviceChange[][];
 
 const DEVICE_BYTES_MAX = 64;
@@ -30,7 +29,7 @@ export function encodeChanges(changes: Changes): Uint8Array {
   return Uint8Array.from(writer.written());
 }
 
-/** Undefined for what is none. */
+/** Undefined for invalid bytes. */
 export function decodeChanges(bytes: unknown): Changes | undefined {
   return readBytes(bytes, (reader) =>
     reader.list((spans) =>

@@ -4,7 +4,7 @@ import { ALL_READINGS, changeCells, countedCells, SERIES, seriesOf, windowCells 
 import { Devices, Numbers, type Summary } from './summaries.ts';
 import { COARSE_KEPT_MS, COARSE_MS, coarserOf, isExpired } from './windows.ts';
 
-/** Puts own cells that have aged into coarser ones, and takes away what is too old: the size follows what is gathered, not for how long. */
+/** Merges this replica's aged cells into coarser ones and deletes expired cells, so that the state does not grow over time. */
 export function compactCells(shared: Pick<SharedState, 'doc' | 'state'>, nowMs: number): void {
   const { replica } = shared.state;
   for (const { key } of [...shared.state.docs(SERIES)]) {
@@ -25,21 +25,21 @@ function compactWindows<T extends Summary<T>>(
   for (const cell of [...cells.cells()]) {
     const window = windowOfCell(cell);
     const isOwn = cell.replica === replica;
-    // Others take their own away, if they are there.
+    // Gives other replicas time to delete their own cells.
     if (window === undefined || isExpired(window, isOwn ? nowMs : nowMs - COARSE_MS)) {
       cells.dropCell(cell);
       continue;
     }
     const coarser = isOwn ? coarserOf(window, nowMs) : undefined;
     if (coarser === undefined) continue;
-    // Both go to the others in one delta: nobody sees the readings twice, or not at all.
+    // Both changes replicate in one delta, so no peer counts the readings twice or misses them.
     const summary = summaryOfCell(kind, cell);
     if (summary !== undefined) addToCell(kind, cells, coarser, summary);
     cells.dropCell(cell);
   }
 }
 
-/** Cells of gateways that have not written for as long as anything is kept. */
+/** Deletes the cells of gateways that have not written within the retention period. */
 function dropSilent(cells: WindowCells, nowMs: number): void {
   for (const cell of [...cells.cells()]) if (cell.stampMs < nowMs - COARSE_KEPT_MS) cells.dropCell(cell);
 }

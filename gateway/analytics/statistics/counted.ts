@@ -2,11 +2,11 @@ import { ByteWriter } from '../../../core/bytes/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { readBytes } from './read-bytes.ts';
 
-/** What a gateway has counted by now: it stands in the shared state beside the cells, and changes with them. */
+/** A gateway's counting progress. It is stored in the shared state atomically with the cells. */
 export interface Counted {
-  /** All that its buffer has below this position. */
+  /** All buffer records below this position are counted. */
   position: number;
-  /** When the newest reading of each shard came that it has counted as its owner, ms by the wall time of the mesh; 0 without any. */
+  /** By shard: the receive time (mesh time) of the newest reading that this gateway counted as owner, or 0. */
   throughMs: number[];
 }
 
@@ -19,7 +19,7 @@ export function encodeCounted({ position, throughMs }: Counted): Uint8Array {
   return Uint8Array.from(writer.written());
 }
 
-/** Undefined for what is none. */
+/** Undefined for invalid bytes. */
 export function decodeCounted(bytes: unknown): Counted | undefined {
   return readBytes(bytes, (reader) => {
     const counted = { position: reader.varint(), throughMs: reader.list((from) => from.varint()) };

@@ -4,35 +4,35 @@ import { CHANGE_SPANS_MIN, CHANGES_MAX, type Changes, type DeviceChange } from '
 import { seriesKey } from './places.ts';
 
 const MINUTE_MS = 60_000;
-/** Metrics of devices that are followed at once; beyond, new ones are not, and counted. */
+/** Limit on tracked device metrics; further ones are skipped and counted. */
 const FOLLOWED_MAX = 100_000;
-/** Looks are kept of each of the last ten minutes, and of each fifth minute of the last hour. */
+/** Snapshots are kept for each of the last ten minutes, and every fifth minute of the last hour. */
 const FINE_MIN = 10;
 const COARSE_MIN = 5;
 const SILENT_MIN = 60;
 
-/** Caches a series' place, plus the `#base` of that time. */
+/** Caches a series' array index, plus the `#base` of that time. */
 const PLACE = new Column<SeriesRow, number>(SeriesRow);
 
-/** The values as they were at a minute, each at its place. */
+/** A snapshot of all values, by array index. */
 interface Look {
   minute: number;
   values: Float64Array;
 }
 
-/** Follows the newest values of the devices that a gateway owns, and tells which changed most. Of a device that is new, since it came. */
+/** Tracks the latest values of a gateway's devices, and ranks them by change. A new device is measured from its first snapshot. */
 export class DeviceChanges {
-  /** Places in the arrays below, by series and device. They outlive the rows, since the series table holds fewer devices. */
+  /** Indexes into the arrays below, by series and device. They outlive the rows, since the series table holds fewer devices. */
   readonly #places = new Map<string, Map<string, number>>();
-  /** Grows whenever a place is freed, which invalidates the places cached in rows. */
+  /** Grows whenever an index is freed, which invalidates the indexes cached in rows. */
   #base = 0;
   readonly #values: number[] = [];
   /** The minute of the newest value, times SHARD_COUNT, plus its shard. */
   readonly #heard: number[] = [];
   readonly #free: number[] = [];
-  /** The oldest first. */
+  /** Oldest first. */
   #looks: Look[] = [];
-  /** Values of devices beyond those that can be followed. */
+  /** Values skipped because of FOLLOWED_MAX. */
   unfollowed = 0;
 
   note(row: SeriesRow, shard: number, value: number, nowMs: number): void {
@@ -43,12 +43,12 @@ export class DeviceChanges {
     this.#values[place] = value;
   }
 
-  /** The shards have other owners, who follow their devices. */
+  /** Call when shards move to other owners. */
   forget(shards: ReadonlySet<number>): void {
     this.#forgetIf((heard) => shards.has(heard % SHARD_COUNT));
   }
 
-  /** To be called once a minute. What changed most, by series. */
+  /** Call once a minute. Takes a snapshot, and returns the largest changes by series. */
   look(nowMs: number): Map<string, Changes> {
     const minute = minuteOf(nowMs);
     this.#forgetIf((heard) => heard < (minute - SILENT_MIN) * SHARD_COUNT);
@@ -65,7 +65,7 @@ export class DeviceChanges {
     return bySeries;
   }
 
-  /** The devices that changed most since a look, the greatest change first. */
+  /** The devices that changed most since snapshot `begin`, largest change first. */
   #greatest(places: ReadonlyMap<string, number>, begin: number): DeviceChange[] {
     const greatest: DeviceChange[] = [];
     let least = 0;
@@ -83,7 +83,7 @@ export class DeviceChanges {
     return greatest;
   }
 
-  /** The first that is known from that look on. */
+  /** The first known value in or after snapshot `begin`. */
   #valueSince(place: number, begin: number): number | undefined {
     for (let at = begin; at < this.#looks.length; at++) {
       const value = this.#looks[at]?.values[place];

@@ -1,11 +1,11 @@
 import type { Shape } from '../../series/index.ts';
 
-/** Readings that wait at once; beyond, the oldest is decided on by what is known. */
+/** Beyond this limit, the oldest waiting reading is decided early. */
 const DOUBTFUL_MAX = 20_000;
-/** Clocks of gateways differ, and a reading reaches one of them before the other. */
+/** Allows for clock skew and different delivery delays between gateways. */
 const SLACK_MS = 100;
 
-/** By which another gateway may have counted a reading: it came at that time, or it came before this gateway was stopped. */
+/** A reading's receive time, or `recovered` if it was buffered before this gateway restarted. */
 export type Doubt = { receivedMs: number } | 'recovered';
 
 /** The part of a reading that statistics need, copied out of its batch. */
@@ -19,24 +19,24 @@ export interface HeldReading {
 interface Doubtful {
   reading: HeldReading;
   doubt: Doubt;
-  /** By then others have told what they have counted, monotonic. */
+  /** Monotonic time by which other gateways will have published their progress. */
   untilMs: number;
 }
 
 export interface DoubtfulOptions {
-  /** How long others need at most to tell what they have counted. */
+  /** The longest that other gateways take to publish their progress. */
   waitMs: number;
-  /** When the newest reading of a shard came that any other gateway has counted. */
+  /** The receive time of the shard's newest reading that another gateway has counted. */
   othersMs: (shard: number) => number;
-  /** The same of this gateway, before it was stopped. */
+  /** The same for this gateway, before its restart. */
   ownMs: (shard: number) => number;
-  /** `receivedMs`: 0 for what came before this gateway was stopped. */
+  /** `receivedMs` is 0 for a recovered reading. */
   count: (reading: HeldReading, receivedMs: number) => void;
 }
 
 /**
- * Readings that another gateway may have counted, or may yet count: those of a shard that has changed hands. Who has a shard counts what
- * comes for it, and says how far it is; what came later is the next owner's to count.
+ * Holds the readings of a shard that changed owner, which another gateway may also count. Each owner publishes how far it has
+ * counted, and the next owner counts only later readings.
  */
 export class DoubtfulReadings {
   readonly #options: DoubtfulOptions;
@@ -55,7 +55,7 @@ export class DoubtfulReadings {
     if (this.#waiting.length > DOUBTFUL_MAX) this.#decide(this.#waiting.splice(0, DOUBTFUL_MAX / 10));
   }
 
-  /** Counts those that have waited long enough and that nobody else has counted. */
+  /** Counts the readings whose wait is over, unless another gateway has counted them. */
   settle(nowMs: number): void {
     const due = this.#waiting.findIndex(({ untilMs }) => untilMs > nowMs);
     this.#decide(this.#waiting.splice(0, due < 0 ? this.#waiting.length : due));
@@ -70,7 +70,7 @@ export class DoubtfulReadings {
 
   #isCounted({ shard }: HeldReading, doubt: Doubt): boolean {
     const { othersMs, ownMs } = this.#options;
-    // Who has counted any later than this gateway has taken over what it had not told.
+    // A gateway that has counted further than this one took over its unpublished readings.
     if (doubt === 'recovered') return othersMs(shard) > ownMs(shard) + SLACK_MS;
     return othersMs(shard) + SLACK_MS >= doubt.receivedMs;
   }

@@ -26,7 +26,7 @@ import { StallDetector } from './stall-detector.ts';
 import { Devices, Numbers } from './summaries.ts';
 import { type Window, windowOf } from './windows.ts';
 
-/** Between two versions of the cells; a gateway that dies leaves so much to others to count. */
+/** After a crash, up to this much is left for other gateways to count. */
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
 /** A mark this far ahead of a receive time dates from before mesh time was set back. */
@@ -46,19 +46,18 @@ export interface GathererOptions {
   clock: Clock;
   shared: Pick<SharedState, 'doc' | 'state' | 'isWhole'>;
   log: Logger;
-  /** Whether devices of a shard are this gateway's to count. */
   owns: (shard: number) => boolean;
-  /** Behind the newest record of the buffer that `noteBatch` was called for. */
+  /** The buffer position after the newest record passed to `noteBatch`. */
   position: () => number;
   /** The site has no other gateway, so a stall costs it no shard. */
   isAlone?: boolean;
-  /** No gateway of any site takes this one's silence for an outage, so it need not write while idle. */
+  /** No other gateway would mistake silence for an outage, so this one need not write while idle. */
   isUnobserved?: boolean;
 }
 
 /**
- * Gathers the statistics of the readings that a gateway takes in, and puts them into its own cells of the shared state every few seconds,
- * together with how far it has counted: both are on the disk, or neither.
+ * Aggregates the gateway's readings, and writes them to its cells in the shared state every few seconds, atomically with its
+ * counting progress.
  */
 export class Gatherer {
   readonly #leftOut = { tooOld: 0, refused: 0 };
@@ -99,12 +98,12 @@ export class Gatherer {
     });
   }
 
-  /** What the buffer has from here on was not counted before the gateway was stopped. Undefined when it has never told. */
+  /** The buffer position from which readings were uncounted at shutdown. Undefined if no progress was ever saved. */
   get countedPosition(): number | undefined {
     return this.#hasTold ? this.#counted.position : undefined;
   }
 
-  /** What the statistics lack: readings older than a day, metrics too many, and values of devices whose changes are not followed. */
+  /** Omitted inputs: readings older than a day, refused writes, and values beyond the change-tracking limit. */
   get leftOut(): Record<'tooOld' | 'refused' | 'unfollowed', number> {
     return { ...this.#leftOut, unfollowed: this.#changes.unfollowed };
   }
@@ -118,7 +117,7 @@ export class Gatherer {
     );
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   stop(): void {
     if (this.#timers.length === 0) return;
     for (const timer of this.#timers.splice(0)) timer.cancel();
@@ -127,7 +126,7 @@ export class Gatherer {
     this.flush();
   }
 
-  /** Readings that are in the buffer now. */
+  /** Call with readings that have been written to the buffer. */
   noteBatch(batch: ReadingBatch, from = 0, to = batch.count): void {
     const { clock, owns } = this.#options;
     const nowMs = clock.wallMs();
@@ -160,30 +159,30 @@ export class Gatherer {
     if (readings > 0) this.add(site, 'readings', readings);
   }
 
-  /** What came for the shard until then is counted here; others are told so. */
+  /** Advances the shard's progress mark, which other gateways read to avoid double counting. */
   #noteThrough(shard: number, receivedMs: number): void {
     const { throughMs } = this.#counted;
     const knownMs = throughMs[shard] as number;
     if (receivedMs > knownMs || knownMs - receivedMs > SET_BACK_MS) throughMs[shard] = receivedMs;
   }
 
-  /** Readings that were in the buffer before the gateway was stopped, and that it has not told of. */
+  /** Call with readings that were buffered but uncounted before a restart. */
   noteRecovered(batch: ReadingBatch): void {
     for (let index = 0; index < batch.count; index++) this.#doubt(batch, index, 'recovered');
   }
 
-  /** Adds to what is counted for ever. */
+  /** Adds to a lifetime total. */
   add(site: string, name: TotalName, amount = 1): void {
     const totals = this.#totals.get(site) ?? new Map<TotalName, number>();
     this.#totals.set(site, totals.set(name, (totals.get(name) ?? 0) + amount));
   }
 
-  /** The shards have other owners. */
+  /** Call when shards move to other owners. */
   forget(shards: ReadonlySet<number>): void {
     this.#changes.forget(shards);
   }
 
-  /** Writes the next version of the own cells. While the state takes in a large difference it waits: nothing may be written then. */
+  /** Writes this replica's cells. Skipped while the state is merging a large delta, which forbids writes. */
   flush(): void {
     const { shared, clock, position } = this.#options;
     if (!shared.isWhole) return;
@@ -203,7 +202,7 @@ export class Gatherer {
     this.#write(() => countedCells(shared).set(NEWEST, encodeCounted(this.#counted)));
   }
 
-  /** Call before a query, which would report a resting gateway as offline. */
+  /** Call before a query, which would otherwise report an idle gateway as offline. */
   refresh(): void {
     if (this.#options.clock.monotonicMs() - this.#flushedMs > 2 * FLUSH_INTERVAL_MS) this.flush();
   }
@@ -214,7 +213,7 @@ export class Gatherer {
     return isUnobserved && isIdle && clock.monotonicMs() - this.#flushedMs < IDLE_FLUSH_MS;
   }
 
-  /** To be called once a minute. */
+  /** Call once a minute. */
   compact(): void {
     const { shared, clock } = this.#options;
     const nowMs = clock.wallMs();
@@ -257,7 +256,7 @@ export class Gatherer {
     this.#doubtful.add(reading, doubt, this.#options.clock.monotonicMs());
   }
 
-  /** When the newest reading of each shard came that another gateway of the site has counted. */
+  /** By shard: the receive time of the newest reading that another gateway of the site has counted. */
   #throughOfOthers(): number[] {
     const { shared } = this.#options;
     const own = gatewayOf(shared.state.replica);
@@ -278,7 +277,7 @@ export class Gatherer {
     else this.#write(write);
   }
 
-  /** What the state refuses is lost to the statistics; the readings are stored all the same. */
+  /** A refused write affects only the statistics; the readings are still stored. */
   #write(write: () => void): void {
     try {
       write();

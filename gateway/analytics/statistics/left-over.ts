@@ -5,7 +5,7 @@ import type { Gatherer } from './gatherer.ts';
 
 const READ_BYTES = 1024 * 1024;
 
-/** Counts what a gateway had in its buffer and had not told when it was stopped: some seconds of readings, after a crash. */
+/** After a crash, counts the last seconds of readings that were buffered but not yet in the statistics. */
 export async function countLeftOver(
   buffer: Pick<DurableLog, 'read' | 'durablePosition'>,
   gatherer: Pick<Gatherer, 'countedPosition' | 'noteRecovered'>,

@@ -1,18 +1,18 @@
 import { PnCounter, type SharedState, WindowCells } from '../../cluster/crdt/index.ts';
 
 /*
- * Where statistics lie in the shared state. A series is a metric of a site, or all readings of a site; its document has a cell for each
- * window and replica, and one for each replica with the devices that changed most. Totals are counters, in a document for each site.
+ * Layout of the statistics in the shared state. A series is one metric, or all readings, of a site. Its document has a cell per
+ * window and replica, and a cell per replica for the largest changes. Totals are counters in one document per site.
  */
 
 export const SERIES = 'statistics';
 export const TOTALS = 'totals';
-/** Stands for a metric: readings of any kind, and how many devices they came from. No metric can be called so. */
+/** Pseudo-metric for counts of readings and devices. It is not a valid metric name. */
 export const ALL_READINGS = '*';
-/** In place of a window, where a replica has one cell alone. */
+/** The window name used where a replica has only one cell. */
 export const NEWEST = 'newest';
 
-/** What is counted for ever, for each site. */
+/** Lifetime counters, per site. */
 export const TOTAL_NAMES = ['readings', 'duplicates', 'deadletters'] as const;
 export type TotalName = (typeof TOTAL_NAMES)[number];
 
@@ -20,7 +20,7 @@ type Shared = Pick<SharedState, 'doc'>;
 
 export const seriesKey = (site: string, metric: string): string => `${site}/${metric}`;
 
-/** Undefined for the document of the gateways. */
+/** Undefined for the gateways' progress document. */
 export function seriesOf(key: string): { site: string; metric: string } | undefined {
   const slash = key.indexOf('/');
   return slash < 0 ? undefined : { site: key.slice(0, slash), metric: key.slice(slash + 1) };
@@ -37,7 +37,7 @@ export const countedCells = (shared: Shared): WindowCells => new WindowCells(sha
 export const totalOf = (shared: Shared, site: string, name: TotalName): PnCounter =>
   new PnCounter(shared.doc(TOTALS, site), name);
 
-/** A replica is a life of a gateway of a site: `north/gateway-1~a1b2`. `name`: without the life. */
+/** A replica is one incarnation of a gateway, such as `north/gateway-1~a1b2`. `name` omits the incarnation. */
 export function gatewayOf(replica: string): { site: string; name: string } {
   const tilde = replica.lastIndexOf('~');
   return { site: replica.slice(0, replica.indexOf('/')), name: tilde < 0 ? replica : replica.slice(0, tilde) };

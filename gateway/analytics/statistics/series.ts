@@ -40,8 +40,8 @@ export class Pending<T extends Summary<T>> {
 }
 
 /**
- * What was counted since the last flush, by series and window. It is added then to the cells of this replica as they stand in the shared
- * state: so a gateway that was restarted, or goes on in another name, needs nothing else to go on.
+ * Summaries since the last flush, by series and window. They are merged into this replica's cells in the shared state, so a
+ * restarted or renamed replica needs no other state.
  */
 export class PendingSeries<T extends Summary<T>> {
   readonly kind: SummaryKind<T>;
@@ -59,7 +59,7 @@ export class PendingSeries<T extends Summary<T>> {
     return pending;
   }
 
-  /** Adds what waits to the own cells; `put` does so for the cells of a series, or not at all. */
+  /** Merges the pending summaries into this replica's cells. `put` may skip a series. */
   flush(put: (key: string, add: (cells: WindowCells) => void) => void): void {
     for (const pending of this.changed.splice(0)) {
       const windows = pending.take();

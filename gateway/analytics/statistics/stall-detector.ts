@@ -1,16 +1,16 @@
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 
 const BEAT_MS = 250;
-/** Whoever is silent for longer may lose its shards. */
+/** A gateway that stalls for longer may lose its shards. */
 const STOOD_STILL_MS = 1_000;
-/** After that time it has heard what has become of them. */
+/** By this time after a stall, the gateway knows who owns its shards. */
 const HEARD_AFTER_MS = 5_000;
 
-/** Notices that this process stood still: what waited for it then comes at once, and others may have counted it. */
+/** Detects that this process stalled. Readings that queued meanwhile may have been counted by another gateway. */
 export class StallDetector {
   readonly #clock: Clock;
   #timer: Timer | undefined;
-  /** When it was last known to go, by both clocks. */
+  /** The last heartbeat. */
   #beat = { monotonicMs: 0, wallMs: 0 };
   #last = { sinceMs: 0, untilMs: Number.NEGATIVE_INFINITY };
 
@@ -31,7 +31,7 @@ export class StallDetector {
     this.#timer = undefined;
   }
 
-  /** Since when it stood still, by the wall time, as long as it may not have heard what followed; else undefined. */
+  /** The wall time at which a recent stall began; undefined once HEARD_AFTER_MS has passed. */
   sinceMs(): number | undefined {
     const nowMs = this.#clock.monotonicMs();
     if (this.#timer !== undefined && nowMs - this.#beat.monotonicMs > STOOD_STILL_MS) {

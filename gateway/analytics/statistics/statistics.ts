@@ -17,30 +17,29 @@ import { Devices, Numbers, type Summary } from './summaries.ts';
 
 const MINUTE_MS = 60_000;
 
-/** What one gateway has counted in one window. */
+/** One gateway's summary of one window. */
 export interface Part<T> {
   site: string;
   metric: string;
-  /** With its site in front: `north/gateway-1`. */
+  /** With the site prefix: `north/gateway-1`. */
   gateway: string;
   startMs: number;
   endMs: number;
   summary: T;
 }
 
-/** How the value of a device has changed, as the gateway says that owns it. */
 export type SiteChange = DeviceChange & { site: string; gateway: string };
 
 export interface Source {
-  /** With its site in front. */
+  /** With the site prefix. */
   gateway: string;
-  /** When it has written last, by the time of the mesh. */
+  /** Mesh time of the gateway's last write. */
   writtenMs: number;
 }
 
 /**
- * The statistics of the whole fleet as they stand in the shared state here. Parts come in an order that is the same at every gateway, so
- * that what they are merged to is too.
+ * Reads fleet-wide statistics from the local replica. Parts are ordered deterministically, so every gateway merges them to the
+ * same result.
  */
 export class Statistics {
   readonly #shared: Pick<SharedState, 'doc' | 'state'>;
@@ -49,25 +48,25 @@ export class Statistics {
     this.#shared = shared;
   }
 
-  /** Of one metric, or of every metric, in the windows that have something of the time from there on. */
+  /** The summaries of one metric, or of all, in the windows that end after `fromMs`. */
   numbers(metric: string | undefined, fromMs: number): Part<Numbers>[] {
     return this.#parts(Numbers, (name) => name !== ALL_READINGS && (metric === undefined || name === metric), fromMs);
   }
 
-  /** Of readings with any metrics. */
+  /** Counts of readings and devices, regardless of metric. */
   devices(fromMs: number): Part<Devices>[] {
     return this.#parts(Devices, (name) => name === ALL_READINGS, fromMs);
   }
 
-  /** What the gateways have said last of the devices whose values changed most over a span, which is one of CHANGE_SPANS_MIN. */
+  /** The gateways' latest rankings of the devices that changed most. `spanMin` is one of CHANGE_SPANS_MIN. */
   changes(metric: string, spanMin: number, nowMs: number): SiteChange[] {
     const nth = (CHANGE_SPANS_MIN as readonly number[]).indexOf(spanMin);
-    // What was told before the span says nothing of it; but it is told once a minute only.
+    // Ignores rankings older than the span, allowing for their one-minute interval.
     const toldMs = nowMs - Math.max(spanMin, 2) * MINUTE_MS;
     const found = new Map<string, SiteChange>();
     for (const { key, site } of this.#series((name) => name === metric)) {
       const cells = [...changeCells(this.#shared, key).cells()].filter(({ stampMs }) => stampMs > toldMs);
-      // A device that has changed hands is with both for a minute: who spoke last knows more.
+      // A device that changed owner is in two rankings for a minute; the newer one wins.
       for (const cell of cells.sort((one, other) => one.stampMs - other.stampMs)) {
         for (const change of decodeChanges(cell.value)?.[nth] ?? []) {
           found.set(`${site}/${change.device}`, { ...change, site, gateway: gatewayOf(cell.replica).name });
@@ -77,13 +76,12 @@ export class Statistics {
     return [...found.values()];
   }
 
-  /** Since the sites began to count. */
   totals(name: TotalName): { site: string; value: number }[] {
     const sites = [...this.#shared.state.docs(TOTALS)].map(({ key }) => key).sort();
     return sites.map((site) => ({ site, value: totalOf(this.#shared, site, name).value }));
   }
 
-  /** Every gateway that has ever counted anything, and when it has written last. */
+  /** Every gateway that has contributed, with the time of its last write. */
   sources(): Source[] {
     const sources = new Map<string, Source>();
     for (const { replica, stampMs } of countedCells(this.#shared).cells()) {
@@ -123,9 +121,8 @@ export class Statistics {
 type ReplicaPart<T> = Part<T> & { replica: string };
 
 /**
- * In order, and nothing twice. A replica that had to take another name may have left two versions of a cell: the fuller one has the other.
- * And where sites share their readings, the gateways of several may have counted those of one: its own count then, else those of the site
- * that has most.
+ * Sorts and deduplicates parts. A renamed replica may leave two versions of a cell, of which the larger includes the other. If
+ * several sites counted the same site's readings, its own count wins, or else the largest.
  */
 function countedOnce<T extends Summary<T>>(site: string, parts: readonly ReplicaPart<T>[]): Part<T>[] {
   const cells = new Map<string, ReplicaPart<T>>();

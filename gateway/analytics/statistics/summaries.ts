@@ -2,15 +2,15 @@ import { ByteWriter } from '../../../core/bytes/index.ts';
 import { readBytes } from './read-bytes.ts';
 import { DdSketch, HyperLogLog } from './sketches/index.ts';
 
-/** What a cell holds. Two of one kind can be merged, in any order; bytes and back are the same summary. */
+/** A cell's content. Merging is order-independent, and encoding is lossless. */
 export interface Summary<T> {
-  /** Readings that it tells of. */
+  /** The number of readings summarized. */
   readonly count: number;
   merge(other: T): void;
   encode(): Uint8Array;
 }
 
-/** The numbers that a metric had. */
+/** Summary statistics of a numeric metric. */
 export class Numbers implements Summary<Numbers> {
   sum = 0;
   min = Number.POSITIVE_INFINITY;
@@ -35,7 +35,7 @@ export class Numbers implements Summary<Numbers> {
     this.#sketch.merge(other.#sketch);
   }
 
-  /** Within RELATIVE_ERROR of the value that this part of all lies below, 0 to 1. Undefined without any. */
+  /** `part` is from 0 to 1. Accurate to RELATIVE_ERROR; undefined if empty. */
   quantile(part: number): number | undefined {
     const value = this.#sketch.quantile(part);
     return value === undefined ? undefined : Math.min(this.max, Math.max(this.min, value));
@@ -48,7 +48,7 @@ export class Numbers implements Summary<Numbers> {
     return Uint8Array.from(writer.written());
   }
 
-  /** Undefined for what is none. */
+  /** Undefined for invalid bytes. */
   static decode(bytes: unknown): Numbers | undefined {
     return readBytes(bytes, (reader) => {
       const numbers = new Numbers();
@@ -59,19 +59,19 @@ export class Numbers implements Summary<Numbers> {
   }
 
   #addAll(sum: number, min: number, max: number): void {
-    // A sum beyond what a number can be would be none that can be stored.
+    // Clamped, since Infinity cannot be encoded.
     this.sum = Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, this.sum + sum));
     this.min = Math.min(this.min, min);
     this.max = Math.max(this.max, max);
   }
 }
 
-/** How many readings there were, and of how many devices. */
+/** Counts readings and distinct devices. */
 export class Devices implements Summary<Devices> {
   count = 0;
   #sketch = new HyperLogLog();
 
-  /** `hash`: that of `deviceName`, on which all gateways agree. */
+  /** `hash` comes from `deviceName`, so it is the same at every gateway. */
   add(hash: number): void {
     this.count++;
     this.#sketch.add(hash);
@@ -82,7 +82,7 @@ export class Devices implements Summary<Devices> {
     this.#sketch.merge(other.#sketch);
   }
 
-  /** Different devices, within a few times DISTINCT_ERROR. */
+  /** An estimate, within a few times DISTINCT_ERROR. */
   distinct(): number {
     return this.#sketch.estimate();
   }
@@ -94,7 +94,7 @@ export class Devices implements Summary<Devices> {
     return Uint8Array.from(writer.written());
   }
 
-  /** Undefined for what is none. */
+  /** Undefined for invalid bytes. */
   static decode(bytes: unknown): Devices | undefined {
     return readBytes(bytes, (reader) => {
       const devices = new Devices();

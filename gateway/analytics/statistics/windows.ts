@@ -1,6 +1,6 @@
 /*
- * Statistics are kept by minutes for an hour, and by ten minutes for a day. A reading belongs to the window of its own stamp, so that what
- * comes late, after an outage, stands where it belongs. What is older than a day is the store's to tell.
+ * Statistics use one-minute windows for an hour, and ten-minute windows for a day. A reading is counted by its own timestamp, so
+ * late readings land in the right window.
  */
 
 const MINUTE_MS = 60_000;
@@ -14,7 +14,7 @@ export interface Window {
   spanMs: number;
 }
 
-/** The window that a reading of that time is counted in now; undefined when it is too old. Returns `last` if that is the one. */
+/** The window for a timestamp; undefined if it is too old. Reuses `last` if that matches. */
 export function windowOf(tsMs: number, nowMs: number, last?: Window): Window | undefined {
   if (tsMs < nowMs - COARSE_KEPT_MS) return undefined;
   const spanMs = isAged(startOf(tsMs, COARSE_MS), nowMs) ? COARSE_MS : FINE_MS;
@@ -22,7 +22,7 @@ export function windowOf(tsMs: number, nowMs: number, last?: Window): Window | u
   return last?.startMs === startMs && last.spanMs === spanMs ? last : { startMs, spanMs };
 }
 
-/** The window that a finer one goes into once all of the coarser is old enough; undefined before, and for coarse ones. */
+/** The coarse window that a fine one is due to merge into; undefined if it is not due, or is already coarse. */
 export function coarserOf({ startMs, spanMs }: Window, nowMs: number): Window | undefined {
   const coarse = { startMs: startOf(startMs, COARSE_MS), spanMs: COARSE_MS };
   return spanMs < COARSE_MS && isAged(coarse.startMs, nowMs) ? coarse : undefined;
@@ -32,21 +32,21 @@ export function isExpired({ startMs, spanMs }: Window, nowMs: number): boolean {
   return startMs + spanMs <= nowMs - COARSE_KEPT_MS;
 }
 
-/** Places for the windows of a span: more than are kept of it at once. */
+/** Ring sizes, each larger than the number of windows kept. */
 const PLACES = { m: { spanMs: FINE_MS, count: 128 }, t: { spanMs: COARSE_MS, count: 256 } } as const;
 
-/** Which of its span it is, counted from 1970. */
+/** The window's number since 1970. */
 export function nthOf({ startMs, spanMs }: Window): number {
   return startMs / spanMs;
 }
 
-/** Where it lies in the shared state, by turns with others of its span. */
+/** The window's slot in its ring. */
 export function placeOf(window: Window): string {
   const kind = window.spanMs === FINE_MS ? 'm' : 't';
   return `${kind}${nthOf(window) % PLACES[kind].count}`;
 }
 
-/** Undefined when the nth window does not lie there. */
+/** Undefined if the nth window does not map to this slot. */
 export function windowAt(place: string, nth: number): Window | undefined {
   const spanMs = place.startsWith('m') ? FINE_MS : COARSE_MS;
   const window = { startMs: nth * spanMs, spanMs };

@@ -10,7 +10,6 @@ const TIMEOUT_MS_MAX = 60_000;
 const timeout = z.coerce.number().int().min(1).default(5_000);
 const requestName = z.string().regex(/^[\x21-\x7e]{1,64}\/\d{1,15}$/, 'client/sequence');
 
-/** Throws COORDINATION_REJECTED. */
 export function rangeOf({ key, prefix, from, to }: z.output<typeof keyRangeQuery>): KeyRange {
   if ([key, prefix, from ?? to].filter((each) => each !== undefined).length === 1) {
     if (key !== undefined) return { key };

@@ -39,7 +39,7 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     }
     const { coordinator } = agreement;
     const optionsOf = ({ headers }: FastifyRequest) => changeOptions(coordinator, headers);
-    /** Enters a membership change in the audit log, unless the caller names an entry of its own for it. */
+    /** Audits a membership change, unless the caller refers to its own audit entry for it. */
     const audit = async (request: FastifyRequest, name: string, details: Act['details']): Promise<void> => {
       const [log, entry] = [auditLogOf(api), await entryAt(coordinator, Number(request.headers[ENTRY_HEADER]))];
       if (log === undefined || entry?.details['name'] === name) return;

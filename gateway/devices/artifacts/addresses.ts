@@ -12,8 +12,8 @@ import type { SiteGroup } from '../../cluster/transactions/index.ts';
 import { ADDRESSES_PREFIX } from '../desired-config/index.ts';
 
 /*
- * Where devices reach the gateways of a site; a rollout of another site reads it too. Each key holds one URL: a gateway's first
- * under its name, further ones under NAME/1, NAME/2 and so on.
+ * Keys of the URLs at which devices reach a site's gateways; other sites' rollouts read them too. A gateway's first URL is under
+ * NAME, further ones under NAME/1, NAME/2 and so on.
  */
 
 const prefixOf = (site: string): string => `${ADDRESSES_PREFIX}${site}/`;
@@ -96,7 +96,6 @@ export function reachableUrls(
   return (hosts.length > 0 ? hosts : ['127.0.0.1']).map((host) => withHost(new URL(listening).origin, host));
 }
 
-/** The likeliest of reachableUrls. */
 export function reachableUrl(listening: string, configured: string | undefined): string {
   return reachableUrls(listening, configured)[0] as string;
 }

@@ -17,30 +17,29 @@ export interface ArtifactsOptions
   extends Pick<ExchangeOptions, 'transport' | 'clock' | 'random' | 'log'>,
     Pick<ChunkReconcilerOptions, 'gateways' | 'lookMs'> {
   site: string;
-  /** Name of this gateway. */
+  /** This gateway's name. */
   own: string;
   config: ArtifactsConfig;
   directory: string;
   group: Pick<Coordinator, 'range' | 'transaction'>;
 }
 
-/** How the copies of an artifact are. */
 export interface CopiesReport {
   chunks: number;
-  /** Of the chunk that has the fewest. */
+  /** The replica count of the least replicated chunk. */
   copiesMin: number;
-  /** Chunks that each gateway has read from its disk and found whole; -1 when it did not answer. */
+  /** `whole`: the number of intact chunks on the gateway's disk, or -1 if it is unreachable. */
   gateways: { gateway: string; whole: number }[];
 }
 
-/** The artifacts of a site at one gateway: the catalogue that all agree on, and this gateway's share of the chunks. */
+/** A site's artifacts at one gateway: the replicated catalogue, and this gateway's share of the chunks. */
 export class Artifacts {
   readonly #options: ArtifactsOptions;
   readonly #files: ChunkFiles;
   readonly #catalogue: Catalogue;
   readonly #exchange: ChunkExchange;
   readonly #reconciler: ChunkReconciler;
-  /** Many devices ask for one chunk at a time. */
+  /** Concurrent requests for a chunk share one fetch. */
   readonly #fetching = new Map<string, Promise<Buffer | undefined>>();
   #scrubbing: Promise<void> | undefined;
   #isStopped = false;
@@ -81,7 +80,7 @@ export class Artifacts {
     for (const chunk of this.#files.names()) if (!this.#isStopped) await this.#files.read(chunk).catch(() => {});
   }
 
-  /** Before the agreement. Safe twice. */
+  /** Idempotent. Call it before consensus stops. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#exchange.stop();
@@ -93,12 +92,12 @@ export class Artifacts {
     return this.#catalogue.list();
   }
 
-  /** The newest of the name, when no version is named. */
+  /** Without `version`, the newest. */
   get(name: string, version?: number): Promise<Artifact | undefined> {
     return this.#catalogue.get(name, version);
   }
 
-  /** Those of the chunks that fewer gateways have than are to: what an upload has to bring. */
+  /** The under-replicated chunks, which an upload must send. */
   async lacking(chunks: readonly string[]): Promise<string[]> {
     this.#reconciler.noteAsked(chunks);
     const { gateways, config, own } = this.#options;
@@ -114,8 +113,8 @@ export class Artifacts {
   }
 
   /**
-   * Keeps a chunk at the gateways that are to hold it, or at the next best; resolves with how many have it on their disks by then. Rejects
-   * when none has: with ARTIFACT_INVALID, ARTIFACT_STORE_FULL and as the disk does.
+   * Stores a chunk at its assigned gateways, or the next in hash order, and resolves with the number of durable copies. If there
+   * are none, rejects with ARTIFACT_INVALID, ARTIFACT_STORE_FULL or a disk error.
    */
   async put(chunk: string, bytes: Uint8Array): Promise<{ copies: number }> {
     const { own, gateways, config } = this.#options;
@@ -137,12 +136,12 @@ export class Artifacts {
     return { copies };
   }
 
-  /** From this gateway's disk or from another's; undefined when nobody that can be reached has it. */
+  /** Reads locally or from a peer; undefined if no reachable gateway has the chunk. */
   async read(chunk: string): Promise<Buffer | undefined> {
     return (await this.#files.read(chunk)) ?? this.#fetch(chunk);
   }
 
-  /** Rejects as `Catalogue.publish`, and with ARTIFACT_INVALID while chunks are lacking altogether. */
+  /** Rejects as `Catalogue.publish` does, and with ARTIFACT_INVALID if no gateway has one of the chunks. */
   async publish(release: Release): Promise<void> {
     const lacking = await this.lacking(release.chunks);
     for (const chunk of lacking) {
@@ -152,12 +151,12 @@ export class Artifacts {
     await this.#catalogue.publish(release, this.#options.clock.wallMs());
   }
 
-  /** False when there is none. Its chunks go after an hour, unless others have them in common. */
+  /** False if the artifact does not exist. Chunks that no other artifact uses are deleted after an hour. */
   remove({ name, version }: Pick<Manifest, 'name' | 'version'>): Promise<boolean> {
     return this.#catalogue.remove(name, version);
   }
 
-  /** Has every gateway read its chunks of the artifact again. What is damaged is copied anew. */
+  /** Makes every gateway verify its chunks of the artifact. Damaged chunks are replicated again. */
   async check({ release }: Artifact): Promise<CopiesReport> {
     const { own, gateways } = this.#options;
     const chunks = [...new Set(release.chunks)];
@@ -204,7 +203,7 @@ export class Artifacts {
     return (await Promise.all(asked)).flat();
   }
 
-  /** Those that are likely to have it first, other sites last. */
+  /** The likeliest holders first, other sites last. */
   #inOrder(chunk: string): PeerId[] {
     const peers = rendezvousOrder(chunk, this.#exchange.peersUp());
     return [...peers.filter((peer) => !peer.includes('/')), ...peers.filter((peer) => peer.includes('/'))];

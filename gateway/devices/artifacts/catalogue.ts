@@ -11,17 +11,15 @@ import type { Compare, Coordinator, KeyValue } from '../../cluster/coordination/
 import { readCommitted, type SiteGroup, unlocked } from '../../cluster/transactions/index.ts';
 import { RELEASES_PREFIX, unchanged } from '../desired-config/index.ts';
 
-/* Where artifacts stand in the coordinator of a site; roll-outs of other sites bring theirs along. */
-
 const VERSION_DIGITS = 10;
-/** Of one site; each holds the hashes of its chunks in the memory of every gateway. */
+/** Per site. Every gateway keeps each artifact's chunk hashes in memory. */
 export const ARTIFACTS_MAX = 100;
 
 const prefixOf = (site: string): string => `${RELEASES_PREFIX}artifacts/${site}/`;
-/** Padded, so that the versions of a name stand in their order. */
+/** Zero-padded, so that keys sort by version. */
 const artifactKey = (site: string, name: string, version: number): string =>
   `${prefixOf(site)}${name}/${String(version).padStart(VERSION_DIGITS, '0')}`;
-/** The greatest version that there ever was; it stays when the artifact is removed. */
+/** Holds the highest version ever published, even after its removal. */
 const newestKey = (site: string, name: string): string => `${RELEASES_PREFIX}versions/${site}/${name}`;
 
 const recordSchema = z.object({ release: releaseSchema, atMs: z.number() });
@@ -29,7 +27,7 @@ const recordSchema = z.object({ release: releaseSchema, atMs: z.number() });
 export interface Artifact {
   manifest: Manifest;
   release: Release;
-  /** When it was put there, in ms since 1970. */
+  /** Publication time, in epoch ms. */
   atMs: number;
 }
 
@@ -38,17 +36,17 @@ export interface CatalogueOptions {
   group: Pick<Coordinator, 'range' | 'transaction'>;
 }
 
-/** The artifacts of a site, as its gateways agree on them. */
+/** A site's artifacts in the replicated KV store. */
 export class Catalogue {
   readonly #options: CatalogueOptions;
-  /** By key; reading one checks a signature and a tree. */
+  /** Cache by key, since parsing verifies a signature and a Merkle tree. */
   readonly #read = new Map<string, { modRevision: number; artifact: Artifact | undefined }>();
 
   constructor(options: CatalogueOptions) {
     this.#options = options;
   }
 
-  /** By name and version; as this gateway knows them, maybe old, which works without a majority, or with `isFresh` as they are. */
+  /** Sorted by name and version. Reads the local, possibly stale replica, which needs no quorum, unless `isFresh` is set. */
   async list({ isFresh = false } = {}): Promise<Artifact[]> {
     const { site, group } = this.#options;
     const consistency = isFresh ? 'linearizable' : 'serializable';
@@ -58,15 +56,15 @@ export class Catalogue {
     return keyValues.flatMap((found) => this.#artifactIn(found) ?? []);
   }
 
-  /** As `list`. The newest, when no version is named. */
+  /** Reads the local replica. Without `version`, returns the newest. */
   async get(name: string, version?: number): Promise<Artifact | undefined> {
     const all = (await this.list()).filter(({ manifest }) => manifest.name === name);
     return version === undefined ? all.at(-1) : all.find(({ manifest }) => manifest.version === version);
   }
 
   /**
-   * Adds an artifact, once; one that is there already changes nothing. Rejects with ARTIFACT_OUTDATED when there was a later or another one
-   * of that version, ARTIFACT_STORE_FULL, TRANSACTION_IN_DOUBT and as the group does.
+   * Idempotent. Rejects with ARTIFACT_OUTDATED if a later or different artifact of that version was published,
+   * ARTIFACT_STORE_FULL, TRANSACTION_IN_DOUBT, or a KV store error.
    */
   async publish(release: Release, nowMs: number): Promise<void> {
     const { site, group } = this.#options;
@@ -78,7 +76,7 @@ export class Catalogue {
     }
   }
 
-  /** False when it was not there. */
+  /** False if the artifact does not exist. */
   async remove(name: string, version: number): Promise<boolean> {
     const { site, group } = this.#options;
     const key = artifactKey(site, name, version);
@@ -105,7 +103,7 @@ export interface Publication {
   operations: { op: 'put'; key: string; value: string }[];
 }
 
-/** What has to change at a site so that it has the artifact; nothing, when it has. Rejects as `Catalogue.publish`. */
+/** The writes that publish a release at a site; none if it is already there. Rejects as `Catalogue.publish` does. */
 export async function planPublish(
   group: SiteGroup,
   site: string,
@@ -136,7 +134,7 @@ export async function planPublish(
   };
 }
 
-/** Undefined for what this version cannot read. */
+/** Undefined for a record that this version cannot read. */
 function artifactOf(value: string): Artifact | undefined {
   try {
     const { release, atMs } = recordSchema.parse(JSON.parse(value));

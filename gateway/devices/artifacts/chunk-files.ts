@@ -15,13 +15,13 @@ const CHUNK_NAME = /^[0-9a-f]{64}$/;
 
 export interface ChunkFilesOptions {
   directory: string;
-  /** At the bound new chunks are refused: what is there may be the last copy. */
+  /** At the limit, new chunks are refused, since a stored chunk may be the last copy. */
   bytesMax: number;
   /** Awaited before a damaged chunk is deleted. */
   onDamaged?: () => Promise<void>;
 }
 
-/** The chunks that one gateway holds, each a file named by its hash. */
+/** One gateway's chunks, each in a file named by its hash. */
 export class ChunkFiles {
   readonly #options: ChunkFilesOptions;
   readonly #sizes: Map<string, number>;
@@ -40,7 +40,7 @@ export class ChunkFiles {
     await makePrivateDirectory(directory);
     const sizes = new Map<string, number>();
     for (const name of await readdir(directory)) {
-      // What a power cut left half written.
+      // Left by an interrupted write.
       if (name.endsWith('.tmp')) await removeIfThere(join(directory, name));
       else if (CHUNK_NAME.test(name)) sizes.set(name, (await stat(join(directory, name))).size);
     }
@@ -63,7 +63,7 @@ export class ChunkFiles {
     return [...this.#sizes.keys()];
   }
 
-  /** Undefined for a chunk that is not held. One that is damaged is not held any more, and counted. */
+  /** Undefined for a missing chunk. A damaged chunk is counted and deleted. */
   async read(chunk: string): Promise<Buffer | undefined> {
     if (!this.has(chunk)) return undefined;
     const path = this.#pathOf(chunk);
@@ -85,7 +85,7 @@ export class ChunkFiles {
     return undefined;
   }
 
-  /** Resolves once it would be found again after a power cut. Rejects with ARTIFACT_INVALID, ARTIFACT_STORE_FULL and as the disk does. */
+  /** Resolves once the chunk is durable. Rejects with ARTIFACT_INVALID, ARTIFACT_STORE_FULL or a disk error. */
   async write(chunk: string, bytes: Uint8Array): Promise<void> {
     if (chunkHash(bytes) !== chunk)
       throw new LatticeError('ARTIFACT_INVALID', `The data does not match the chunk hash ${chunk}.`);

@@ -9,35 +9,35 @@ import { planKeeping } from './placement.ts';
 export interface ChunkReconcilerOptions {
   own: string;
   copies: number;
-  /** Those that are thought to be there, this one among them. */
+  /** The live gateways, including this one. */
   gateways: () => readonly string[];
   catalogue: Pick<Catalogue, 'list'>;
   files: ChunkFiles;
   exchange: Pick<ChunkExchange, 'heldBy'>;
-  /** From whoever has it; undefined when nobody does. */
+  /** Fetches from any peer; undefined if none has the chunk. */
   fetch: (chunk: string) => Promise<Buffer | undefined>;
   clock: Clock;
   log: Logger;
-  /** Between two looks, ms: a gateway that starts again within that costs no copies. Default 10,000. */
+  /** Interval between passes (default 10,000). A gateway that restarts within it causes no re-replication. */
   lookMs?: number;
 }
 
 const LOOK_MS = 10_000;
-/** Of chunks of no artifact: an upload may take that long, and go on after a pause. */
+/** Grace period for unreferenced chunks, which allows for a slow or resumed upload. */
 const ORPHAN_MS = 3_600_000;
 
-/** Sees to it that this gateway holds the chunks that it is to hold, and after a while no others. */
+/** Fetches the chunks assigned to this gateway, and eventually deletes all others. */
 export class ChunkReconciler {
   readonly #options: ChunkReconcilerOptions;
-  /** Chunks of no artifact, and since when. */
+  /** Unreferenced chunks, and when each was first seen. */
   readonly #orphans = new Map<string, number>();
-  /** What there was to see when there was nothing to do: planning costs a hash for each chunk and gateway. */
+  /** The inputs of the last pass that had no work. Saves planning, which costs a hash per chunk and gateway. */
   #settled: string | undefined;
   #timer: Timer | undefined;
   #looking: Promise<void> | undefined;
   #isStopped = false;
   readonly counters = { repaired: 0, repairsFailed: 0, letGo: 0 };
-  /** Chunks that this gateway is to hold and could not get. */
+  /** Assigned chunks that could not be fetched. */
   missing = 0;
 
   constructor(options: ChunkReconcilerOptions) {
@@ -49,19 +49,19 @@ export class ChunkReconciler {
     this.#timer ??= repeat(clock, lookMs, () => this.look());
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
     await this.#looking;
   }
 
-  /** Somebody needs them, as for an upload that goes on. */
+  /** Restarts the grace period of chunks that are in use, as by an upload. */
   noteAsked(chunks: readonly string[]): void {
     for (const chunk of chunks) this.#orphans.delete(chunk);
   }
 
-  /** Never rejects; a look that is under way is joined. */
+  /** Runs a pass, or joins the one in progress. Never rejects. */
   look(): Promise<void> {
     this.#looking ??= this.#look()
       .catch((error: unknown) => {
@@ -116,7 +116,7 @@ export class ChunkReconciler {
       log.info({ copied: missing.length - failed, missing: failed }, 'replicated chunks to this gateway');
   }
 
-  /** Only what all that are to hold it have. */
+  /** Deletes a surplus chunk only if all its assigned holders have it. */
   async #letSurplusGo(surplus: { chunk: string; holders: string[] }[]): Promise<void> {
     const { exchange, files } = this.#options;
     const asked = new Map<string, string[]>();
@@ -142,10 +142,10 @@ export class ChunkReconciler {
     for (const chunk of orphans) if (!this.#orphans.has(chunk)) this.#orphans.set(chunk, nowMs);
     const old = orphans.filter((chunk) => nowMs - (this.#orphans.get(chunk) ?? nowMs) >= ORPHAN_MS);
     if (old.length === 0) return;
-    // What this gateway knows may be old; then somebody may still want them.
+    // Reads linearizably, since the local catalogue may be stale.
     const wanted = new Set((await catalogue.list({ isFresh: true })).flatMap(({ release }) => release.chunks));
     for (const chunk of old) {
-      // Somebody may have asked for it meanwhile.
+      // The chunk may have been requested meanwhile.
       if (wanted.has(chunk) || !this.#orphans.has(chunk)) continue;
       await files.remove(chunk);
       this.#orphans.delete(chunk);

@@ -9,23 +9,23 @@ import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
 import type { ChunkFiles } from './chunk-files.ts';
 import { PeerQueues } from './peer-queues.ts';
 
-/* How gateways hand each other chunks. Questions are calls; the bytes come as streams, which leave room for the frames between them. */
+/* Chunk transfer between gateways. Requests are RPCs; chunks are streamed, so that they do not block other frames. */
 
 const CHANNEL = ARTIFACT_CHANNELS.chunks;
-/** Of one question. */
+/** Chunks per request. */
 export const ASKED_MAX = 512;
 const ASK_TIMEOUT_MS = 10_000;
 const SEND_TIMEOUT_MS = 30_000;
-/** A connection takes four streams at a time, and others need it too. */
+/** A connection allows four concurrent streams, which other services need too. */
 const IN_FLIGHT_PER_PEER_MAX = 2;
 
-/** Which of the chunks the other has; with `isRead`, after it has read them again. */
+/** Asks which chunks the peer has. With `isRead`, it verifies them first. */
 const heldMethod = defineMethod({
   name: 'artifact.held',
   request: z.object({ chunks: z.array(hashSchema).max(ASKED_MAX), isRead: z.boolean() }),
   reply: z.object({ held: z.array(z.boolean()) }),
 });
-/** Has the other send a chunk, before it answers; false when it has none. */
+/** Asks the peer to stream a chunk before it replies. `isSent` is false if it lacks the chunk. */
 const sendMethod = defineMethod({
   name: 'artifact.send',
   request: z.object({ chunk: hashSchema }),
@@ -36,7 +36,7 @@ const metaSchema = z.object({ chunk: hashSchema, purpose: z.enum(['keep', 'answe
 export interface ExchangeOptions {
   transport: Transport;
   files: ChunkFiles;
-  /** Told which chunks others ask for. */
+  /** Called with the chunks that a peer asks about. */
   onAsked: (chunks: readonly string[]) => void;
   clock: Clock;
   random: Random;
@@ -68,17 +68,16 @@ export class ChunkExchange {
     ];
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   stop(): void {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** Those that are connected, of this site and others. */
+  /** Includes the peers of other sites. */
   peersUp(): PeerId[] {
     return this.#options.transport.peers().flatMap(({ id, isUp }) => (isUp ? [id] : []));
   }
 
-  /** Those of the chunks that a gateway has. Rejects as calls do. */
   async heldBy(peer: PeerId, chunks: readonly string[], { isRead = false } = {}): Promise<Set<string>> {
     const all = new Set<string>();
     for (let at = 0; at < chunks.length; at += ASKED_MAX) {
@@ -96,14 +95,14 @@ export class ChunkExchange {
     return all;
   }
 
-  /** Resolves once the other has it on its disk. */
+  /** Resolves once the chunk is on the peer's disk. */
   async give(peer: PeerId, chunk: string, bytes: Uint8Array): Promise<void> {
     const { transport } = this.#options;
     const meta = Buffer.from(JSON.stringify({ chunk, purpose: 'keep' }));
     await this.#peerQueues.run(peer, () => transport.sendStream(peer, CHANNEL, meta, [bytes]));
   }
 
-  /** Undefined when the other does not have it. Rejects as calls do. */
+  /** Undefined if the peer lacks the chunk. */
   async fetch(peer: PeerId, chunk: string): Promise<Buffer | undefined> {
     const place = `${peer} ${chunk}`;
     let bytes: Buffer | undefined;
@@ -138,7 +137,7 @@ export class ChunkExchange {
       this.#awaited.get(`${peer} ${chunk}`)?.(bytes);
       return;
     }
-    // Gateways of other sites have their names with a slash: they may ask, and leave nothing here.
+    // A slash marks a gateway of another site, which may fetch chunks but not push them.
     if (peer.includes('/')) throw new LatticeError('ARTIFACT_INVALID', 'Chunks cannot be pushed from another site.');
     await this.#options.files.write(chunk, bytes);
   }

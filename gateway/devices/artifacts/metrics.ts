@@ -3,7 +3,6 @@ import { addCounter, addGauge } from '../../../core/net/http/index.ts';
 import type { ChunkFiles } from './chunk-files.ts';
 import type { ChunkReconciler } from './chunk-reconciler.ts';
 
-/** Puts what this gateway holds of artifacts into a registry. */
 export function fillArtifactMetrics(
   registry: Registry,
   files: Pick<ChunkFiles, 'bytes' | 'count' | 'counters'>,

@@ -1,4 +1,4 @@
-/** Lets few at a time through for each peer; the others wait in turn, without holding what they are about to send. */
+/** A semaphore for each peer. Waiting work has not started, so it holds no chunk in memory. */
 export class PeerQueues {
   readonly #inFlightMax: number;
   readonly #busy = new Map<string, number>();
@@ -21,7 +21,7 @@ export class PeerQueues {
     try {
       return await work();
     } finally {
-      // Whoever is next takes over the lane.
+      // The next waiter inherits the slot.
       const next = this.#waiting.get(peer)?.shift();
       if (next !== undefined) next();
       else this.#busy.set(peer, (this.#busy.get(peer) ?? 1) - 1);

@@ -1,31 +1,29 @@
 import { rendezvousOrder } from '../../../core/protocol/index.ts';
 
-/** The gateways that are to hold a chunk: as many as there are to be copies, by rendezvous hashing over those that live. */
+/** The gateways assigned to a chunk, by rendezvous hashing. */
 export function holdersOf(chunk: string, gateways: readonly string[], copies: number): string[] {
   return rendezvousOrder(chunk, gateways).slice(0, copies);
 }
 
 export interface KeepingInput {
   own: string;
-  /** Those that are there, this one among them. */
+  /** The live gateways, including this one. */
   gateways: readonly string[];
   copies: number;
-  /** Chunks of the artifacts that there are. */
+  /** The chunks of all published artifacts. */
   wanted: ReadonlySet<string>;
-  /** Chunks that this gateway has. */
   held: ReadonlySet<string>;
 }
 
 export interface Keeping {
-  /** To be fetched. */
   missing: string[];
-  /** Not needed here, once all of their `holders` have them. */
+  /** Can be deleted once all `holders` have them. */
   surplus: { chunk: string; holders: string[] }[];
-  /** Of no artifact: removed, or being uploaded. */
+  /** Chunks of no artifact: it was removed, or is still being uploaded. */
   orphans: string[];
 }
 
-/** What a gateway has to do so that every chunk has its copies. When a gateway goes, only its own chunks get new holders. */
+/** Plans one gateway's fetches and deletions. When a gateway leaves, only its chunks get new holders. */
 export function planKeeping({ own, gateways, copies, wanted, held }: KeepingInput): Keeping {
   const plan: Keeping = { missing: [], surplus: [], orphans: [] };
   for (const chunk of wanted) {

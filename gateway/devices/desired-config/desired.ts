@@ -6,29 +6,28 @@ import type { KeyValue } from '../../cluster/coordination/index.ts';
 const settingsSchema = z.record(z.string(), z.json());
 export type Settings = z.infer<typeof settingsSchema>;
 
-/** The settings that a device is to get, beside those that it has: objects are merged, null takes away (see mergePatch). */
+/** `settings` is a merge patch: objects are merged, and null deletes. */
 export interface DeviceChange {
   site: string;
   device: string;
   settings: Settings;
 }
 
-/** How a device is to be. */
 export const desiredSchema = z.object({
-  /** 1 for the first, one more with each change. */
+  /** Starts at 1, and increments with each change. */
   version: z.int().positive(),
   settings: settingsSchema,
-  /** Of each setting, the version that changed it last, and when, in ms since 1970. */
+  /** By setting: the version and time (epoch ms) of its last change. */
   changed: z.record(z.string(), z.object({ version: z.int().positive(), atMs: z.number() })).default({}),
 });
 export type Desired = z.infer<typeof desiredSchema>;
 
-/** Word of the ledger for a change of desired states that was made. */
+/** Audit event for a committed change of desired state. */
 export const SET_DESIRED = 'fleet.desired.set';
-/** For one over several sites, before it is tried. Where it was made, SET_DESIRED follows in the ledger of each site. */
+/** Audit event written before a multi-site change. On commit, SET_DESIRED follows in each site's audit log. */
 export const ASK_DESIRED = 'fleet.desired.ask';
 
-/** Undefined when there is none, or none that this version can read. */
+/** Undefined if the record is missing or unreadable by this version. */
 export function desiredIn(found: KeyValue | undefined): Desired | undefined {
   if (found === undefined) return undefined;
   try {
@@ -42,12 +41,12 @@ export function desiredOf(value: unknown): Desired | undefined {
   return desiredSchema.safeParse(value).data;
 }
 
-/** Of all that is desired of a device; the shared state tells it to everybody as one value. */
+/** Limit on a device's whole desired state, which is replicated as one value. */
 const DESIRED_BYTES_MAX = 32 * 1024;
 
 /**
- * What follows on a desired state; itself when the settings change nothing. With `isWhole` an object takes the place of another.
- * Throws COORDINATION_REJECTED when it becomes too large.
+ * Applies a patch; returns `desired` itself if nothing changes. With `isWhole`, objects are replaced instead of merged. Throws
+ * COORDINATION_REJECTED if the result is too large.
  */
 export function succession(
   desired: Desired | undefined,
@@ -71,7 +70,7 @@ export function succession(
   );
 }
 
-/** Throws COORDINATION_REJECTED when one is no name, or named twice. */
+/** Throws COORDINATION_REJECTED for an invalid or repeated name. */
 export function checkDevices(devices: readonly string[]): void {
   const wrong = devices.find((device, at) => !isMeshName(device) || devices.indexOf(device) !== at);
   if (wrong === undefined) return;

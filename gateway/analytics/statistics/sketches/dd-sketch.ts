@@ -1,23 +1,21 @@
 import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 
-/** A quantile is within this part of the value that it stands for: 2 hPa of the air's pressure, 0.04 °C of a room's temperature. */
+/** A quantile's relative error: 2 hPa of air pressure, or 0.04 °C of room temperature. */
 export const RELATIVE_ERROR = 0.002;
 
 const GAMMA = (1 + RELATIVE_ERROR) / (1 - RELATIVE_ERROR);
 const LOG_GAMMA = Math.log(GAMMA);
-/** What is smaller counts as 0, and what is greater as this: so a sketch has 20,000 bins and 64 KiB at most, whatever a device says. */
+/** Smaller magnitudes count as 0 and larger ones are clamped, which limits a sketch to 20,000 bins and 64 KiB. */
 const MAGNITUDE_MIN = 1e-6;
 const MAGNITUDE_MAX = 1e12;
 const EXPONENT_BELOW = Math.ceil(Math.log(MAGNITUDE_MIN) / LOG_GAMMA) - 1;
 const BIN_MAX = Math.ceil(Math.log(MAGNITUDE_MAX) / LOG_GAMMA) - EXPONENT_BELOW;
-/** From so many values on, bins near the latest are counted in an array: a factor of 2.8 to either side, in 2 KiB. */
+/** After this many values, bins near the latest value are counted in a 2 KiB array, which covers a factor of 2.8 either way. */
 const NEAR = { afterValues: 256, bins: 512 };
 
 /**
- * Quantiles of many numbers in few bytes: bins whose bounds grow by a factor, each with a count. Masson, Rim, Lee 2019, "DDSketch: a fast and
- * fully-mergeable quantile sketch with relative-error guarantees". To merge is to add the counts, so the order makes no difference.
- *
- * The number of a bin is 0 for 0, positive for positive numbers, negative for negative ones, and grows with them.
+ * A mergeable quantile sketch with exponentially growing bins: Masson, Rim, Lee 2019, "DDSketch: a fast and fully-mergeable
+ * quantile sketch with relative-error guarantees". Bin numbers grow with the value and have its sign.
  */
 export class DdSketch {
   readonly #bins = new Map<number, number>();
@@ -48,7 +46,7 @@ export class DdSketch {
     for (const [bin, count] of other.#allBins()) this.#addTo(bin, count);
   }
 
-  /** The value that this part of all lies below, 0 to 1; undefined without any. */
+  /** `part` is from 0 to 1. Undefined for an empty sketch. */
   quantile(part: number): number | undefined {
     if (this.#count === 0) return undefined;
     const rank = part * (this.#count - 1);
@@ -71,7 +69,6 @@ export class DdSketch {
     });
   }
 
-  /** Throws what the reader throws. */
   static decode(reader: ByteReader): DdSketch {
     const sketch = new DdSketch();
     let bin = -BIN_MAX;
@@ -108,7 +105,7 @@ function binOf(value: number): number {
   return value < 0 ? -bin : bin;
 }
 
-/** The middle of the bin, by ratio. */
+/** The bin's representative value, with equal relative error to both bounds. */
 function middleOf(bin: number): number {
   if (bin === 0) return 0;
   const magnitude = (2 * GAMMA ** (Math.abs(bin) + EXPONENT_BELOW)) / (GAMMA + 1);

@@ -2,17 +2,17 @@ import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 
 const REGISTER_BITS = 12;
 const REGISTERS = 2 ** REGISTER_BITS;
-/** Bits of a hash behind those that choose the register. */
+/** The hash bits that remain after the register index. */
 const RANK_BITS = 32 - REGISTER_BITS;
-/** One standard deviation, as a part of the number. */
+/** The relative standard error. */
 export const DISTINCT_ERROR = 1.04 / Math.sqrt(REGISTERS);
 
 const FORMS = ['sparse', 'dense'] as const;
 
 /**
- * How many different names there were, in 4 KiB at most: each register keeps the longest run of zeros that a hash had. Flajolet, Fusy,
- * Gandouet, Meunier 2007. The estimate is Ertl's (2017, "New cardinality estimation algorithms for HyperLogLog sketches", algorithm 6),
- * which needs no corrections for small and middle numbers.
+ * Counts distinct names in at most 4 KiB (Flajolet, Fusy, Gandouet, Meunier 2007). The estimator is Ertl's (2017, "New
+ * cardinality estimation algorithms for HyperLogLog sketches", algorithm 6), which needs no corrections for small and medium
+ * counts.
  */
 export class HyperLogLog {
   readonly #registers = new Uint8Array(REGISTERS);
@@ -32,7 +32,6 @@ export class HyperLogLog {
     }
   }
 
-  /** A whole number. */
   estimate(): number {
     const ranks = new Array<number>(RANK_BITS + 2).fill(0);
     for (const rank of this.#registers) ranks[rank] = (ranks[rank] as number) + 1;
@@ -42,7 +41,7 @@ export class HyperLogLog {
     return Math.round(REGISTERS ** 2 / (2 * Math.LN2 * sum));
   }
 
-  /** The registers that are set, while these take less than all. */
+  /** Uses the sparse form while it is smaller than the dense one. */
   encode(writer: ByteWriter): void {
     const set: number[] = [];
     for (let at = 0; at < REGISTERS; at++) if (this.#registers[at] !== 0) set.push(at);
@@ -60,7 +59,6 @@ export class HyperLogLog {
     });
   }
 
-  /** Throws what the reader throws. */
   static decode(reader: ByteReader): HyperLogLog {
     const sketch = new HyperLogLog();
     if (reader.oneOf(FORMS) === 'dense') {
@@ -70,7 +68,7 @@ export class HyperLogLog {
     let at = 0;
     reader.list((from) => {
       at += from.varint(REGISTERS);
-      // Beyond the last it falls on nothing.
+      // A typed array ignores an out-of-range index.
       sketch.#registers[at] = asRank(from.byte());
     });
     return sketch;
@@ -79,7 +77,7 @@ export class HyperLogLog {
 
 const asRank = (byte: number): number => Math.min(byte, RANK_BITS + 1);
 
-/** Spreads every bit of a hash over all others (the finalizer of MurmurHash3). */
+/** The MurmurHash3 finalizer. */
 function mix(hash: number): number {
   let mixed = hash ^ (hash >>> 16);
   mixed = Math.imul(mixed, 0x85ebca6b);
