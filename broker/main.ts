@@ -7,7 +7,7 @@ import { type Broker, createBroker } from './broker.ts';
 import { type BrokerConfig, brokerConfigSchema } from './config/config.ts';
 import { BrokerTime } from './wiring/time/index.ts';
 
-/** Runs one broker as this process until it is told to stop. Resolves with the exit code. */
+/** Runs a broker in this process until it is stopped. Resolves with the exit code. */
 export async function runBroker(configFile: string): Promise<number> {
   return hostService(async () => {
     const config = loadConfig(configFile, brokerConfigSchema);
@@ -19,7 +19,7 @@ export async function runBroker(configFile: string): Promise<number> {
   });
 }
 
-/** Starts a broker on the system's clock, which follows mesh time if `time` is configured. */
+/** The broker's clock follows mesh time if `time` is configured. */
 export async function startBroker(
   config: BrokerConfig,
   log: Logger,

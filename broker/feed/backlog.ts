@@ -12,9 +12,9 @@ export interface FeedBacklogOptions {
 
 export interface BacklogSummary {
   messages: number;
-  /** Of the oldest message, to about a second. Time before the broker's start is not counted. */
+  /** Age of the oldest message, to about a second, excluding time before the broker started. */
   ageMs: number;
-  /** The topic that most of the largest shard's backlog came on, if there is one. */
+  /** The majority topic in the largest shard's backlog, if any. */
   topic: string | undefined;
 }
 
@@ -29,7 +29,7 @@ interface Shard {
   votes: number;
 }
 
-/** The fixed work of ingesting a message, in payload bytes that take about as long. */
+/** Per-message overhead, in equivalent payload bytes. */
 const MESSAGE_COST = 128;
 /** A gateway that has not fetched for this long counts as down. */
 export const GATEWAY_SILENCE_MS = 5_000;
@@ -48,10 +48,10 @@ export class FeedBacklog {
   onProgress: (cost: number) => void = () => {};
   readonly #options: FeedBacklogOptions;
   readonly #shards: Shard[];
-  /** The received offsets at past updates, while some message before them is not fetched. */
+  /** Past samples of the received offsets, kept until everything before them is fetched. */
   #marks: { atMs: number; offsets: number[] }[] = [];
   #activeCost = 0;
-  /** The cost of the batches of about the last `WINDOW.ms`. */
+  /** The cost fetched in about the last `WINDOW.ms`. */
   #recent = { cost: 0, atMs: 0 };
 
   constructor(options: FeedBacklogOptions) {
@@ -65,7 +65,7 @@ export class FeedBacklog {
     });
   }
 
-  /** The cost that fits before the backlog takes the gateways more than about a second; negative beyond that. */
+  /** The cost that can be added before the backlog exceeds about a second of gateway work. May be negative. */
   get room(): number {
     return Math.max(WINDOW.costMin, this.#recent.cost) - this.#activeCost;
   }
@@ -80,7 +80,7 @@ export class FeedBacklog {
     return shard.isActive;
   }
 
-  /** A gateway waits up to `waitMs` for the messages from these offsets on. */
+  /** Records a long poll from these offsets. */
   requested(from: Offsets, waitMs: number): void {
     const activeUntilMs = this.#options.clock.monotonicMs() + waitMs + GATEWAY_SILENCE_MS;
     for (const [index, fetched] of from) Object.assign(this.#shards[index] as Shard, { fetched, activeUntilMs });
@@ -110,7 +110,7 @@ export class FeedBacklog {
     const { site, feed, clock } = this.#options;
     if (!feed.consumers.has(site)) return;
     for (const [index, shard] of this.#shards.entries()) {
-      // Also forgets the cost of messages that the disk refused or the journal dropped.
+      // Also clears the cost of messages lost to disk errors or journal eviction.
       if (this.#waiting(index) === 0) shard.cost = shard.votes = 0;
     }
     this.#recount();

@@ -1,24 +1,23 @@
 import type { Clock, Timer } from '../../core/time/index.ts';
 import { type FeedBacklog, ingestCost } from './backlog.ts';
 
-/** A client's connection, as far as throttling needs it. */
 export interface Publisher {
   describe(): { account: string; clientId: string };
-  /** Reads on after `allowedBytes` has returned 0. */
+  /** Resumes reading after `allowedBytes` returned 0. */
   resume(): void;
-  /** Called while it is paused: its PINGREQs are not read either. */
+  /** Called during a pause, because the client's PINGREQs are not being read. */
   keepAlive(): void;
 }
 
 export interface ThrottledPublisher {
   account: string;
   clientId: string;
-  /** Of its last message. */
+  /** The topic of its last message. */
   topic: string;
   forMs: number;
 }
 
-/** What every connection may publish however large the backlog is, in `ingestCost`: about 150 readings, then 70 a second. */
+/** Each connection's allowance regardless of backlog, in `ingestCost`: about 150 readings, then 70 a second. */
 const GUARANTEED = { burst: 32 * 1_024, perMs: 16 };
 /** The part of each batch that paused connections may refill. The rest drains a backlog that exceeds the window. */
 const REFILL_SHARE = 0.5;
@@ -26,9 +25,9 @@ const REFILL_SHARE = 0.5;
 const COST_PER_BYTE = 8;
 const READ_BYTES_MIN = 1_024;
 const TICK_MS = 250;
-/** For this long after the window was full, room is only granted, or the first connection to resume would take it all. */
+/** For this long after the window was full, room is rationed; otherwise the first connection to resume would take it all. */
 const CONTENDED_MS = 1_000;
-/** A connection is reported once it has been paused again and again for `afterMs`, and until it has not been for `quietMs`. */
+/** A connection is reported after `afterMs` of repeated pauses, until `quietMs` pass without one. */
 const REPORT = { afterMs: 1_000, quietMs: 2_000, rateShare: 0.25 };
 
 /**
@@ -39,7 +38,6 @@ const REPORT = { afterMs: 1_000, quietMs: 2_000, rateShare: 0.25 };
  * The unit is the connection and not the account, since the devices of a home often share one login.
  */
 export class FairIntake {
-  /** Pauses since the start. */
   pauses = 0;
   readonly backlog: FeedBacklog;
   readonly clock: Clock;
@@ -69,7 +67,7 @@ export class FairIntake {
     return this.#isContended ? 0 : this.backlog.room;
   }
 
-  /** The fastest first. A moderate client beside a flood is paused briefly too, and is not listed. */
+  /** Fastest first. Omits moderate clients that were only paused briefly during another's flood. */
   throttled(): ThrottledPublisher[] {
     const nowMs = this.clock.monotonicMs();
     const ranked = [...this.#recent]
@@ -117,7 +115,6 @@ export class FairIntake {
   }
 }
 
-/** One connection's share of the intake. */
 export class IntakeShare {
   readonly publisher: Publisher;
   /** In `ingestCost`. A large message makes it negative. */
@@ -153,7 +150,7 @@ export class IntakeShare {
   /** The cost that the connection may add now. */
   available(): number {
     const { freeRoom: room, clock } = this.#intake;
-    // What fitted in the window is not owed.
+    // Usage that fitted in the window incurs no debt.
     if (room > 0) this.credit = Math.max(0, this.credit);
     else if (this.credit <= 0) {
       const nowMs = clock.monotonicMs();

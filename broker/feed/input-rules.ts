@@ -27,17 +27,17 @@ export interface InputRulesOptions {
   permissionsOf: (user: InputsQuery['user']) => { mayRead(topic: string): boolean };
 }
 
-/** Spans of changed rules whose messages are still in the journal. At the limit the oldest is forgotten. */
+/** Limit on ended rule spans whose messages are still in the journal. The oldest is dropped first. */
 const ENDED_SPANS_MAX = ADDED_RULES_MAX;
 const RETRY_MS = 1_000;
 
 /**
- * The rules in force at this broker, and the topics that none reads. Each added rule is a retained message in the reserved topic
- * space, so brokers persist, replicate and back it up as they do accounts. One more holds this broker's spans.
+ * This broker's input rules, and the topics that no rule matches. Added rules and this broker's spans are retained messages on
+ * reserved topics, so they are persisted, replicated and backed up like accounts.
  */
 export class InputRules {
   readonly unread: UnreadTopics;
-  /** Names the spans; empty without any. */
+  /** Identifies the current spans; empty if there are none. */
   version = '';
   spans: RuleSpan[] = [];
   /** Called when a topic's route may have changed. */
@@ -64,7 +64,7 @@ export class InputRules {
     this.#use(isStale ? [] : spans);
     this.#update(isStale);
     store.state.retained.onChange((_, added) => {
-      // Not at once: the store is in the middle of applying a record.
+      // Deferred, because the store is applying a record.
       if (added?.topic.startsWith(this.#prefix)) queueMicrotask(() => this.#update());
     });
   }
@@ -106,7 +106,7 @@ export class InputRules {
     const ended = open.filter(({ rule }) => !rules.some((each) => isDeepStrictEqual(each, rule)));
     const begun = rules.filter((each) => !open.some(({ rule }) => isDeepStrictEqual(each, rule)));
     if (ended.length + begun.length === 0 && !mustSave) return;
-    // Messages that the old rules have routed take their places first. Later ones are durable only after the spans are.
+    // First append the messages routed by the old rules. Later messages become durable only after the spans.
     store.beforeAppend();
     store.flushDeferred();
     const now = this.#nextSequence();

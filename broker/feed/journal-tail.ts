@@ -1,14 +1,14 @@
 /** Enough for a reader that keeps up. One that is further behind reads from disk. */
 const TAIL_BYTES = 2 * 1_024 * 1_024;
 
-/** A copy of the journal's latest records, from the first that the gateway in this process has not read. */
+/** Caches the latest journal records that the in-process gateway has not read. */
 export class JournalTail {
   readonly #bytes = Buffer.allocUnsafeSlow(TAIL_BYTES);
   #firstPosition = 0;
   /** Where each record begins, and where the last one ends. */
   #bounds = [0];
 
-  /** Call for every record, in order. A tail that is full starts again. */
+  /** Call for every record, in order. A full cache is cleared. */
   add(position: number, record: Buffer): void {
     const isNext = position === this.#firstPosition + this.#bounds.length - 1;
     if (!isNext || this.#end + record.length > TAIL_BYTES) {
@@ -25,7 +25,7 @@ export class JournalTail {
     return this.#bytes.subarray(this.#bounds[index], this.#bounds[index + 1]);
   }
 
-  /** The rest moves to the front, so that a quiet node touches few pages. */
+  /** Moves the remainder to the front, so that a quiet node touches few memory pages. */
   dropBelow(position: number): void {
     const count = Math.min(position - this.#firstPosition, this.#bounds.length - 1);
     if (count <= 0) return;

@@ -27,18 +27,18 @@ export interface FeedOriginOptions {
   clock: Clock;
   random: Random;
   eras?: Pick<ClockEras, 'addTo'> | undefined;
-  /** How long commits are gathered into one record. */
+  /** Commits within this time share one record. */
   commitDelayMs: number;
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
 }
 
-/** More concurrent requests are answered with an error. */
+/** Further concurrent requests get an error. */
 export const REQUESTS_MAX = 4_096;
 const EPOCH_DIGITS = 16;
 /** Deferred cursors get a write of their own after this many times `commitDelayMs`. */
 const DEFERRAL_FACTOR = 10;
 
-/** Answers feed requests from this broker's journal. */
+/** Serves feed requests from this broker's journal. */
 export class FeedOrigin {
   readonly #options: FeedOriginOptions;
   readonly #store: BrokerStore;
@@ -95,7 +95,7 @@ export class FeedOrigin {
   joinWrite(): void {
     const { clock, commitDelayMs } = this.#options;
     if (this.#save === undefined || clock.monotonicMs() - this.#save.sinceMs < commitDelayMs) return;
-    // Not at once: the caller is in the middle of an append.
+    // Deferred, because the caller is in the middle of an append.
     queueMicrotask(() => this.#saveNow());
   }
 
@@ -108,7 +108,7 @@ export class FeedOrigin {
     return this.#options.eras?.addTo(result) ?? result;
   }
 
-  /** A consumer that is ahead of the journal proves that its end was lost, as after restoring a backup. */
+  /** A consumer ahead of the journal means that the journal's tail was lost, as after a restore. */
   #checkEpoch(epoch: string, offsets: Offsets): boolean {
     const { feed } = this.#store.state;
     if (epoch === feed.epoch && offsets.some(([shard, offset]) => offset > feed.received[shard]!))
@@ -122,7 +122,7 @@ export class FeedOrigin {
     while (feed.epoch === undefined) await this.#beginEpoch();
     const { epoch } = feed;
     if (isGateway && !feed.consumers.has(site)) {
-      // Messages that were trimmed before another site linked up were never owed to it.
+      // Messages trimmed before another site first connected do not count as lost for it.
       const cursors = site === this.#options.site ? [] : oldest.map((offset, shard) => ({ shard, offset, counts: {} }));
       await this.#store.commit({ kind: 'feedCommit', epoch, site, cursors });
     }

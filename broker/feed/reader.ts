@@ -11,8 +11,8 @@ const READ_BYTES = 256 * 1_024;
 const RECENT_MARKS_MAX = 64;
 
 /**
- * Reads messages by shard and offset. Offsets are not stored with the messages: the reader counts forward from a mark. Behind
- * records that were dropped or are corrupt it counts backward from the next mark, which also gives the exact size of the loss.
+ * Reads messages by shard and offset. Offsets are not stored, so the reader counts forward from a mark. After dropped or corrupt
+ * records it counts backward from the next mark, which also gives the exact size of the loss.
  */
 export class FeedReader {
   readonly #store: Pick<BrokerStore, 'log' | 'state'>;
@@ -48,7 +48,7 @@ export class FeedReader {
     const head = this.#head();
     const scan = new Scan(from, [start, head], this.#names, options);
     while (scan.position < head.position && !scan.isFull) {
-      // The tail reaches the head, so nothing is awaited while the scan holds views on it.
+      // The tail extends to the head, so no await happens while the scan holds views of it.
       const recent = scan.position < this.#store.log.firstPosition ? undefined : this.#tail?.at(scan.position);
       if (recent !== undefined) {
         scan.add(recent);
@@ -62,7 +62,7 @@ export class FeedReader {
         scan.add(asBuffer(payload));
       }
     }
-    // Messages that the counts include and the journal lacks are lost.
+    // Messages that are counted but missing from the journal are lost.
     if (scan.position === head.position) scan.jumpTo(head);
     if (this.#recent.push({ position: scan.position, offsets: scan.offsets }) > RECENT_MARKS_MAX) this.#recent.shift();
     const messages = scan.messages();

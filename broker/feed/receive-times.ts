@@ -4,8 +4,8 @@ import { zeroPerShard } from '../persistence/state/index.ts';
 export const AHEAD_MS_MAX = 2_000;
 
 /**
- * Gives each message of a shard its own millisecond, for stores that keep one sample of a series per millisecond. The broker does
- * this, and not a gateway, because the time must be the same when a message is delivered again.
+ * Gives each message of a shard a distinct millisecond, for TSDBs that keep one sample per series and millisecond. The broker
+ * assigns it so that a redelivery has the same time.
  */
 export class DistinctReceiveTimes {
   readonly #lastMs = zeroPerShard();

@@ -45,7 +45,7 @@ export class FeedRecorder {
   #writer = new ReceiptsWriter(BATCH_BYTES_MAX);
   readonly #spare: ReceiptsWriter[] = [];
   #timer: Timer | undefined;
-  /** Refused by the disk, by shard; not yet in a loss record. */
+  /** Messages lost to disk errors, by shard, not yet in a loss record. */
   #lost: number[] | undefined;
   #lossTimer: Timer | undefined;
   #isStopped = false;
@@ -68,8 +68,8 @@ export class FeedRecorder {
   }
 
   /**
-   * Only gateways know which topics an account has announced, so all that it may have are ingested. They share one shard, which
-   * keeps states behind their discovery messages. NO_SHARD for other accounts.
+   * Only gateways know which topics an account has announced, so every candidate topic is ingested. One shard per account keeps
+   * states ordered after their discovery messages. NO_SHARD if the account is not an announcer.
    */
   announcerShardOf(account: string): number {
     return this.#options.isAnnouncer(account) ? shardOf(this.#options.site, account) : NO_SHARD;
@@ -85,7 +85,7 @@ export class FeedRecorder {
     return { receivedMs: Math.floor(clock.wallMs()), isClockSynced: isClockSynced(), eraTag: eras?.tag, account };
   }
 
-  /** The context of one message among those that arrived together. */
+  /** Derives one message's context from that of its batch. */
   contextIn(shard: number, shared: ReceiptContext): ReceiptContext {
     if (this.#times === undefined || shard === NO_SHARD) return shared;
     const receivedMs = this.#times.next(shard, shared.receivedMs);

@@ -61,8 +61,8 @@ function authorize({ role, username }: Identity, type: FeedRequest['type']): voi
 }
 
 /**
- * Takes feed requests from clients to their origin. A request travels hop by hop and collects the filters of each link, which the
- * origin applies. Brokers on the way store nothing.
+ * Routes clients' feed requests to the origin broker. A request collects each link's filters on the way, and the origin applies
+ * them. Intermediate brokers store nothing.
  */
 export class FeedRelay {
   readonly #options: FeedRelayOptions;
@@ -91,11 +91,11 @@ export class FeedRelay {
     else this.#relay(identity, request, respond);
   }
 
-  /** The same for a client in this process. This broker's own results are not encoded. */
+  /** Like request(), for an in-process client. Local results skip encoding. */
   async call(identity: Identity, request: FeedRequest): Promise<FeedResult> {
     authorize(identity, request.type);
     if (request.type === 'origins') return this.#origins();
-    // Cursors go into the journal, which must be able to read them back.
+    // Validate the cursors, because the journal must be able to decode them.
     if (request.type === 'commit') feedRequestSchema.parse(request);
     if (request.origin === this.#options.federation.brokerId) return this.#answer(identity, request, true);
     return decodeFeedResponse(await new Promise<Buffer>((resolve) => this.#relay(identity, request, resolve)));

@@ -11,7 +11,7 @@ import {
 export type Offsets = readonly (readonly [shard: number, offset: number])[];
 
 export interface ReadOptions {
-  /** Of topics and payloads. A batch ends with the record that reaches it. */
+  /** Topic and payload bytes. A batch ends with the record that reaches the limit. */
   bytesMax: number;
   /** Whether link filters let the topic reach the consumer. Absent without a link. */
   allows?: ((topic: string) => boolean) | undefined;
@@ -84,7 +84,7 @@ export class Scan {
     this.offsets = offsets;
   }
 
-  /** The record's bytes must stay as they are until `messages` is called. */
+  /** The record must not change until `messages` is called. */
   add(record: Buffer): void {
     const cursor = this.#cursor;
     const { offsets } = this;

@@ -22,34 +22,33 @@ export interface BalancerOptions {
   random: Random;
   log: Logger;
   healths: () => Iterable<HealthMessage>;
-  /** Measures this broker's health, publishes it and returns it. */
   publishHealth: () => BrokerHealth;
-  /** Keeps a message under `$SYS/` for later subscribers, and delivers it to those of now. */
+  /** Publishes a retained message under `$SYS/`. */
   publishSystem: (topic: string, payload: Buffer) => void;
-  /** Publishes a message of the broker itself. */
+  /** Publishes as the broker itself. */
   publish: (topic: string, payload: Buffer) => void;
   leavers: () => { close(): void }[];
-  /** Whether it drained when it ended last. */
+  /** Whether the broker was draining when it last stopped. */
   wasDraining: boolean;
-  /** Keeps over a restart whether it drains; resolves once that is on disk. */
+  /** Persists the drain state; resolves once it is on disk. */
   remember: (isDraining: boolean) => Promise<void>;
 }
 
 const LIST_INTERVAL_MS = 1_000;
 /**
- * How long a list stands of which only weights have changed. They change with each health under load, and every list goes to every client:
- * told at once, they were several times as many messages as the readings of 5,000 devices.
+ * Minimum interval between lists that differ only in weights. Weights change constantly under load and every client gets each
+ * list, which unthrottled outnumbered the readings of 5,000 devices several times.
  */
 const WEIGHTS_INTERVAL_MS = 15_000;
 
-/** Tells clients of the brokers that they may go to, and sends them away when an operator asks for it. */
+/** Publishes the list of available brokers and handles drain commands. */
 export class Balancer {
   readonly #options: BalancerOptions;
   readonly #drain: Drain;
   readonly #roster: Roster;
   #timer: Timer | undefined;
   #health: BrokerHealth | undefined;
-  /** What was told last, and the brokers of it without their weights. */
+  /** The last published list, with and without weights. */
   #listed = { content: '', brokers: '', atMs: 0 };
 
   constructor(options: BalancerOptions) {
@@ -88,7 +87,7 @@ export class Balancer {
     this.#health = this.#options.publishHealth();
   }
 
-  /** Somebody published to this broker's command topic. The answer is published; nothing is thrown. */
+  /** Handles a message on this broker's command topic and publishes the response. Never throws. */
   command(identity: Identity, payload: Buffer): void {
     const command = tryParseJson(payload, brokerCommandSchema);
     const id = command?.id ?? '';
@@ -113,7 +112,7 @@ export class Balancer {
     try {
       await this.#options.remember(this.isDraining);
     } catch (error) {
-      // It drains or not all the same; only a restart would not know.
+      // The change still applies until a restart.
       this.#options.log.error(
         { code: 'DISK_FAILED', error: messageOf(error) },
         'failed to persist the drain state; a restart will lose it',
@@ -132,7 +131,7 @@ export class Balancer {
     publish(meshTopic(site, brokerId, 'reply'), Buffer.from(JSON.stringify(reply)));
   }
 
-  /** When something but the stamps has changed: those change all the time, and say nothing that a client needs at once. */
+  /** Publishes the list if more than its timestamps changed. */
   #publishList(): void {
     if (this.#health === undefined) return;
     const list = this.#roster.list({ ...this.#health, isDraining: this.isDraining });

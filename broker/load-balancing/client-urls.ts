@@ -9,7 +9,7 @@ export interface Listening {
   isTls?: boolean | undefined;
 }
 
-/** Where clients reach a broker: as configured, else where it listens; nothing when that is every interface. */
+/** The advertised URLs, or else the listen address. Empty for a wildcard address. */
 export function clientUrls({ host, port, wsPort, advertise, isTls }: Listening): string[] {
   if (advertise !== undefined) return advertise.slice(0, BROKER_URLS_MAX);
   if (host === '' || isWildcard(host)) return [];

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { errnoOf } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 
-/** A file in a broker's data folder while the broker drains: whoever sent its clients away does not want them back with a restart. */
+/** A marker file that keeps a broker draining across restarts. */
 export class DrainMark {
   readonly #path: string;
-  /** One after the other, so that the last one counts. */
+  /** Serializes writes, so that the last one wins. */
   #writing: Promise<unknown> = Promise.resolve();
 
   constructor(directory: string) {
@@ -23,7 +23,7 @@ export class DrainMark {
     }
   }
 
-  /** Resolves once it is on disk; rejects with the disk's error. */
+  /** Resolves once on disk. */
   set(isDraining: boolean): Promise<void> {
     const write = (): Promise<void> =>
       isDraining

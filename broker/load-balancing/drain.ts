@@ -5,25 +5,25 @@ import type { Clock, Timer } from '../../core/time/index.ts';
 export interface DrainOptions {
   clock: Clock;
   random: Random;
-  /** The connected clients that have to go. */
+  /** The connected clients that a drain disconnects. */
   leavers: () => { close(): void }[];
 }
 
-/** Time for clients that read the list of brokers to finish what is under way and move by themselves. */
+/** Time for clients that follow the broker list to finish in-flight work and move. */
 export const GRACE_MS = 5_000;
-/** The others are closed in about so many batches, so that the brokers that take them are not overrun. */
+/** Remaining clients are closed in about this many batches, to avoid overloading the other brokers. */
 const BATCHES = 50;
 const BATCH_MIN = 5;
 const BATCH_INTERVAL_MS = 200;
 
-/** Whether clients of a role stay while a broker drains: people and tools that look after it have to reach it. */
+/** Administrative clients must still reach a draining broker. */
 export function staysWhileDraining(role: Role): boolean {
   return role === 'operator' || role === 'console' || role === 'store';
 }
 
 /**
- * Sends the clients of a broker away: first they are given time to go, then what is left is closed in small batches at
- * uneven intervals. Goes on for as long as it is not undone, since a client may still have been at its CONNECT.
+ * Disconnects clients after a grace period, in small batches with jitter. Runs until undone, to catch clients that were still
+ * connecting.
  */
 export class Drain {
   readonly #options: DrainOptions;
@@ -37,14 +37,14 @@ export class Drain {
     return this.#timer !== undefined;
   }
 
-  /** False when it drains already. */
+  /** False if already draining. */
   begin(): boolean {
     if (this.isDraining) return false;
     this.#timer = this.#options.clock.setTimer(GRACE_MS, () => this.#closeBatch(this.#batchSize()));
     return true;
   }
 
-  /** False when it does not drain. */
+  /** False if not draining. */
   undo(): boolean {
     if (this.#timer === undefined) return false;
     this.#timer.cancel();
@@ -59,7 +59,6 @@ export class Drain {
   #closeBatch(size: number): void {
     const { clock, random, leavers } = this.#options;
     for (const client of leavers().slice(0, size)) client.close();
-    // Between half and one and a half intervals.
     const delayMs = BATCH_INTERVAL_MS * (0.5 + random.next());
     this.#timer = clock.setTimer(delayMs, () => this.#closeBatch(size));
   }

@@ -2,10 +2,7 @@ import { parseMeshTopic } from '../../core/protocol/index.ts';
 import type { RetainedStore } from '../persistence/state/index.ts';
 import type { HealthMessage } from './roster.ts';
 
-/**
- * The health messages of a site that a broker retains, as they come and go. To look for them among what it retains would be to look at
- * every device, each second.
- */
+/** Tracks a site's retained health messages incrementally, to avoid scanning every device's retained messages each second. */
 export function followHealths(
   retained: Pick<RetainedStore, 'entries' | 'onChange'>,
   site: string,

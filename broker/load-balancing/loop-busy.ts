@@ -1,11 +1,11 @@
 import { performance } from 'node:perf_hooks';
 
-/** Over less than this the share says little: a broker that starts is busy for a moment, and idle after it. */
+/** Shorter windows are too noisy, especially at startup. */
 const WINDOW_MS_MIN = 1_000;
 
 /**
- * A meter of the share of the time since it was last asked in which the event loop had work, 0 to 1. Asked again too soon it
- * says what it said before; 0 at first.
+ * Returns a meter of event loop utilization (0 to 1) since its previous call. Within WINDOW_MS_MIN it repeats its last value,
+ * initially 0.
  */
 export function loopBusyMeter(): () => number {
   let last = performance.eventLoopUtilization();

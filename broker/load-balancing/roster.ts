@@ -10,7 +10,6 @@ import {
 } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 
-/** A retained health message as it stands in the broker. */
 export interface HealthMessage {
   topic: string;
   payload: Buffer;
@@ -18,25 +17,24 @@ export interface HealthMessage {
 
 export interface RosterOptions {
   clock: Clock;
-  /** The health of every node of the site that this broker knows of, its own too. */
+  /** The retained health of every known node of the site, including this one. */
   healths: () => Iterable<HealthMessage>;
 }
 
-/** Health is published in intervals; after so long without a new one the broker counts as gone. */
+/** A broker expires after this long without new health. */
 export const HEALTH_AGE_MS_MAX = 3 * HEALTH_INTERVAL_MS;
 
 interface Seen {
   payload: Buffer;
-  /** Undefined when it is no health of the broker whose topic it stands under. */
+  /** Undefined if the payload is not valid health for the topic's broker. */
   health: BrokerHealth | undefined;
-  /** Monotonic; undefined while only a message from before our time is known, and its stamp is old. */
+  /** Monotonic. Undefined if the only message is a stale one found at startup. */
   heardMs: number | undefined;
 }
 
 /**
- * The brokers of the site, from their retained health. A broker is alive as long as its message changes: how old one is by
- * its stamp would depend on two wall clocks that may disagree. The stamp is looked at once, for the messages that are there
- * at the start, since those of brokers that are long gone are among them.
+ * The site's live brokers, from their retained health. Liveness means that the message keeps changing, because wall clocks may
+ * disagree. Timestamps are checked only at startup, to exclude brokers that are long gone.
  */
 export class Roster {
   readonly #options: RosterOptions;
@@ -46,7 +44,7 @@ export class Roster {
     this.#options = options;
   }
 
-  /** Every broker that is alive, by id; `own` is this one's health, which may be newer than what the journal has taken. */
+  /** Sorted by id. `own` is this broker's health, which may be newer than the retained copy. */
   list(own: BrokerHealth): BrokerList {
     this.#look();
     const entries = [entryOf(own, true)];
@@ -55,7 +53,7 @@ export class Roster {
       if (health === undefined || heardMs === undefined || health.node === own.node) continue;
       if (nowMs - heardMs <= HEALTH_AGE_MS_MAX) entries.push(entryOf(health, false));
     }
-    // Its own comes first, so that the bound never cuts it off.
+    // This broker is first, so the limit never removes it.
     return entries.slice(0, BROKERS_LISTED_MAX).sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 

@@ -1,28 +1,21 @@
-/** What a broker is loaded with, each against its bound. */
 export interface Load {
   connections: number;
   connectionsMax: number;
-  /** Messages that wait for sessions, and how many could. */
+  /** Messages queued for sessions, and the total capacity. */
   queued: number;
   queuedMax: number;
-  /** Share of the last interval in which the event loop had work, 0 to 1. */
+  /** Event loop utilization, 0 to 1. */
   loopBusy: number;
-  /** p99 of the time from a message's arrival to its sync, ms. */
+  /** From a message's arrival to its sync. */
   commitP99Ms: number;
 }
 
-/** A disk that takes this long is half loaded. */
+/** The commit latency that counts as 50% load. */
 const COMMIT_HALF_MS = 100;
-/**
- * Weights come in tenths: each change is told to every client. The least is above 0, since a busy broker is still better than
- * none; 0 is for one that drains.
- */
+/** Weights are rounded to tenths, because every change goes to every client. 0 is reserved for a draining broker. */
 const STEPS = 10;
 
-/**
- * Room for more clients, 0.1 to 1. What is scarcest decides: a broker with an idle disk and a full table of connections has
- * no more room than one with both of them full.
- */
+/** Spare capacity, 0.1 to 1, determined by the most loaded resource. */
 export function weightOf(load: Load): number {
   const used = Math.max(
     load.connections / load.connectionsMax,

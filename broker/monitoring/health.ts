@@ -24,12 +24,12 @@ export interface HealthSources {
   streams: () => StreamState[];
   bridges: () => BridgeState[];
   rssBytes: () => number;
-  /** Share of the time since it was last asked in which the event loop had work, 0 to 1. */
+  /** Event loop utilization since the last call, 0 to 1. */
   loopBusy: () => number;
   isDraining: () => boolean;
   problems: () => NonNullable<BrokerHealth['problems']>;
   intake: () => BrokerHealth['intake'];
-  /** Where clients reach the broker. */
+  /** Client-facing URLs. */
   urls: () => string[];
   limits: Pick<BrokerLimits, 'connectionsMax' | 'retainedBytesMax' | 'sessionQueueMessagesMax'>;
 }
@@ -39,7 +39,6 @@ export const HEALTH_WINDOWS = Math.ceil(60_000 / HEALTH_INTERVAL_MS);
 
 const MS_PER_S = 1_000;
 
-/** What the broker says of itself, now. */
 export function measureHealth(sources: HealthSources): BrokerHealth {
   const { clock, counters, server, store, messageRouter, limits } = sources;
   let queued = 0;

@@ -4,14 +4,14 @@ import type { Clock } from '../../core/time/index.ts';
 export interface LinkGapsOptions {
   brokerId: string;
   clock: Clock;
-  /** Calls back when the journal does not take it. */
+  /** Calls `onRefused` if the journal write fails. */
   publish: (gap: LinkGap, onRefused: () => void) => void;
 }
 
-/** Gathers what was given up for other brokers, so that a flood of drops is told of in a few messages. */
+/** Aggregates dropped link messages, so that many drops produce few reports. */
 export class LinkGaps {
   readonly #options: LinkGapsOptions;
-  /** By destination and cause: as many as the mesh has brokers, at most, for each cause. */
+  /** By cause and destination, so its size is limited by the number of brokers. */
   readonly #waiting = new Map<string, LinkGap>();
 
   constructor(options: LinkGapsOptions) {
@@ -24,7 +24,7 @@ export class LinkGaps {
     this.#add({ node, to, cause, count, fromMs: nowMs, toMs: nowMs });
   }
 
-  /** Publishes what was noted since the last time, and what was refused then. */
+  /** Publishes the pending gaps. Failed ones are retried by the next call. */
   tell(): void {
     const gaps = [...this.#waiting.values()];
     this.#waiting.clear();
@@ -39,7 +39,7 @@ export class LinkGaps {
       return;
     }
     known.count += gap.count;
-    // The wall clock may have gone back, and what was refused is older.
+    // The wall clock may have stepped back, and a retried gap is older.
     known.fromMs = Math.min(known.fromMs, gap.fromMs);
     known.toMs = Math.max(known.toMs, gap.toMs);
   }

@@ -6,7 +6,7 @@ import type { Session } from '../persistence/state/index.ts';
 const DROP_LOG_INTERVAL_MS = 5_000;
 const GAPS_LOGGED_MAX = 20;
 
-/** Says in the log what a broker has lost, or dropped at a bound. */
+/** Logs journal corruption and queue overflows. */
 export class LossLog {
   readonly #journal: Pick<DurableLog, 'gaps'>;
   readonly #clock: Clock;
@@ -20,7 +20,7 @@ export class LossLog {
     this.#log = log;
   }
 
-  /** What the journal has lost to damage, each time that there is more of it. */
+  /** Logs only when the set of corrupt ranges changes. */
   damage(): void {
     const damaged = this.#journal.gaps.filter(({ cause }) => cause === 'damaged');
     const found = JSON.stringify(damaged);
@@ -31,7 +31,7 @@ export class LossLog {
     this.#log.error(fields, 'journal corrupt; the records at these positions are lost');
   }
 
-  /** At the bound of a session's queue: at once when it is the session's first drop, and then again in intervals. */
+  /** Logs a session's queue overflow, rate-limited per session. */
   dropped(session: Session, dropped: number): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - (this.#loggedMs.get(session) ?? Number.NEGATIVE_INFINITY) < DROP_LOG_INTERVAL_MS) return;

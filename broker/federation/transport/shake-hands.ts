@@ -15,13 +15,13 @@ export interface ShakeHandsOptions extends HandshakeOptions {
   connection: Connection;
   clock: Clock;
   timeoutMs: number;
-  /** The other end has proven who it is. The connection's callbacks are free for the next owner. */
+  /** The peer is authenticated, and the caller may replace the connection's callbacks. */
   onEstablished: (peer: LinkIdentity) => void;
-  /** The connection is closed. `claimed` is who the other end said it was, if it came to that. */
+  /** The connection is closed. `claimed`: the peer's unverified id, if it sent one. */
   onFailed: (error: LatticeError, claimed: string | undefined) => void;
 }
 
-/** Runs the handshake on a fresh connection, within a time. Exactly one of the callbacks is called, once. */
+/** Runs the handshake with a timeout, then calls exactly one callback. */
 export function shakeHands(options: ShakeHandsOptions): void {
   const { connection, clock, timeoutMs, onEstablished, onFailed } = options;
   const handshake = new Handshake(options);

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 
 /**
- * PEM files of a broker's links. The certificate is shown to the other end; with caFile the other end has to show one that
- * this authority signed, whichever end dialed. Without caFile the system's authorities count, and only a listener is asked.
+ * With caFile, both ends must present a certificate signed by that CA. Without it, only the listener is verified, against the
+ * system CAs.
  */
 export const linkTlsSchema = z
   .strictObject({

@@ -2,15 +2,15 @@ import { ByteWriter } from '../../../core/bytes/index.ts';
 import { BodyReader } from './body-reader.ts';
 import { encodeFrame } from './frames.ts';
 
-/** What a destination says to an origin: how far it has come in that broker's journal. Cumulative; routed. */
+/** A cumulative end-to-end acknowledgement, routed from a destination to the origin. */
 export interface Ack {
   origin: string;
   destination: string;
-  /** Of the origin's journal. */
+  /** The origin's incarnation. */
   incarnation: string;
-  /** Everything up to this position is accepted; -1 when nothing is. */
+  /** Accepted up to this position; -1 for nothing. */
   position: number;
-  /** What follows did not come or did not fit: send it again. */
+  /** Requests a resend from `position`. */
   isRewind: boolean;
   /** 0 to 255. */
   hopsLeft: number;

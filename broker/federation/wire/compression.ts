@@ -1,31 +1,30 @@
 import zlib from 'node:zlib';
 import { linkProtocolError } from './protocol.ts';
 
-/** How the messages of a frame are packed. The bytes stand in frames. */
+/** The numbers are part of the wire format. */
 export const CODECS = { none: 0, deflate: 1, zstd: 2 } as const;
 export type Codec = keyof typeof CODECS;
 const CODEC_OF_BYTE = Object.keys(CODECS) as Codec[];
 
 const LEVEL = 1;
-/** The window of a zstd frame may ask for memory of its own; this covers the largest link frame. */
+/** Limits the decoder's memory while covering the largest link frame. */
 const ZSTD_WINDOW_LOG_MAX = 22;
 const CHUNK_BYTES_MIN = 1_024;
 const CHUNK_BYTES_MAX = 256 * 1_024;
 
-/** Node has zstd from 22.15 on. */
+/** Requires Node 22.15 or later. */
 const hasZstd = typeof zlib.zstdCompressSync === 'function';
 
-/** What this process can read besides deflate; goes into HELLO. */
+/** Supported codecs besides deflate, sent in HELLO. */
 export function acceptedCodecs(): string[] {
   return hasZstd ? ['zstd'] : [];
 }
 
-/** The best that both ends know. */
 export function codecFor(peerAccepts: readonly string[]): Codec {
   return hasZstd && peerAccepts.includes('zstd') ? 'zstd' : 'deflate';
 }
 
-/** Throws LINK_PROTOCOL when the number is none of CODECS. */
+/** Throws LINK_PROTOCOL for an unknown codec. */
 export function codecOfByte(byte: number): Codec {
   const codec = CODEC_OF_BYTE[byte];
   if (codec === undefined) throw linkProtocolError(`Unknown compression type ${byte}.`);
@@ -38,7 +37,7 @@ export function compress(bytes: Buffer, codec: Exclude<Codec, 'none'>): Buffer {
   return zlib.zstdCompressSync(bytes, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL }, chunkSize });
 }
 
-/** Never takes more memory than `length`, the bytes that are to come out; any other number of them throws LINK_PROTOCOL. */
+/** Output is capped at `length` bytes; any other size throws LINK_PROTOCOL. */
 export function decompress(bytes: Buffer, codec: Exclude<Codec, 'none'>, length: number): Buffer {
   const options = { maxOutputLength: Math.max(1, length), chunkSize: chunkBytes(length) };
   let plain: Buffer;
@@ -56,7 +55,7 @@ function unzstd(bytes: Buffer, options: { maxOutputLength: number; chunkSize: nu
   return zlib.zstdDecompressSync(bytes, { ...options, params });
 }
 
-/** One chunk for a usual frame: Node copies what comes in several together. */
+/** Fits a typical frame in one chunk, because Node copies multiple chunks to join them. */
 function chunkBytes(length: number): number {
   return Math.min(CHUNK_BYTES_MAX, Math.max(CHUNK_BYTES_MIN, length + 64));
 }

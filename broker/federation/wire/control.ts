@@ -7,15 +7,15 @@ import { linkProtocolError } from './protocol.ts';
 const name = z.string().min(1).max(64);
 const token = z.string().min(1).max(128);
 const filterList = z.array(z.string().min(1).max(1_024)).max(1_000).readonly().optional();
-/** What an end is and can; on the handshake frames of both. */
+/** Sent by both ends in the handshake. */
 const abilities = {
-  /** Carries no traffic between others. */
+  /** A leaf forwards no transit traffic. */
   isLeaf: z.boolean().default(false),
-  /** Forms of compression that it can read besides `deflate`, which everybody can. */
+  /** Supported codecs besides the mandatory `deflate`. */
   accepts: z.array(z.string().min(1).max(32)).max(16).default([]),
 };
 
-/** HELLO is read in two steps: a version that is not ours may look different behind its number. */
+/** The version is parsed first, because other versions may have different fields. */
 const helloSchema = z.looseObject({ type: z.literal('hello'), protocol: z.int(), protocolMax: z.int().optional() });
 export const helloDetailsSchema = z.object({ node: name, incarnation: token, nonce: token, ...abilities });
 
@@ -34,15 +34,15 @@ const controlSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('auth'), proof: token }),
   z.object({ type: z.literal('welcome') }),
   z.object({ type: z.literal('refuse'), code: z.enum(['LINK_REFUSED', 'LINK_PROTOCOL']), reason: z.string().max(500) }),
-  /** What a broker says of itself; flooded. */
+  /** Flooded. */
   advertisementSchema.extend({ type: z.literal('advertisement') }),
-  /** What a broker's clients want, or how that has changed; flooded. */
+  /** Flooded. */
   interestFrameSchema,
-  /** Asks the neighbour for all filters of a broker. */
+  /** Requests a snapshot of a broker's filters. */
   z.object({ type: z.literal('interestPull'), node: name }),
-  /** What the sender lets out over this link, and in; first of all after the handshake, so that what would be refused is not compared. */
+  /** The sender's link filters. Sent first after the handshake, so that the retained comparison skips filtered topics. */
   z.object({ type: z.literal('filters'), exports: filterList, imports: filterList }),
-  /** A sign of life, with the sender's hybrid logical clock in ms. PONG carries the id of its PING. */
+  /** Keep-alive, with the sender's hybrid logical clock. PONG echoes the id. */
   z.object({ type: z.literal('ping'), id: z.int(), hlcMs: z.number() }),
   z.object({ type: z.literal('pong'), id: z.int(), hlcMs: z.number() }),
 ]);

@@ -1,7 +1,7 @@
 import { encodeFrame } from './frames.ts';
 import { linkProtocolError } from './protocol.ts';
 
-/** CREDIT: so many bytes of frames more may be sent; 0 to 2^32 - 1. */
+/** Grants the peer this many more bytes, 0 to 2^32 - 1. */
 export function encodeCredit(bytes: number): Buffer {
   const body = Buffer.allocUnsafe(4);
   body.writeUInt32BE(bytes, 0);

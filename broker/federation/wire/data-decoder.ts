@@ -27,15 +27,15 @@ import {
 import { DictionaryReader } from './dictionary.ts';
 import { linkProtocolError } from './protocol.ts';
 
-/** MQTT 1.5.3: the length of a text is a u16. Share filters stand among the names. */
+/** MQTT 1.5.3: a string's length is a u16. Also applies to names, which include share filters. */
 const TEXT_BYTES_MAX = 65_535;
 
-/** One direction of one connection. After an error nothing more can be decoded: the connection is to be closed. */
+/** Decodes one direction of a connection. After an error the connection must be closed. */
 export class DataDecoder {
   readonly #topics = new DictionaryReader(TEXT_BYTES_MAX, expectTopic);
   readonly #names = new DictionaryReader(TEXT_BYTES_MAX, expectName);
 
-  /** Payloads are views of the body, or of what it was compressed from. Throws LINK_PROTOCOL. */
+  /** Payloads are views of the body or its decompressed copy. Throws LINK_PROTOCOL. */
   decode(body: Buffer): DataFrame {
     const head = new BodyReader(body);
     const flags = head.byte();
@@ -100,7 +100,7 @@ export class DataDecoder {
       if ((flags & FLAG_JUMP) !== 0) sequence += reader.varint(Number.MAX_SAFE_INTEGER - sequence);
       if (hasSequences) message.sequence = sequence++;
       messages.push(message);
-      // An alias is some bytes here and its whole text for whoever passes it on.
+      // Count aliases at their expanded size, because a forwarding broker may have to send the full text.
       unfolded += unfoldedBytes(message);
       if (unfolded > DATA_BYTES_MAX) throw linkProtocolError(`Topics and share names exceed ${DATA_BYTES_MAX} bytes.`);
     }

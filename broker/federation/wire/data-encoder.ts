@@ -24,25 +24,24 @@ import { FRAME_HEADER_BYTES, writeFrameHeader } from './frames.ts';
 
 export interface DataEncoderOptions {
   compresses: boolean;
-  /** What the other end's HELLO says that it can read; deflate when left out. */
+  /** The peer's codecs, from its HELLO. Default: deflate only. */
   accepts?: readonly string[];
-  /** Texts that each dictionary holds before it begins anew; at most ALIASES_MAX, which is the default. */
+  /** Entries per dictionary before a reset. Default and maximum: ALIASES_MAX. */
   aliasesMax?: number;
 }
 
-/** A smaller section is not worth a call of the compressor. */
 const COMPRESSED_BYTES_MIN = 512;
-/** Of a section's bytes: what compression has to come below. */
+/** Compression is used only below this size ratio. */
 const WORTHWHILE = 0.9;
 
-/** One direction of one connection: frames are to be sent in the order in which they were encoded, each of them. */
+/** Encodes one direction of a connection. Stateful: every encoded frame must be sent, in order. */
 export class DataEncoder {
   readonly #codec: Codec;
   readonly #topics: DictionaryWriter;
   readonly #names: DictionaryWriter;
   readonly #head = new ByteWriter();
   readonly #section = new ByteWriter();
-  /** The other end starts empty, so the first reset only spares a special case. */
+  /** The peer starts empty, so the first reset only avoids a special case. */
   #isResetDue = true;
 
   constructor({ compresses, accepts = [], aliasesMax = ALIASES_MAX }: DataEncoderOptions) {
@@ -51,7 +50,7 @@ export class DataEncoder {
     this.#names = new DictionaryWriter(aliasesMax);
   }
 
-  /** A whole link frame. Throws INTERNAL when the frame is beyond the bounds that DataFrame names; the next may then be sent. */
+  /** Throws INTERNAL if the frame exceeds DataFrame's limits; the encoder stays usable. */
   encode(frame: DataFrame): Buffer {
     expectBounds(frame);
     let flags = frame.isVolatile ? FLAG_VOLATILE : 0;
@@ -61,7 +60,7 @@ export class DataEncoder {
       this.#names.reset();
       flags |= FLAG_DICTIONARY_RESET;
     }
-    // Until the frame is whole: what it defined does not count if it comes to nothing.
+    // If encoding fails, the next frame must discard the aliases defined here.
     this.#isResetDue = true;
     this.#writeHead(frame);
     this.#writeSection(frame);

@@ -1,39 +1,38 @@
 import type { MessageProperties } from '../../properties/index.ts';
 import { FRAME_BYTES_MAX } from './frames.ts';
 
-/** A message on its way to one or more of its frame's destinations. */
 export interface DataMessage {
   topic: string;
   payload: Uint8Array;
   properties?: MessageProperties | undefined;
   qos: 0 | 1 | 2;
   retain: boolean;
-  /** Bit i is set when `destinations[i]` wants it plainly; unsigned. 0 when it goes to members of shares only. */
+  /** Unsigned mask: bit i means that `destinations[i]` has an ordinary subscriber. 0 if only shares receive it. */
   to: number;
-  /** Of a retained message: what decides between two. */
+  /** For a retained message: its last-writer-wins timestamp. */
   stamp?: { ms: number; broker: string };
-  /** Which of its origin's messages it is, ascending in a frame; none or all of a frame's messages have one. */
+  /** Sequence at the origin, ascending within a frame. All or none of a frame's messages have one. */
   sequence?: number;
   /** Gateways get it from its origin's feed. */
   isFed?: true;
-  /** Shared subscriptions whose member is to be found at a destination, given by its index. */
+  /** Shared subscriptions, each with the index of the destination that delivers it. */
   shares?: { filter: string; to: number }[];
 }
 
 export interface Destination {
   node: string;
-  /** Between this position and the frame's start there is nothing that the destination wants. */
+  /** The destination wants nothing between this position and the frame's start. */
   from: number;
 }
 
-/** A piece of one broker's stream: all that its destinations want of its journal in [start, until). */
+/** The messages that the destinations want from [start, until) of the origin's journal. */
 export interface DataFrame {
   /** The broker whose clients published the messages. */
   origin: string;
   incarnation: string;
   /** 0 to 255. */
   hopsLeft: number;
-  /** From no journal, and never sent again; `start`, `until` and every `from` are 0. */
+  /** Unjournalled and never resent; `start`, `until` and every `from` are 0. */
   isVolatile: boolean;
   start: number;
   until: number;
@@ -43,28 +42,26 @@ export interface DataFrame {
   messages: DataMessage[];
 }
 
-/** The bits of a message's `to`. */
+/** The width of the `to` mask. */
 export const DESTINATIONS_MAX = 32;
-/** Shared subscriptions of one message. */
+/** Per message. */
 export const SHARES_MAX = 1_024;
-/** Keeps what a small compressed frame can unfold to in bounds. */
+/** Limits how far a small compressed frame can expand. */
 export const DATA_MESSAGES_MAX = 65_536;
-/** Bytes of all messages of a frame, before compression: what is left of a frame beside 32 names. */
+/** Uncompressed message bytes per frame, leaving room for 32 destination names. */
 export const DATA_BYTES_MAX = FRAME_BYTES_MAX - 64 * 1024;
 
 /**
- * The body of a frame, numbers as LEB128 varints, names and topics as references to the link's dictionaries:
+ * Frame body. Numbers are LEB128 varints; names and topics are dictionary references.
  *
  *   u8 codec and flags, u8 hops left, origin, incarnation, u8 destinations, until and until - start (neither if volatile),
  *   per destination: node, start - from (not if volatile)
- *   number of messages, bytes of the message section before compression; the rest is that section:
- *     per message: u8 flags, topic, bytes of the payload, then to, stamp (f64 ms, broker) and shares (count, then filter
- *     and destination of each) as the flags say; behind the last, all payloads. Heads and payloads lie apart because they
- *     compress better so.
+ *   message count, uncompressed size of the message section, then that section:
+ *     per message: u8 flags, topic, payload size, then, if flagged: to, stamp (f64 ms, broker), shares (count, then filter
+ *     and destination of each). All payloads follow the last header, which compresses better.
  *
- * Without FLAG_TO a message goes where the one before it went, and the first to all. With FLAG_SEQUENCES on the frame a
- * message's sequence is that of the one before it plus one, and the first is 0; with FLAG_JUMP it is more by the varint
- * behind the shares. MQTT 5 properties precede a message's flags; see writeProperties.
+ * Without FLAG_TO a message has the previous one's destinations; the first has all. With FLAG_SEQUENCES, sequences count up from
+ * 0, and FLAG_JUMP adds the varint after the shares. MQTT 5 properties precede a message's flags; see writeProperties.
  */
 export const CODEC_MASK = 0x03;
 export const FLAG_DICTIONARY_RESET = 0x04;
@@ -80,7 +77,6 @@ export const FLAG_SHARES = 0x20;
 export const FLAG_JUMP = 0x40;
 export const FLAG_FED = 0x80;
 
-/** The mask with the bits of so many destinations. */
 export function allOf(destinations: number): number {
   return destinations >= 32 ? 0xffff_ffff : 2 ** destinations - 1;
 }

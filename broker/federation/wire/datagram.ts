@@ -4,11 +4,11 @@ import { BodyReader } from './body-reader.ts';
 import { encodeFrame } from './frames.ts';
 import { linkProtocolError } from './protocol.ts';
 
-/** A small message from one broker to another, however many lie between. It may get lost. */
+/** A small, routed, best-effort message between two brokers. */
 export interface Datagram {
   to: string;
   from: string;
-  /** What it is about; 1 to 32 characters of ASCII. Who registers a kind decodes its body. */
+  /** Selects the handler; 1 to 32 ASCII characters. */
   kind: string;
   /** 0 to 255. */
   hopsLeft: number;

@@ -3,17 +3,17 @@ import type { BodyReader } from './body-reader.ts';
 import { linkProtocolError } from './protocol.ts';
 
 /**
- * Texts that a link carries again and again (topics, names) cross once and are known by a number from then on. Both ends
- * count alike: the n-th text that was given an alias has the alias n. A reference is a varint:
+ * Repeated strings (topics, names) cross a link once and then go by alias. Both ends number aliases in order of definition. A
+ * reference is a varint:
  *
- *   0      the text follows, and gets no alias
- *   1      the text follows, and gets the next alias
- *   n + 2  the text with the alias n
+ *   0      literal text follows, without an alias
+ *   1      literal text follows and gets the next alias
+ *   n + 2  alias n
  *
- * Both ends hold the same bounds. When one is reached the sender goes on without aliases and begins anew with its next frame.
+ * Both ends have the same limits. At a limit the sender stops defining aliases and resets in its next frame.
  */
 export const ALIASES_MAX = 65_536;
-/** UTF-8 bytes of all texts of one dictionary. */
+/** Total UTF-8 bytes per dictionary. */
 export const DICTIONARY_BYTES_MAX = 4 * 1024 * 1024;
 
 const PLAIN = 0;
@@ -24,7 +24,7 @@ export class DictionaryWriter {
   readonly #aliasesMax: number;
   readonly #aliases = new Map<string, number>();
   #bytes = 0;
-  /** Whether a text found no room since the last reset. */
+  /** Whether a string did not fit since the last reset. */
   isFull = false;
 
   constructor(aliasesMax: number) {
@@ -62,7 +62,7 @@ export class DictionaryReader {
   #texts: string[] = [];
   #bytes = 0;
 
-  /** `check` throws LINK_PROTOCOL for a text that may not stand here; it is asked once for each text that is carried. */
+  /** `check` is called for each literal and throws LINK_PROTOCOL if it is invalid. */
   constructor(textBytesMax: number, check: (text: string) => void) {
     this.#textBytesMax = textBytesMax;
     this.#check = check;

@@ -2,16 +2,14 @@ import { FrameCutter } from '../../../core/bytes/index.ts';
 import { linkProtocolError } from './protocol.ts';
 
 /**
- * What crosses a link: frames of `u32 length, u8 kind, body`, big-endian, the length without its own four bytes.
- *
- * Control frames are JSON, checked by a schema (control.ts); all others are binary, decoded by hand with every bound checked.
+ * Link frames are `u32 length, u8 kind, body`, big-endian; the length excludes itself. Control frames are schema-checked JSON
+ * (control.ts); all others are binary.
  */
 
-/** A frame holds at least one message of any size that a broker takes. */
+/** Large enough for the largest message that a broker accepts. */
 export const FRAME_BYTES_MAX = 4 * 1024 * 1024;
-/** Before the other end has shown that it knows the key. */
+/** The limit before authentication. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 4 * 1024;
-/** The length and the kind in front of a body. */
 export const FRAME_HEADER_BYTES = 5;
 
 export const FRAME_KINDS = {
@@ -41,22 +39,21 @@ export function encodeFrame(kind: FrameKind, body: Uint8Array): Buffer {
   return frame;
 }
 
-/** Writes the header of a frame that fills the whole buffer. */
+/** The frame must fill the whole buffer. */
 export function writeFrameHeader(frame: Buffer, kind: FrameKind): void {
   frame.writeUInt32BE(frame.length - 4, 0);
   frame[4] = FRAME_KINDS[kind];
 }
 
-/** Cuts a byte stream into frames, see FrameCutter of core/bytes. */
 export class FrameReader {
   readonly #cutter = new FrameCutter(HANDSHAKE_FRAME_BYTES_MAX, linkProtocolError);
 
-  /** Raised once the other end is known. */
+  /** Raised after authentication. */
   set frameBytesMax(bytes: number) {
     this.#cutter.frameBytesMax = bytes;
   }
 
-  /** The frames that the chunk completes, one at a time. Throws LINK_PROTOCOL. */
+  /** Yields the frames that the chunk completes. Throws LINK_PROTOCOL. */
   *feed(chunk: Buffer): Generator<Frame> {
     for (const content of this.#cutter.feed(chunk)) yield frameOf(content);
   }

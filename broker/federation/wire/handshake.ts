@@ -10,48 +10,46 @@ import {
 import { type ControlFrame, helloDetailsSchema } from './control.ts';
 import { LINK_PROTOCOL_VERSIONS, linkProtocolError } from './protocol.ts';
 
-/** One end of a link as it introduces itself. */
 export interface LinkIdentity {
   node: string;
   incarnation: string;
-  /** Never the same twice. */
   nonce: string;
-  /** Carries no traffic between others. */
+  /** A leaf forwards no transit traffic. */
   isLeaf: boolean;
-  /** Forms of compression that it can read, see acceptedCodecs(). */
+  /** See acceptedCodecs(). */
   accepts: readonly string[];
 }
 
 export interface HandshakeStep {
   send: ControlFrame[];
-  /** Set once both ends have proven that they hold the key. */
+  /** Set once both ends are authenticated. */
   peer?: LinkIdentity;
   /** The negotiated protocol version; set with `peer`. */
   version?: number;
-  /** The link is not to be; the frame that tells the other end why is in `send`. */
+  /** The handshake failed; `send` holds the refusal for the peer. */
   refused?: LatticeError;
 }
 
 export interface HandshakeOptions {
-  /** The dialer speaks first. */
+  /** The dialer sends first. */
   role: 'dialer' | 'listener';
   own: LinkIdentity;
   key: Buffer;
-  /** Default: those of this release. */
+  /** Default: LINK_PROTOCOL_VERSIONS. */
   versions?: VersionRange;
-  /** Why this peer may not link at the moment, if it may not. */
+  /** Returns a reason to refuse the peer, if there is one. */
   objection: (peer: LinkIdentity) => string | undefined;
 }
 
-/** The key of all links of a mesh, HKDF-SHA256 (RFC 5869) of the site key, so that a link's proof tells nothing of the site key's other uses. */
+/** Derives the link key by HKDF-SHA256 (RFC 5869), to separate it from other uses of the site key. */
 export function linkKey(siteKey: string): Buffer {
   return Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice/link/v1', 32));
 }
 
 /**
- * Mutual authentication by challenge and response: HELLO (dialer), CHALLENGE (listener, with its proof), AUTH (dialer's
- * proof), WELCOME. A proof is HMAC-SHA256 over the role and all that both ends said of themselves, the nonces among it,
- * so that it holds for one end of one connection only. Pure: frames in, frames out.
+ * Mutual challenge-response authentication: HELLO (dialer), CHALLENGE (with the listener's proof), AUTH (the dialer's proof),
+ * WELCOME. A proof is an HMAC-SHA256 over the role and both identities, including nonces, so it cannot be replayed or reflected.
+ * Does no I/O.
  */
 export class Handshake {
   readonly #options: HandshakeOptions;
@@ -68,7 +66,7 @@ export class Handshake {
     this.#offer = this.#versions;
   }
 
-  /** Who the other end says it is, proven or not. */
+  /** The peer's id, possibly unverified. */
   get claimed(): string | undefined {
     return this.#claimed;
   }

@@ -1,7 +1,7 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { BridgeState, BrokerHealth, LinkState, StreamState } from '../../../core/protocol/index.ts';
 
-/** A metric of one thing: its name without the prefix (counters end in `_total`), its help, and its value; null is left out. */
+/** The name has no prefix, and counters end in `_total`. A null value is omitted. */
 type Row<Thing> = [name: string, help: string, value: (thing: Thing) => number | boolean | null];
 
 const BROKER: Row<BrokerHealth>[] = [
@@ -75,7 +75,7 @@ const BRIDGE: Row<BridgeState>[] = [
 /** The broker's hybrid logical clock. */
 export interface StampMetrics {
   driftMs: number;
-  /** Refused stamps by the broker that stamped. */
+  /** Rejected timestamps, by the broker that issued them. */
   refused: ReadonlyMap<string, number>;
 }
 
@@ -87,7 +87,7 @@ const HLC_REFUSED: Row<[peer: string, count: number]>[] = [
   ['refused_total', 'Peer timestamps rejected as too far in the future', ([, count]) => count],
 ];
 
-/** Puts what a broker says of itself into an empty registry. */
+/** The registry must be empty. */
 export function fillMetrics(registry: Registry, health: BrokerHealth, stamps: StampMetrics): void {
   const { links, streams, bridges } = health;
   const linkDrops = links.map(({ peer, droppedBy }) => ({ name: peer, droppedBy }));

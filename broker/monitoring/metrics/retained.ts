@@ -18,7 +18,7 @@ export function retainedRoute(app: FastifyInstance, entries: () => Iterable<Reta
   });
 }
 
-/** Omits tombstones, and what the running processes report about themselves. */
+/** Omits tombstones, `$SYS` and health messages. */
 function isBackedUp({ topic, payload }: Retained): boolean {
   return payload.length > 0 && !topic.startsWith('$SYS/') && parseMeshTopic(topic)?.kind !== 'health';
 }

@@ -12,7 +12,7 @@ import { retainedRoute } from './retained.ts';
 
 export interface MetricsConfig {
   host: string;
-  /** 0 lets the system choose. */
+  /** 0 picks a free port. */
   port: number;
 }
 
@@ -21,15 +21,15 @@ export interface MetricsServerOptions {
   tls?: TlsConfig | undefined;
   log: Logger;
   authenticator: Authenticator;
-  /** Measured for each page of metrics. */
+  /** Called for each scrape. */
   health: () => BrokerHealth;
   stamps: StampMetrics;
   retained: () => Iterable<Retained>;
-  /** What anybody may ask at any rate, so it must cost next to nothing. */
+  /** Serves unauthenticated requests, so it must be cheap. */
   alive: () => { id: string; isDraining: boolean; journalFault?: string | undefined };
 }
 
-/** The broker's HTTP: /metrics for Prometheus, as HTTP Basic lets readers in, and /health, which is open. */
+/** Serves /metrics for Prometheus, behind HTTP Basic authentication, and /health, which is open. */
 export class MetricsServer {
   readonly #options: MetricsServerOptions;
   readonly #app: FastifyInstance = Fastify({ logger: false, bodyLimit: 1_024, forceCloseConnections: true });
@@ -48,7 +48,6 @@ export class MetricsServer {
     this.#app.get('/metrics', async (_request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
   }
 
-  /** Undefined while it does not listen. */
   get port(): number | undefined {
     return (this.#app.server.address() as AddressInfo | null)?.port;
   }
@@ -64,7 +63,7 @@ export class MetricsServer {
     }
   }
 
-  /** Safe twice, and without a start. */
+  /** Idempotent; also safe before start(). */
   async stop(): Promise<void> {
     await this.#app.close();
   }
