@@ -3,8 +3,8 @@ import type { BrokerHealth } from '../../core/protocol/index.ts';
 const ROOT = '$SYS/lattice';
 
 /**
- * What a broker tells of itself under `$SYS/lattice/`, each as JSON: `broker`, `links/{peer}`, `streams/{to}` and
- * `bridges/{id}`. What is no more is told once with an empty payload.
+ * Publishes JSON status under `$SYS/lattice/`: `broker`, `links/{peer}`, `streams/{to}` and `bridges/{id}`. A removed item gets
+ * one empty payload.
  */
 export class SystemTopics {
   readonly #publish: (topic: string, payload: Buffer) => void;

@@ -28,11 +28,11 @@ export interface DeviceWatchOptions {
   isConnected: (account: string) => boolean;
 }
 
-/** At the limit the account that logged in longest ago is forgotten. */
+/** At the limit, the oldest login is evicted. */
 const LOGINS_MAX = 20_000;
 const NOTHING = { hiddenTopics: [], logins: [], rejections: [], unattributed: [], isFull: false, filtered: [] };
 
-/** A broker's part in rejections and traces. */
+/** Records this broker's rejections and trace entries. */
 export class DeviceWatch implements DeviceObserver {
   readonly #options: DeviceWatchOptions;
   readonly #matcher: DeviceMatcher;
@@ -40,7 +40,7 @@ export class DeviceWatch implements DeviceObserver {
   readonly #logins = new Map<string, { address: string; atMs: number }>();
   /** Separate logs, so that made-up names cannot evict the entries of real accounts. */
   readonly #ofAccounts = new RejectionLog();
-  /** By a MAC of the name, which may be a password. */
+  /** Keyed by a MAC of the unknown username, which may be a mistyped password. */
   readonly #ofStrangers = new RejectionLog();
   readonly #unattributed = new RejectionLog();
   readonly #macKey = randomBytes(32);
@@ -109,7 +109,7 @@ export class DeviceWatch implements DeviceObserver {
     }
   }
 
-  /** Answers a gateway. `passesLinks`: whether link filters let a topic reach it. */
+  /** Responds to a gateway's inquiry. `passesLinks`: whether link filters let a topic reach the gateway. */
   inspect(inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean): BrokerFindings {
     const { config, directory, isConnected } = this.#options;
     const permissions = permissionsOf({ ...config, directory }, inquiry.user);
@@ -166,7 +166,7 @@ export class DeviceWatch implements DeviceObserver {
     this.#stop(refusal, (trace) => this.#concerns(trace, refusal, account));
   }
 
-  /** Adds a refusal to the traces that it concerns. */
+  /** Adds a refusal to the matching traces. */
   #stop(refusal: Occurrence, concerns: (trace: Trace<Sighting>) => boolean): void {
     const { node, atMs, code, reason, stage, address, account, topic } = refusal;
     for (const trace of this.#traces.open.filter(concerns)) {

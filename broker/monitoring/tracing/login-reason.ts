@@ -5,7 +5,7 @@ export const UNKNOWN_ACCOUNT =
   'Unknown account, or wrong password for a device that was never added; `lattice device add` creates the account.';
 export const OTHER_USERNAME = 'A client with this client id sent an unknown username.';
 
-/** The reason for a refused login under a known name. It says more than the client itself is told. */
+/** Why a known account's login failed, in more detail than the client receives. */
 export function loginReason(error: LatticeError, name: string, directory: AccountDirectory): string {
   if (error.code !== 'AUTH_FAILED') return error.message;
   if (directory.records.get(name)?.isRemoved) return 'The account was removed.';
@@ -14,7 +14,7 @@ export function loginReason(error: LatticeError, name: string, directory: Accoun
   return 'Wrong password, or one that has been replaced.';
 }
 
-/** The reason for a refused login under an unknown name, which it must not quote. */
+/** Why an unknown username's login failed. Must not quote the name. */
 export function strangerReason({ code, message }: LatticeError): string {
   if (code === 'AUTH_FAILED') return UNKNOWN_ACCOUNT;
   return code === 'AUTH_THROTTLED' ? 'Too many failed logins.' : message;

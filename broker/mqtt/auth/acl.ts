@@ -33,12 +33,12 @@ const CONTROL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(${CONTROL_KINDS.jo
 /** The discovery messages and entity states that gateways publish. */
 const ENTITY_TOPIC = /^homeassistant\/(?:lattice\/|[^/]+\/lattice_[^/_]*_)/;
 
-/** Whether a topic or filter lies in the space of account records, which no grant reaches. */
+/** Whether a topic or filter is in the account records' namespace, which no grant covers. */
 export function isReserved(topic: string): boolean {
   return topic.startsWith('lattice/v1/');
 }
 
-/** A filter of an ACL. Every connection has several, so they hold no closures. */
+/** One ACL filter. Every connection has several, so they avoid per-instance closures. */
 export class Entry {
   readonly filter: string;
   /** The filter up to its first wildcard; undefined without one. */
@@ -76,7 +76,7 @@ const DEVICE_READS = [HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC, KEY_OFFER_TOPI
 /** Hubs need `homeassistant/#` to announce their own devices. */
 const DEVICE_DENIALS = [new Entry('homeassistant/#', (topic) => !ENTITY_TOPIC.test(topic))];
 
-/** Without spare capacity, and without a copy if one part is empty. */
+/** Concatenates with no spare capacity, and without copying if one list is empty. */
 function joined(one: readonly Entry[], other: readonly Entry[]): readonly Entry[] {
   if (one.length === 0) return other.length === 0 ? NO_ENTRIES : other;
   return other.length === 0 ? one : one.concat(other);
@@ -108,7 +108,7 @@ type Access = 'publish' | 'subscribe';
 export function buildAcl(sources: AclSources): Acl {
   const { username, role } = sources.identity;
   const base = roleDefaults(sources);
-  // No rule may cut off the mesh's own processes, or the commands that would undo it.
+  // Rules must not lock out the mesh's own processes or the admin.
   const isSystem = role === 'gateway' || role === 'console' || role === 'store' || isAdmin({ username, role });
   const custom = (access: Access): AccessList => (isSystem ? NO_RULES : customList(sources, access));
   const [publish, subscribe] = [custom('publish'), custom('subscribe')];
@@ -186,8 +186,8 @@ function customList(sources: AclSources, access: Access): AccessList {
 }
 
 /**
- * Substitutes `%u` and `%c`. Clients choose their ids, so a value that is not one plain topic level must gain nothing:
- * it voids an allow, and widens a deny to every value of that level.
+ * Substitutes `%u` and `%c`. Clients choose their ids, so a value that is not a plain topic level voids an allow rule and becomes
+ * `+` in a deny rule.
  */
 function expand(pattern: string, { identity, clientId }: AclSources, isDeny: boolean): string[] {
   if (identity === ANONYMOUS && pattern.includes('%u')) return [];
@@ -205,7 +205,7 @@ function expand(pattern: string, { identity, clientId }: AclSources, isDeny: boo
   return isVoid || entersMesh ? [] : [filter];
 }
 
-/** A grant reaches control topics only on purpose: to read them it begins with mesh/v1/, to publish it names the kind. */
+/** Grants cover control topics only explicitly: a read filter must begin with mesh/v1/, and a publish filter must name the kind. */
 function granted(filter: string, access: Access): Entry {
   const reachesControl = access === 'publish' ? CONTROL_TOPIC.test(filter) : filter.startsWith(MESH_PREFIX);
   const reachesAlerts = access === 'subscribe' && filter.startsWith(ALERT_TOPIC_PREFIX);

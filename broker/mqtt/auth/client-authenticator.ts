@@ -17,7 +17,7 @@ const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   AUTH_FAILED: 4,
 };
 
-/** The return code for an error; 5 (not authorized) when it has none of its own. */
+/** Defaults to 5, not authorized. */
 export function connackCodeOf(error: LatticeError): 2 | 3 | 4 | 5 {
   return CONNACK_CODES[error.code] ?? 5;
 }
@@ -29,7 +29,7 @@ export interface Login {
   certificate?: ClientCertificate | undefined;
 }
 
-/** Finds out who a client is. Throws AUTH_REQUIRED, AUTH_FAILED or AUTH_THROTTLED. */
+/** Throws AUTH_REQUIRED, AUTH_FAILED or AUTH_THROTTLED. */
 export class ClientAuthenticator {
   readonly #authenticator: Authenticator;
   readonly #allowAnonymous: boolean;
@@ -42,7 +42,7 @@ export class ClientAuthenticator {
   }
 
   async identify({ address, username, password, certificate }: Login): Promise<Identity> {
-    // A bridge or a node may present a certificate that says nothing about the account whose password it sends.
+    // A bridge or node may present a certificate unrelated to the account that it logs in as.
     const isOtherAccount = username && password !== undefined && username !== certificate?.device?.name;
     const isAnonymous = this.#allowAnonymous && !username && certificate?.device === undefined;
     if (certificate !== undefined && !isOtherAccount && !isAnonymous) {

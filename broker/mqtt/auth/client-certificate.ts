@@ -12,11 +12,10 @@ export interface ClientCertificate {
   device: { name: string; issue: number } | undefined;
   fingerprint: string;
   expiresMs: number;
-  /** Why it does not verify against the site CA. */
+  /** Why verification against the site CA failed. */
   fault: string | undefined;
 }
 
-/** Returns a function that reads the certificate that a client presented, if any. */
 export function clientCertificateReader(
   config: TlsConfig | undefined,
 ): (socket: Duplex) => ClientCertificate | undefined {
@@ -40,7 +39,7 @@ export function clientCertificateReader(
   };
 }
 
-/** The device that a certificate proves. Throws AUTH_FAILED with the reason. */
+/** Authenticates a device by its certificate. Throws AUTH_FAILED with the reason. */
 export function certificateIdentity(
   { subject, device, fingerprint, expiresMs, fault }: ClientCertificate,
   login: { address: string; username: string | undefined; nowMs: number },
@@ -55,7 +54,7 @@ export function certificateIdentity(
   if (login.username && login.username !== device.name) throw refused(`is not for the username "${login.username}"`);
   const identity: Identity = { username: device.name, role: 'device', issue: device.issue };
   if (!authenticator.isCurrent(identity)) throw refused('was revoked');
-  // Every node has the CA key, so a signature alone would let the thief of one log in as any device.
+  // Every node has the CA key, so trusting the signature alone would let a stolen node log in as any device.
   if (authenticator.directory.records.get(device.name)?.certificate !== fingerprint)
     throw refused("is not the one in the device's account");
   return identity;

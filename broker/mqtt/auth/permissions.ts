@@ -13,7 +13,7 @@ import { isAwayFilter } from '../shared-subscriptions/index.ts';
 import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
-/** The fast path remembers its decisions, so a sensor needs its ACL only a few times. Keeping it would cost 700 bytes a connection. */
+/** The fast path caches its decisions, so a sensor needs its ACL only a few times. Caching the ACL costs 700 bytes per connection. */
 const UNCACHED_BUILDS = 3;
 
 export interface AccessPolicy {
@@ -22,12 +22,12 @@ export interface AccessPolicy {
   directory: Pick<AccountDirectory, 'records' | 'version'>;
 }
 
-/** What one client may do. It follows changes to the account. */
+/** One client's permissions, kept current as its account changes. */
 export class Permissions {
   readonly #policy: AccessPolicy;
   readonly #identity: Identity;
   readonly #clientId: string;
-  /** The user whose ACL narrows that of a console's connection. */
+  /** For a console connection: the logged-in user, whose ACL also applies. */
   readonly #viewer: Permissions | undefined;
   #builds = 0;
   #built: { acl: Acl; version: number } | undefined;
@@ -122,7 +122,7 @@ function allows({ allow, deny }: AccessList, topic: string): boolean {
   return false;
 }
 
-/** Of a user on whose behalf a gateway asks. */
+/** The permissions of a user on whose behalf a gateway makes a request. */
 export function permissionsOf(
   policy: AccessPolicy,
   { username, role }: { username: string; role: string },

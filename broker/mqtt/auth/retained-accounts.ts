@@ -36,7 +36,7 @@ export function followRetainedAccounts(
       return [...retained.matching(`${prefix}+`)].flatMap(({ topic, payload, qos, stampMs, stampBroker }) => {
         const record = records?.get(payload);
         if (record === undefined) return [];
-        // One tick later, not now: a broker that was offline must not override a change that it has missed.
+        // Advance the timestamp by one tick, not to now, so that an offline broker cannot override a change that it missed.
         const stamp = { stampMs: stampMs + 1 / HLC_COUNTS, stampBroker };
         return { kind: 'retained', topic, qos, ...stamp, payload: encodeAccount(scope.siteKey, topic, record) };
       });
@@ -44,13 +44,13 @@ export function followRetainedAccounts(
   };
 }
 
-/** The content of a valid record of version 1, or of a previous site key. */
+/** Decodes a valid record that has version 1 or a previous site key. */
 function outdatedRecord(scope: Scope, topic: string, payload: Buffer): AccountRecord | undefined {
   for (const siteKey of allSiteKeys(scope).slice(payload[0] === 1 ? 0 : 1)) {
     try {
       return decodeStoredAccount(siteKey, topic, payload);
     } catch {
-      // Not this key's.
+      // Try the next key.
     }
   }
   return undefined;

@@ -8,7 +8,7 @@ type Policy = AccessPolicy & { directory: AccountDirectory };
 
 const BRIDGE: Session['permissions'] = { mayRead: (topic) => !isReserved(topic), maySubscribe: () => true };
 
-/** The permissions behind a session key while its client is offline. Undefined if only its derived password shows its role. */
+/** An offline session's permissions. Undefined for an account with only a derived password, whose role is unknown until login. */
 export function storedPermissions(policy: Policy, key: string): Permissions | undefined {
   const identity = identityOf(policy.directory, accountOf(key));
   return identity && new Permissions(policy, identity, clientIdOf(key));
@@ -30,7 +30,7 @@ export function restrictStoredSessions(state: BrokerState, policy: Policy): void
   for (const session of state.sessions.values()) session.permissions = state.permissionsOf(session);
 }
 
-/** The shared subscriptions that a session holds against its ACL. */
+/** The session's shared subscriptions that its ACL forbids. */
 export function forbiddenShares({ subscriptions, permissions }: Session): string[] {
   return [...subscriptions.keys()].filter(
     (filter) => filter.startsWith('$share/') && permissions?.maySubscribe(filter) === false,

@@ -1,12 +1,8 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 
-/**
- * Bytes of the longest topic or filter that clients may use. MQTT allows 65,535; the broker adds the prefix of a shard's space,
- * keeps topics in its caches, and tells peers of them.
- */
+/** For topics and filters. MQTT allows 65,535 bytes, but the broker prefixes topics, caches them and sends them to peers. */
 export const TOPIC_BYTES_MAX = 1_024;
 
-/** TOPIC_INVALID when a topic or a filter is too long. */
 export function topicFault(topic: string): LatticeError | undefined {
   const bytes = Buffer.byteLength(topic);
   if (bytes <= TOPIC_BYTES_MAX) return undefined;

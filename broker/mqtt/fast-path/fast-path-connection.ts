@@ -17,27 +17,26 @@ const PINGRESP = Uint8Array.of(0xd0, 0);
 let grants = 0;
 
 /**
- * What the hot path does for one connection: takes PUBLISH of QoS 0 and 1, PUBACK and PINGREQ. Everything else, and what needs
- * more than a look, goes to Aedes; while Aedes is busy with something of this client, its publishes follow there, so that none
- * overtakes another.
+ * One connection's fast path: handles simple QoS 0 and 1 PUBLISH, PUBACK and PINGREQ, and passes everything else to Aedes. While
+ * Aedes has a packet of this client, its publishes go there too, to keep their order.
  */
 export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   readonly connection: Connection;
   readonly stream: StrictStream;
   readonly #fastPath: FastPath;
-  /** Packets that Aedes has and has not finished; CONNECT is the first. */
+  /** Packets in progress in Aedes, starting with CONNECT. */
   #slow = 1;
   #lastRoute: Route | undefined;
-  /** Names this connection and the version of its ACL, so that a route remembers an ACL decision in one number. */
+  /** Identifies this connection and ACL version, so that a route can cache an ACL decision as one number. */
   #grant = grants++;
-  /** Of the ACL and the route table together. Both only grow, so the sum changes with either. */
+  /** ACL version plus route table generation. Both only grow, so the sum changes with either. */
   #version: number | undefined;
   #isDevice = false;
   #announcerShard = NO_SHARD;
   #hasTaken = false;
-  /** Whether it has published since the last chunk, so that something is owed to it. */
+  /** Whether the client has published in the current chunk. */
   hasPublished = false;
-  /** What it published was refused; it is not read any more, and sent away soon. */
+  /** Set after a failed journal write: reading stops, and the client is disconnected shortly. */
   isHeld = false;
   ackedMs: number | undefined;
   #receiptContext: ReceiptContext | undefined;
@@ -48,18 +47,18 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     this.stream = stream;
   }
 
-  /** The packets of one chunk arrived together, and normally share it. */
+  /** The packets of one chunk normally share a context. */
   receiptContext(shard: number): ReceiptContext {
     this.#receiptContext ??= this.#fastPath.recorder.contextOf(this.connection.identity?.username ?? '');
     return this.#fastPath.recorder.contextIn(shard, this.#receiptContext);
   }
 
-  /** Where message expiry starts. MQTT 3 has none, and is spared reading the clock. */
+  /** The start of message expiry. MQTT 3 has no expiry, so it skips the clock read. */
   get receivedMs(): number {
     return this.connection.mqtt5 === undefined ? 0 : this.#fastPath.clock.wallMs();
   }
 
-  /** Whether the present chunk added to the journal. */
+  /** Whether the current chunk added to the journal. */
   get hasJournalled(): boolean {
     return this.#receiptContext !== undefined;
   }
@@ -161,7 +160,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     return true;
   }
 
-  /** The route of a topic that this client may publish to; undefined when that is not certain. */
+  /** Undefined unless the client is known to be allowed to publish to the topic. */
   #routeOf(bytes: Uint8Array, start: number, end: number): Route | undefined {
     const { permissions } = this.connection;
     const version = permissions && permissions.version + this.#fastPath.routes.generation;
@@ -191,7 +190,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     return route.announced;
   }
 
-  /** Only for topics that are valid and allowed, so that strangers to a topic cannot fill the table. */
+  /** Adds only valid, permitted topics, so that unauthorized publishes cannot fill the table. */
   #newRoute(bytes: Uint8Array, start: number, end: number): Route | undefined {
     if (end - start > TOPIC_BYTES_MAX || topicNameFault(bytes, start, end, 'topic name') !== undefined)
       return undefined;

@@ -27,23 +27,23 @@ import { type Route, RouteTable } from './route-table.ts';
 import { type SyncDelays, SyncPacer } from './sync-pacer.ts';
 
 export interface FastPathOptions {
-  /** What is published to it is for this broker too, so it goes by Aedes. */
+  /** Handled by the broker itself, so it takes the slow path. */
   commandTopic: string;
   store: BrokerStore;
   messageRouter: MessageRouter;
   counters: Counters;
   clock: Clock;
   shares: ShareRouter<Session>;
-  /** Told of each QoS 0 message that somebody elsewhere may want. */
+  /** Called for each QoS 0 message that another broker may want. */
   onVolatile: (message: VolatileMessage) => void;
   isWantedElsewhere: (topic: string) => boolean;
-  /** Whether a message of QoS 0 has to go into the journal, which it does not on this way. */
+  /** Whether a QoS 0 message must be journalled for ordering, which needs the slow path. */
   mustFollow: (topic: string) => boolean;
-  /** Told of the record of a batch in which something may be wanted elsewhere. */
+  /** Called with the position of each batch that another broker may want. */
   onWanted: (position: number) => void;
-  /** Told when a batch could not be made durable. */
+  /** Called when a batch's write fails. */
   onRefused: (error: unknown) => void;
-  /** How long its publishers are held then, without an acknowledgement, before they are sent away. */
+  /** Delay between a failed write and disconnecting its publishers. */
   holdMs: number;
   recorder: FeedRecorder;
   inputs: InputRules;
@@ -52,17 +52,17 @@ export interface FastPathOptions {
   delaysMs: SyncDelays;
 }
 
-/** Beyond so many bytes that wait for the disk, publishers are not read any more until half of them is synced. */
+/** Reading pauses at this many unsynced bytes and resumes at half. */
 const PENDING_BYTES_MAX = 8 * 1_024 * 1_024;
-/** Batches kept for use again, about 100 KiB each; large payloads fill many while one sync goes on. */
+/** Pooled batches, about 100 KiB each. Large payloads fill many during one sync. */
 const SPARE_BATCHES_MAX = 32;
 const PUBACK = 0x40;
 const PACKET_ID_BYTES = 2;
 
 /**
- * The way of a message that nothing special is to be done for. Its packet is copied once, into a batch that takes the publishes
- * of all connections while the batch before is being synced; the batch is one record of the journal. Once that is durable, the
- * packets are copied to those who get them, and acknowledged. A connection is written to once in a turn of the event loop.
+ * Fast path for non-retained QoS 0 and 1 messages. QoS 1 packets from all connections are copied into one batch while the
+ * previous one syncs (group commit). A batch is one journal record; once it is durable, its packets are delivered and
+ * acknowledged. Each socket is written once per event loop turn.
  */
 export class FastPath {
   readonly commandTopic: string;
@@ -77,7 +77,7 @@ export class FastPath {
   #isScheduled = false;
   readonly #pacer: SyncPacer;
   #syncing = 0;
-  /** Those that the disk is to catch up with. */
+  /** Connections paused until the disk catches up. */
   readonly #waiting = new Set<FastPathConnection>();
   #isInLine = false;
 
@@ -94,19 +94,18 @@ export class FastPath {
     options.store.beforeAppend = () => this.#seal();
   }
 
-  /** Whether a member of a shared subscription is to be chosen, which is not done here. */
+  /** Topics with shared subscriptions need the slow path. */
   isShared(topic: string): boolean {
     return this.#options.shares.isShared(topic);
   }
 
-  /** Puts a lane in front of a connection's stream. */
   openFastPath(connection: Connection, stream: StrictStream): FastPathConnection {
     const handler = new FastPathConnection(this, connection, stream);
     stream.useInterceptor(handler);
     return handler;
   }
 
-  /** Takes a PUBLISH packet of QoS 1 at [start, end), whose packet id stands at idAt. False when it is too large for a batch. */
+  /** Batches the QoS 1 PUBLISH at [start, end), with its packet id at `idAt`. False if it is too large for a batch. */
   takeDurable(
     handler: FastPathConnection,
     route: Route,
@@ -130,7 +129,7 @@ export class FastPath {
     return true;
   }
 
-  /** Routes a PUBLISH packet of QoS 0 at [start, end), whose topic ends at topicEnd. False when it has to go the long way. */
+  /** Routes the QoS 0 PUBLISH at [start, end). False if it needs the slow path. */
   routeVolatile(
     handler: FastPathConnection,
     route: Route,
@@ -161,13 +160,13 @@ export class FastPath {
     return true;
   }
 
-  /** The buffer that packets were read into is about to be reused. */
+  /** Call before the read buffer is reused. */
   chunkDone(): void {
     this.#batch.detach();
     this.recorder.detach();
   }
 
-  /** Whether a connection may be read on; if not, it is told when it may. */
+  /** Whether to keep reading from a connection. If false, it is resumed later, unless it is being disconnected. */
   mayReadOn(handler: FastPathConnection): boolean {
     if (handler.isHeld) return false;
     if (handler.hasPublished && handler.connection.sender?.isBlocked() === true) {
@@ -188,7 +187,7 @@ export class FastPath {
     return route.isAwaited || this.#options.isWantedElsewhere(route.topic);
   }
 
-  /** Wakes those who wait for the disk when what it had to do then is done, whatever way that came. */
+  /** Resumes paused connections after the pending writes finish, including those of the slow path. */
   #lineUp(): void {
     if (this.#isInLine) return;
     this.#isInLine = true;
@@ -201,7 +200,7 @@ export class FastPath {
 
   #turnDone(): void {
     this.#isScheduled = false;
-    // While a batch is being synced, the next one gathers; its publishers would not be answered sooner.
+    // Keep filling the next batch during a sync: sealing it early would not acknowledge it sooner.
     if (this.#syncing === 0 && this.#pacer.isUrgent) this.#seal();
   }
 
@@ -230,7 +229,7 @@ export class FastPath {
       isWanted ||= route !== batch.routes[index - 1] && isWantedElsewhere(route.topic);
     }
     if (isWanted) onWanted(position);
-    // A batch that no kept session wants leaves the state as it is.
+    // Without persistent subscribers, a batch changes only the position.
     if (hasKept) messageRouter.applied(store.state.apply(position, batch.record()));
     else store.state.position = position;
     for (let index = 0; index < batch.count; index++) {
@@ -259,7 +258,7 @@ export class FastPath {
     this.#options.messageRouter.offer(sender, message, topic, lesserQos(message.qos, qos), sharded);
   }
 
-  /** The disk is full: no acknowledgement. The clients are held for a while, then sent away, and try again by themselves. */
+  /** The write failed, so nothing is acknowledged. The clients are disconnected after `holdMs` and then retry. */
   #failed(batch: PacketBatch, error: unknown): void {
     const { counters, clock, holdMs, onRefused } = this.#options;
     onRefused(error);
@@ -282,7 +281,7 @@ export class FastPath {
     this.#readOn();
   }
 
-  /** Publishers that had to wait for the disk go on, if it has caught up. */
+  /** Resumes paused publishers if the disk has caught up. */
   #readOn(): void {
     if (this.#waiting.size === 0) return;
     if (this.#options.store.queue.pendingBytes > PENDING_BYTES_MAX / 2) return;

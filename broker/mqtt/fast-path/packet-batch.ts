@@ -16,7 +16,7 @@ export interface Content {
   properties: MessageProperties | undefined;
 }
 
-/** What follows the topic and packet id, at [at, end) of the packet that begins at `start`. */
+/** Parses the properties and payload at [at, end) of the packet that begins at `start`. */
 export function contentOf(bytes: Buffer, start: number, at: number, end: number, receivedMs: number): Content {
   if (((bytes[start] as number) & MQTT5_MARK) === 0) return { payload: bytes.subarray(at, end), properties: undefined };
   return {
@@ -25,10 +25,7 @@ export function contentOf(bytes: Buffer, start: number, at: number, end: number,
   };
 }
 
-/**
- * PUBLISH packets of QoS 1 on their way into the journal: their bytes as one record, and beside them who sent each and where it
- * goes. One object serves many batches, one after the other.
- */
+/** A reusable batch of QoS 1 PUBLISH packets: one journal record, plus each packet's publisher and route. */
 export class PacketBatch {
   readonly #writer = new ReceiptsWriter(BATCH_BYTES_MAX);
   /** The record, once sealed. */
@@ -37,7 +34,7 @@ export class PacketBatch {
   readonly handlers: FastPathConnection[] = [];
   readonly packetIds = new Uint16Array(BATCH_MESSAGES_MAX);
   readonly starts = new Uint32Array(BATCH_MESSAGES_MAX);
-  /** Where the packet id stands. */
+  /** The offset of each packet id. */
   readonly idsAt = new Uint32Array(BATCH_MESSAGES_MAX);
   end = this.#writer.end;
   count = 0;
@@ -47,7 +44,7 @@ export class PacketBatch {
     return this.count < BATCH_MESSAGES_MAX && this.end + packetBytes <= BATCH_BYTES_MAX;
   }
 
-  /** Copies the packet at [start, end), whose packet id stands at idAt. */
+  /** Copies the packet at [start, end), with its packet id at `idAt`. */
   add(handler: FastPathConnection, route: Route, bytes: Uint8Array, start: number, end: number, idAt: number): void {
     const { count } = this;
     this.starts[count] = this.end;
@@ -79,14 +76,13 @@ export class PacketBatch {
     );
   }
 
-  /** The record as it goes into the journal. */
   seal(stampMs: number): Buffer {
     this.stampMs = stampMs;
     this.bytes = this.#writer.seal(stampMs);
     return this.bytes;
   }
 
-  /** What decoding the record would give. */
+  /** Equivalent to decoding the sealed record. */
   record(): BatchRecord {
     const messages: BatchMessage[] = [];
     for (let index = 0; index < this.count; index++) {

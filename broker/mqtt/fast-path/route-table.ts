@@ -1,31 +1,31 @@
 import { type ByteEntry, ByteTable } from '../../../core/bytes/index.ts';
 import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 
-/** What is known of a topic that clients publish to; `bytes` are the topic as it stands in packets. */
+/** Cached routing data for a topic. `bytes` is the topic's encoding in packets. */
 export interface Route extends ByteEntry<Route> {
   readonly topic: string;
   /** Its shard in the feed, or NO_SHARD. */
   readonly shard: number;
-  /** Of the switchboard, when the rest was asked for. */
+  /** The message router's version when the recipients were cached. */
   version: number;
   clean: readonly CleanReceiver[];
   hasKept: boolean;
-  /** Whether a subscriber here gets its messages, other than the console, for which a moment does not matter. */
+  /** Whether it has a local subscriber other than the console, which tolerates delay. */
   isAwaited: boolean;
   /** The connection and ACL version that were last allowed to publish to it. */
   grant: number;
-  /** Whether its messages are listed as unread, once a device has sent one. */
+  /** Whether the topic is listed as unread; undefined until a device publishes to it. */
   isUnread: boolean | undefined;
-  /** The same route as an announcer last took it; see FeedRecorder.announcerShardOf. */
+  /** This route's variant for the last announcer; see FeedRecorder.announcerShardOf. */
   announced: Route | undefined;
 }
 
 const ROUTES_MAX = 65_536;
 const NOBODY: readonly CleanReceiver[] = [];
 
-/** Routes by the bytes of their topics, so that a packet's topic need be neither decoded nor checked again. */
+/** Caches routes by raw topic bytes, to skip decoding and validating each packet's topic. */
 export class RouteTable {
-  /** Grows when routes that connections still hold have become stale. */
+  /** Incremented when routes cached by connections become stale. */
   generation = 0;
   readonly #messageRouter: MessageRouter;
   #routes = new ByteTable<Route>(ROUTES_MAX);
@@ -46,7 +46,7 @@ export class RouteTable {
     return this.#routes.find(bytes, start, end);
   }
 
-  /** Adds a topic that is not there. Undefined when there is no place for it; it takes the slow path. */
+  /** The topic must be new. Undefined if the table has no room; the message then takes the slow path. */
   add(topic: string, bytes: Uint8Array, start: number, end: number): Route | undefined {
     const route: Route = {
       topic,
@@ -64,7 +64,6 @@ export class RouteTable {
     return this.#routes.add(route) ? route : undefined;
   }
 
-  /** Brings a route up to date with the subscriptions. */
   refresh(route: Route): void {
     const { version } = this.#messageRouter;
     if (route.version === version) return;

@@ -1,27 +1,27 @@
 import type { Clock, Timer } from '../../../core/time/index.ts';
 
 export interface SyncDelays {
-  /** The shortest time between two syncs for readings that nobody waits for. */
+  /** Minimum time between syncs for readings that are not urgent. */
   readingInterval: number;
-  /** When above 0, every reading waits this long instead, whoever waits for it. */
+  /** If above 0, every reading waits this long instead, even an urgent one. */
   reading: number;
 }
 
-/** What decides whether a publisher is waiting for its PUBACK. */
+/** Used to guess whether a publisher is waiting for its PUBACK. */
 export interface PublisherPace {
   readonly connection: { readonly pendingPublishes: number };
   /** Monotonic time of its last PUBACK; undefined before the first. */
   readonly ackedMs: number | undefined;
 }
 
-/** A publisher with so many unacknowledged messages is sending a backlog, which no delay may throttle. */
+/** A publisher with this many unacknowledged messages is sending a backlog, and is not delayed. */
 const BACKLOG_MESSAGES = 8;
 /** A message this soon after a PUBACK may have been waiting for it. Covers the round trip of a mobile link. */
 const RESPONSE_MS_MAX = 300;
 
 /**
- * Decides how long a batch may gather before its sync. A sync writes several KB whatever it carries, so readings at sensor pace
- * share one per interval; the first after a quiet interval is not delayed. One message that somebody waits for ends the wait.
+ * Chooses the group-commit delay. A sync writes several KB regardless of content, so readings at sensor pace share one per
+ * interval. The first after a quiet interval is not delayed, and one urgent message ends the wait.
  */
 export class SyncPacer {
   readonly #clock: Clock;
@@ -37,12 +37,12 @@ export class SyncPacer {
     this.#onDue = onDue;
   }
 
-  /** Whether the batch is to be sealed as soon as the disk is free. */
+  /** Whether to seal the batch as soon as the disk is idle. */
   get isUrgent(): boolean {
     return this.#isUrgent;
   }
 
-  /** Notes a message that was added to the batch. */
+  /** Call for each message added to the batch. */
   add(publisher: PublisherPace, isReading: boolean, hasSubscriber: boolean): void {
     if (this.#isUrgent) return;
     const isBacklog = publisher.connection.pendingPublishes >= BACKLOG_MESSAGES;
@@ -61,7 +61,7 @@ export class SyncPacer {
   #waitMs({ ackedMs }: PublisherPace, hasSubscriber: boolean): number {
     const { reading, readingInterval } = this.#delaysMs;
     if (reading > 0) return reading;
-    // A connection's first reading may be that of a device that stays awake until it has the PUBACK.
+    // A first reading may come from a battery device that stays awake until its PUBACK.
     if (hasSubscriber || ackedMs === undefined) return 0;
     const nowMs = this.#clock.monotonicMs();
     return nowMs - ackedMs < RESPONSE_MS_MAX ? 0 : this.#sealedMs + readingInterval - nowMs;

@@ -6,19 +6,18 @@ import type { ThrottledLog } from './throttled-log.ts';
 export interface AdmissionOptions {
   limits: BrokerLimits;
   log: ThrottledLog;
-  /** Told of each socket that was turned away. */
   onRefused: () => void;
-  /** How many files and sockets the process may have open. Default: its limit. */
+  /** Default: the process's open file limit. */
   openFilesMax?: number;
 }
 
-/** Descriptors that clients cannot take, or a quarter of a small limit: without one, the journal could not begin a segment. */
+/** File descriptors reserved for the journal and other files; at most a quarter of the limit. */
 const RESERVED_FILES = 512;
 const ignore = (): void => {};
 
 /**
- * The sockets that are open, whatever they carry. Two bounds: all of them, and those from which no CONNECT was accepted yet,
- * so that strangers cannot take the memory or the places of clients. At a bound the newest is refused.
+ * Limits open sockets, both in total and before CONNECT, so that unauthenticated connections cannot exhaust memory or client
+ * slots. At a limit, new sockets are refused.
  */
 export class Admission {
   readonly #options: AdmissionOptions;
@@ -37,7 +36,7 @@ export class Admission {
     };
   }
 
-  /** Lets a new socket in, or destroys it. */
+  /** Destroys the socket if a limit is reached. */
   admit(socket: net.Socket): void {
     socket.on('error', ignore);
     const { limits, log, onRefused } = this.#options;
@@ -62,7 +61,7 @@ export class Admission {
     socket.setKeepAlive(true, limits.tcpKeepaliveMs);
   }
 
-  /** Its CONNECT was accepted: it is a client from now on. */
+  /** Call once the socket's CONNECT is accepted. */
   accept(socket: net.Socket): void {
     this.#preAuth.delete(socket);
   }
@@ -72,7 +71,7 @@ export class Admission {
   }
 }
 
-/** Node.js raises the soft limit to the hard one at startup. Infinity where it is unknown, which is outside Linux. */
+/** Node.js raises the soft limit to the hard one at startup. Infinity outside Linux. */
 function openFileLimit(): number {
   try {
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? 'Infinity');

@@ -4,11 +4,10 @@ import type { AedesClient, AedesInside, ClientWill } from './aedes-types.ts';
 import type { Connection } from './connection.ts';
 import { disconnect } from './replies.ts';
 
-/** A stream that carries a client. */
 export type ClientStream = Duplex & { client: AedesClient };
 
 const NOTHING = (): void => {};
-/** What the methods of Aedes's client read, and this broker never changes. */
+/** Fields that Aedes's client methods read and this broker never changes. */
 const SHARED_STATE = {
   subscriptions: Object.freeze({}),
   sessionExpiryInterval: 0,
@@ -21,8 +20,8 @@ const SHARED_STATE = {
 let enqueue: ((this: { client: unknown }, packet: Packet) => void) | undefined;
 
 /**
- * A client with the methods of Aedes's, without its constructor. That one makes a parser, a timer, an event emitter and the closures
- * of a delivery path that this broker does not use: about 5 KB for each connection.
+ * Uses the Aedes client's methods without its constructor, which allocates about 5 KB per connection for a parser, timer, emitter
+ * and unused closures.
  */
 class LeanClient {
   readonly broker: AedesInside;

@@ -25,11 +25,11 @@ export interface AedesHooks {
   throttled: ThrottledLog;
 }
 
-/** Puts the broker's own rights, routing and subscriptions in the place of those of Aedes (mqtt-server.ts). */
+/** Replaces Aedes's authorization, routing and subscriptions with the broker's own; see mqtt-server.ts. */
 export function replaceRouting(hooks: AedesHooks): void {
   const { aedes, connections, ingress, messageRouter, offline, throttled } = hooks;
   aedes.publish = (packet, ...rest) => {
-    // A client's message was routed when it was taken; what remains is what Aedes itself tells of clients.
+    // Ingress has already routed client messages; only Aedes's own `$SYS` client events remain.
     const done = rest.at(-1);
     if (packet.topic.startsWith('$SYS/') && typeof rest[0] !== 'object') {
       messageRouter.routeVolatile(volatileMessage(packet.topic, Buffer.from(clientIdOf(packet.payload.toString()))));
@@ -64,7 +64,7 @@ export function replaceRouting(hooks: AedesHooks): void {
   };
 }
 
-/** Follows clients as Aedes lets them in, serves them and loses them. */
+/** Handles Aedes's connect, disconnect and error events. */
 export function listenToClients(hooks: AedesHooks): void {
   const { aedes, connections, presence, subscriptions, log } = hooks;
   aedes.on('client', (client) => presence.attach(client as unknown as AedesClient));
@@ -75,11 +75,11 @@ export function listenToClients(hooks: AedesHooks): void {
     subscriptions.announce(connection, 'unsubscribes', filters);
   });
   const logError = (client: object, error: Error): void => {
-    // One of ours was logged where it arose, and says more than this.
+    // A LatticeError was already logged at its source, in more detail.
     if (error instanceof LatticeError) return;
     const connection = connections.of(client);
     const { id: clientId } = client as { id: string };
-    // Socket errors and keep-alive timeouts are no fault of the broker.
+    // Socket errors and keep-alive timeouts are not broker errors.
     const code = 'syscall' in error || error.message === 'keep alive timeout' ? 'UNREACHABLE' : codeOf(error);
     const fields = { code, clientId, address: connection?.address, error: messageOf(error) };
     log.info(fields, 'connection closed with an error');

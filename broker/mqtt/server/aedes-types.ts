@@ -6,7 +6,7 @@ import type { Connection } from './connection.ts';
 
 export type ClientWill = WillPacket & { payload: Buffer };
 
-/** What the broker uses of an Aedes client beyond its published types. All of it is plain state of the pinned version. */
+/** Aedes client internals missing from its published types. Valid for the pinned version. */
 export interface AedesClient
   extends Omit<Client, 'disconnect' | 'clean' | 'connecting' | 'connected' | 'version' | 'id'> {
   connection: Connection | undefined;
@@ -30,16 +30,16 @@ export interface AedesClient
   /** The will in CONNECT, before it was accepted. */
   _will: ClientWill | null;
   conn: Duplex;
-  /** Whether DISCONNECT has come. */
+  /** Whether DISCONNECT was received. */
   _disconnected: boolean;
-  /** Called with each packet that was handled. */
+  /** Called after each packet is handled. */
   _nextBatch: (error?: Error) => void;
   _keepaliveTimer: NodeJS.Timeout | null;
   /** One and a half times the keep-alive, in ms; -1 without one. */
   _keepaliveInterval: number;
 }
 
-/** What the broker replaces on its own instance of Aedes: routing and retained messages, which it does itself. */
+/** Aedes internals that the broker overrides to do its own routing and retention. */
 export interface AedesInside extends Omit<Aedes, 'publish' | 'handle'> {
   handle(stream: Duplex): Client & { _parser: Parser };
   maxTopicLevels: number;

@@ -12,9 +12,9 @@ import type { DeviceObserver } from './device-observer.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
-/** It stands in many records of the journal. */
+/** Limited because many journal records contain the client id. */
 const CLIENT_ID_BYTES_MAX = 1_024;
-/** The fraction of `limits.sessionsMax` that one account may hold, however high its own limit is. */
+/** The fraction of `limits.sessionsMax` that one account may hold, regardless of its own limit. */
 const ACCOUNT_SHARE_MAX = 0.9;
 
 export interface ConnectHandlerOptions {
@@ -35,7 +35,7 @@ export interface Credentials {
   password: Buffer | undefined;
 }
 
-/** Decides who may connect, and with which session. */
+/** Authenticates a CONNECT and opens its session. */
 export class ConnectHandler {
   readonly #options: ConnectHandlerOptions;
   readonly #clientAuthenticator: ClientAuthenticator;
@@ -47,12 +47,12 @@ export class ConnectHandler {
     this.#clientAuthenticator = new ClientAuthenticator(options.authenticator, options.config.allowAnonymous);
   }
 
-  /** Throws what keeps the client out. Its kept session, if it wants one, is there and durable afterwards. */
+  /** Throws the reason for a refusal. On success, a requested persistent session exists and is durable. */
   async admit(connection: Connection, credentials: Credentials): Promise<void> {
     const { store, config, claim } = this.#options;
     const { client, address, certificate } = connection;
     const clientId = client.id;
-    // Closing a connection touches the session under its id, so an unauthenticated one gets a key of no account.
+    // Closing a connection affects the session under its id, so use a key without an account until it is authenticated.
     client.id = sessionKey('', clientId);
     const identity = await this.#clientAuthenticator.identify({ address, certificate, ...credentials });
     connection.identity = identity;
@@ -108,8 +108,8 @@ export class ConnectHandler {
   }
 
   /**
-   * The kept session of a client id, unless it is ending: it may have moved to another broker, and the record of that be on its way to
-   * the disk. The client would have a session that is gone in a moment, and what comes for it would be nobody's.
+   * Waits for a pending deletion, as after a migration, before looking up the session. Otherwise the client could resume a
+   * session that is about to vanish, and lose its messages.
    */
   async #lastingSession(clientId: string): Promise<Session | undefined> {
     const { store } = this.#options;
@@ -117,7 +117,7 @@ export class ConnectHandler {
     return store.state.sessions.get(clientId);
   }
 
-  /** Counts and logs a refusal; returns it with the code that its CONNACK is to carry. */
+  /** Counts and logs a refusal, and returns it with its CONNACK code. */
   refuse(connection: Connection, error: unknown, username: string | undefined): Error & { returnCode: number } {
     const { counters, log, observer } = this.#options;
     const reason = error instanceof LatticeError ? error : new LatticeError('INTERNAL', messageOf(error));
@@ -153,7 +153,7 @@ export class ConnectHandler {
       );
   }
 
-  /** The account may have lost rights since it subscribed. */
+  /** The account may have lost permissions since it subscribed. */
   #dropForbidden(clientId: string, session: Session, permissions: Permissions): void {
     const { store } = this.#options;
     const filters = [...session.subscriptions.keys()].filter((each) => !permissions.maySubscribe(each));

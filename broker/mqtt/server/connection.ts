@@ -8,11 +8,11 @@ import type { AedesClient } from './aedes-types.ts';
 import type { SessionSender } from './session-sender.ts';
 import type { InboundAliases } from './topic-aliases.ts';
 
-/** What the broker knows of one connected client, beside what Aedes does. */
+/** Per-client state kept outside Aedes. */
 export interface Connection {
   readonly client: AedesClient;
   readonly stream: StrictStream;
-  /** No other connection in the life of this process has it. */
+  /** Unique within this process. */
   readonly number: number;
   readonly address: string;
   readonly certificate: ClientCertificate | undefined;
@@ -21,7 +21,7 @@ export interface Connection {
   sender: SessionSender | undefined;
   /** Charged for each message that enters the feed. */
   share: IntakeShare | undefined;
-  /** Publishes of this client that wait for the journal; what came after them must not overtake them. */
+  /** Publishes awaiting the journal. Later ones must not overtake them. */
   pendingPublishes: number;
   /** The properties of CONNECT; undefined for MQTT 3. */
   mqtt5: IConnectPacket['properties'];
@@ -32,19 +32,17 @@ export interface Connection {
   isResumed: boolean;
   /** Why CONNECT was refused. */
   refusal: LatticeError | undefined;
-  /** Whether the broker made up the client id. */
+  /** Whether the broker generated the client id. */
   isIdMadeUp: boolean;
-  /** Whether its will is in the journal. */
   hasStoredWill: boolean;
-  /** Other brokers that keep a session for the client. */
+  /** Other brokers that hold a session for the client. */
   holders: readonly string[];
-  /** Resolves once what they keep is here; undefined when there is nothing to wait for. */
+  /** Resolves once their sessions have migrated here; undefined if none is pending. */
   transfer: Promise<void> | undefined;
 }
 
 const NO_HOLDERS: readonly string[] = [];
 
-/** Connections by their Aedes client. */
 export class Connections {
   #opened = 0;
 
@@ -78,7 +76,7 @@ export class Connections {
     return (client as Partial<AedesClient>).connection;
   }
 
-  /** Of a client that is connected. Throws INTERNAL for another one. */
+  /** Throws INTERNAL for an unknown client. */
   get(client: object): Connection {
     const connection = this.of(client);
     if (connection === undefined) throw new LatticeError('INTERNAL', 'The client has no connection.');

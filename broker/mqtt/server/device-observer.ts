@@ -18,9 +18,9 @@ export interface RefusedClient {
   clientId?: string | undefined;
 }
 
-/** Is notified of what happens to clients and their messages, for rejections and traces. */
+/** Observes clients and their messages, for rejections and traces. */
 export interface DeviceObserver {
-  /** Whether a trace wants the message, which then has to leave the fast path. */
+  /** Whether a trace matches the message, which must then leave the fast path. */
   follows(topic: string, publisher: Pick<Connection, 'identity'>): boolean;
   loggedIn(account: string, address: string): void;
   loginRefused(client: RefusedClient, error: LatticeError): void;

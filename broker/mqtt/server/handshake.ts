@@ -27,7 +27,7 @@ export interface HandshakeOptions {
 /** MQTT 5 reason codes for the return codes 0 to 5 of MQTT 3. */
 const REASON_OF_RETURN_CODE = [0x00, 0x84, 0x85, 0x88, 0x86, 0x87];
 
-/** Takes a connection from a valid CONNECT to its CONNACK. Aedes would also restore a session that the broker keeps itself. */
+/** Handles a valid CONNECT up to its CONNACK. Replaces Aedes's handshake, which would also restore the session. */
 export class Handshake {
   readonly #options: HandshakeOptions;
 
@@ -64,7 +64,7 @@ export class Handshake {
     startSender(connection);
   }
 
-  /** Notes what CONNECT asks for. */
+  /** Copies CONNECT's options to the connection. */
   #read(connection: Connection, packet: IConnectPacket): Connection {
     const { clientId, protocolVersion = 4, clean = true, properties = {}, keepalive, will } = packet;
     const { config, offline } = this.#options;
@@ -76,7 +76,7 @@ export class Handshake {
     client._wireVersion = protocolVersion;
     client._cleanStart = clean;
     client.clean = protocolVersion === 5 ? !properties.sessionExpiryInterval : clean;
-    // A copy, since a view would keep the buffer of the whole packet for as long as the connection lasts.
+    // Copy the payload: a view would retain the whole packet's buffer for the life of the connection.
     client._will = will === undefined ? null : ({ ...will, payload: ownBytes(will.payload as Buffer) } as ClientWill);
     if (protocolVersion !== 5) return connection;
     const { keepaliveSMax, topicAliasesMax } = config.limits;

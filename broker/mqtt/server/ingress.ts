@@ -34,7 +34,7 @@ import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import type { MessageRouter } from './message-router.ts';
 
-/** A PUBLISH or a last will as Aedes hands it over. */
+/** A PUBLISH or will, as passed by Aedes. */
 export interface IncomingPacket {
   topic: string;
   payload: Buffer;
@@ -44,23 +44,23 @@ export interface IncomingPacket {
   properties?: MessageProperties | undefined;
 }
 
-/** A message that a bridge took from the other broker, under its topic here. */
+/** A message imported by a bridge, with its local topic. */
 export interface BridgedMessage {
   topic: string;
   payload: Buffer;
   qos: Qos;
   retain: boolean;
-  /** The brokers that it has passed, as far as it says so. */
+  /** The brokers that it has passed, if known. */
   path: readonly string[];
   properties?: MessageProperties | undefined;
-  /** Asked of a retained message on an ingested topic: whether the remote broker only replays it. */
+  /** For a retained message on an ingested topic: whether the remote broker is only replaying it. */
   isReplay?: (isRepeat: boolean) => boolean;
 }
 
 interface OwnOptions {
   qos?: Qos;
   retain?: boolean;
-  /** Told when the journal does not take it. */
+  /** Called if the journal write fails. */
   onRefused?: () => void;
 }
 
@@ -77,26 +77,25 @@ export interface IngressOptions {
   inputs: InputRules;
   feed: FeedRelay;
   observer: DeviceObserver;
-  /** Chooses members of the shared subscriptions that match a topic. */
   shares: ShareRouter<Session>;
-  /** Told of each QoS 0, not retained message that was published here and that somebody elsewhere may want. */
+  /** Called for each local, non-retained QoS 0 message that another broker may want. */
   onVolatile: (message: VolatileMessage, shares?: readonly ShareTarget[]) => void;
   isWantedElsewhere: (topic: string) => boolean;
-  /** Whether a message of QoS 0 has to go into the journal, to keep its place there. */
+  /** Whether a QoS 0 message must be journalled to keep its order. */
   mustFollow: (topic: string) => boolean;
-  /** Told of what somebody published, with the right to, to this broker's command topic. */
+  /** Called for each authorized publish to this broker's command topic. */
   onCommand: (identity: Identity, payload: Buffer) => void;
 }
 
 type Done = (error?: Error) => void;
 
-/** How long a publisher is held, without an acknowledgement, before it is sent away because the disk is full. */
+/** Delay between a failed journal write and disconnecting the publisher. */
 export const HOLD_MS = 1_000;
-/** A topic is refused for its length too, so no more than its beginning is told. */
+/** Refused topics are truncated in reports, because they may be very long. */
 const REFUSED_TOPIC_CHARS_MAX = 256;
 const REFUSAL_LOG_INTERVAL_MS = 5_000;
 
-/** Takes what clients publish: checks rights, makes it durable, lets it be routed, and only then lets it be acknowledged. */
+/** Handles client publishes: authorizes, persists, routes, and only then acknowledges. */
 export class Ingress {
   readonly #options: IngressOptions;
   readonly #commandTopic: string;
@@ -107,21 +106,21 @@ export class Ingress {
     this.#commandTopic = meshTopic(options.site, options.brokerId, 'cmd');
   }
 
-  /** Returns, logs and counts the reason why a client may not publish a message, if there is one. */
+  /** Returns, logs and counts the reason why a publish is refused, if it is. */
   check(connection: Connection, packet: IncomingPacket): LatticeError | undefined {
     const refusal = this.#refusalOf(connection, packet);
     if (refusal !== undefined) this.#refuse(connection, packet, refusal);
     return refusal;
   }
 
-  /** A PUBLISH that passed `check`, or a feed request. `done` without an error means: it is durable (or QoS 0), and routed. */
+  /** Takes a PUBLISH that passed `check`, or a feed request. Calls `done` once it is durable (unless QoS 0) and routed. */
   take(connection: Connection, packet: IncomingPacket, done: Done): void {
     if (packet.topic === FEED_REQUEST_TOPIC) {
       done(this.#requestFeed(connection, packet));
       return;
     }
     const payload = Buffer.from(packet.payload);
-    // Here and not where it is routed: over a link nobody knows who published it.
+    // Handled before routing, because the publisher's identity does not cross links.
     if (packet.topic === this.#commandTopic) this.#options.onCommand(connection.identity as Identity, payload);
     this.#admit(connection, { ...packet, payload }, false, done);
   }
@@ -131,7 +130,7 @@ export class Ingress {
     const isAllowed = this.check(connection, will) === undefined;
     if (isAllowed)
       this.#admit(connection, { ...will, properties: receivedAt(will.properties, clock.wallMs()) }, true, () => {});
-    // A will that is journalled is spent by its own record.
+    // A journalled will's own record clears the stored will.
     if (isAllowed && (will.qos > 0 || will.retain)) return;
     store.commit({ kind: 'willGone', clientId: connection.client.id, connection: connection.number }).catch(() => {});
   }
@@ -162,13 +161,13 @@ export class Ingress {
     else this.#takeDurable(connection, packet, isWill, done);
   }
 
-  /** Whether a message of QoS 0 has to go into the journal: one of its topic that is there, or on its way there, would be overtaken over the links. */
+  /** Whether a QoS 0 message must be journalled so that, over links, it does not overtake an earlier one on its topic. */
   #mustFollow({ pendingPublishes }: Connection, topic: string): boolean {
     const { mustFollow, isWantedElsewhere } = this.#options;
     return mustFollow(topic) || (pendingPublishes > 0 && isWantedElsewhere(topic));
   }
 
-  /** A message of the broker itself. */
+  /** Publishes as the broker itself. */
   publishOwn(topic: string, payload: Buffer, { qos = 0, retain = false, onRefused }: OwnOptions = {}): void {
     if (qos === 0 && !retain) {
       this.#routeVolatile(volatileMessage(topic, payload));
@@ -180,14 +179,14 @@ export class Ingress {
       () => {},
       (error) => {
         this.noteRefusal(error);
-        // Who listens now hears at least how the broker is, also when its disk is full.
+        // Current subscribers still get the broker's status when the disk is full.
         if (qos === 0) this.#routeVolatile(volatileMessage(topic, payload));
         onRefused?.();
       },
     );
   }
 
-  /** The will of a connection that died with the last process. */
+  /** Publishes the will of a connection that was lost when the previous process died. */
   async publishWill({ clientId, connection, ...will }: Will, stampMs: number): Promise<void> {
     const properties = receivedAt(will.properties, this.#options.clock.wallMs());
     const record = this.#recordOf({ ...will, properties }, accountOf(clientId));
@@ -200,7 +199,7 @@ export class Ingress {
     });
   }
 
-  /** A message that a bridge took from the other broker. Resolves once it is durable (or QoS 0), and routed. */
+  /** Resolves once the message is durable (unless QoS 0) and routed. */
   async takeBridged(clientId: string, message: BridgedMessage): Promise<void> {
     const { store, counters, recorder, observer } = this.#options;
     const { path, ...packet } = message;
@@ -225,7 +224,7 @@ export class Ingress {
       }
       const volatile = volatileMessage(packet.topic, packet.payload, { ...packet, marks: { via: clientId, path } });
       observer.received(packet, clientId, recorder.record(volatile, clientId));
-      // It must not overtake what came over the same bridge before it.
+      // Do not overtake earlier messages from the same bridge.
       store.after(() => {
         this.#routeVolatile(volatile);
         route();
@@ -286,7 +285,7 @@ export class Ingress {
       route();
       return;
     }
-    // It must not overtake what the same client published before it [MQTT-4.6.0-6], nor be overtaken while it waits.
+    // Keep the client's publish order [MQTT-4.6.0-6], also relative to later messages.
     connection.pendingPublishes += 1;
     this.#options.store.after(() => {
       connection.pendingPublishes -= 1;
@@ -334,7 +333,7 @@ export class Ingress {
       inputs.unread.note(account, packet.topic, packet.payload);
   }
 
-  /** QoS 2: the packet id marks the message as taken until PUBREL, so that what is sent again is not taken again. */
+  /** QoS 2: the packet id is remembered until PUBREL, to deduplicate retransmissions. */
   #takeOnce(connection: Connection, packet: IncomingPacket, done: Done): void {
     const messageId = packet.messageId as number;
     const session = connection.sender?.session;
@@ -381,7 +380,7 @@ export class Ingress {
     return shares.length === 0 ? record : { ...record, shares: [...shares] };
   }
 
-  /** The disk is full: no acknowledgement. The client is held for a while, then sent away, and tries again by itself. */
+  /** The write failed, so nothing is acknowledged. The client is disconnected after HOLD_MS and then retries. */
   #hold({ qos }: IncomingPacket, error: unknown, done: Done): void {
     this.noteRefusal(error);
     if (qos === 0) {
@@ -394,7 +393,7 @@ export class Ingress {
     this.#options.clock.setTimer(HOLD_MS, () => done(reason));
   }
 
-  /** The journal takes no records: says so, now and then. */
+  /** Logs a journal write failure, rate-limited. */
   noteRefusal(error: unknown): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#refusalLoggedMs < REFUSAL_LOG_INTERVAL_MS) return;

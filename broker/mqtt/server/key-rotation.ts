@@ -19,7 +19,7 @@ export interface KeyRotationOptions {
   clock: Clock;
 }
 
-/** A broker's part in moving devices to a new site key. It does nothing on a site that has never rotated. */
+/** Moves devices to a new site key. Inactive on a site that has never rotated. */
 export class KeyRotation {
   readonly #options: KeyRotationOptions;
   readonly #keyId: string;
@@ -60,7 +60,7 @@ export class KeyRotation {
     const topic = keyUseTopic(config.site, identity.username);
     const keyId = Buffer.from(identity.previousKeyId ?? this.#keyId);
     const [known] = store.state.retained.matching(topic);
-    // The store exempts reserved topics from its limit, but whoever has a previous key can invent devices.
+    // Reserved topics are exempt from the retained limit, but anyone with a previous key can invent devices.
     const hasRoom = known !== undefined || store.state.retained.size < config.limits.retainedMessagesMax;
     if (hasRoom && !known?.payload.equals(keyId)) ingress.publishOwn(topic, keyId, { retain: true });
   }
@@ -74,7 +74,7 @@ export class KeyRotation {
     if (packet.length <= (mqtt5?.maximumPacketSize ?? packet.length)) stream.write(packet);
   }
 
-  /** It keeps the issue number, so that whatever revokes the old password revokes the new one too. */
+  /** Keeps the issue number, so that revoking the old password also revokes the new one. */
   #passwordOf({ username, issue }: Identity): string {
     const { siteKey } = this.#options.config;
     return issue === undefined

@@ -6,7 +6,7 @@ import type { MessageRouter } from './message-router.ts';
 export interface LinkPacerOptions {
   messageRouter: Pick<MessageRouter, 'backedUp' | 'isConnected' | 'isRecipient'>;
   clock: Clock;
-  /** Of a session's queue. */
+  /** Per session. */
   queueMessagesMax: number;
 }
 
@@ -23,18 +23,18 @@ interface Pace {
   isFast: boolean;
 }
 
-/** A fast subscriber takes this part of its queue's limit in each period: 2,500 messages a second by default. */
+/** A fast subscriber consumes this fraction of its queue limit per period: 2,500 messages a second by default. */
 const FAST = { part: 0.05, periodMs: 2_000 };
-/** The longest that one subscriber slows streams before its queue has been empty again. */
+/** The longest that one subscriber may slow streams; reset when its queue empties. */
 export const PACING_MS_MAX = 30_000;
-/** Of a queue's limit: the messages that may be syncing, and so are in no queue yet. */
+/** The fraction of a queue's limit that may be syncing, and so not yet queued. */
 const SYNCING_PART = 0.25;
 const POLL_MS = 10;
 
 /**
- * Backpressure on the streams from other brokers. A stream that catches up is faster than any subscriber, and would overflow its
- * queue. So a batch for a backed-up subscriber waits here, unacknowledged, and the rest of the stream in the origin's journal.
- * Other subscribers wait too, so only a connected and fast one is waited for. A stream's window limits the batches that wait.
+ * Backpressure on incoming streams. A stream that is catching up would overflow a subscriber's queue, so its batches wait here
+ * unacknowledged, limited by the stream's window. This also delays other subscribers, so only connected, fast subscribers are
+ * waited for.
  */
 export class LinkPacer {
   readonly #options: LinkPacerOptions;
@@ -64,7 +64,7 @@ export class LinkPacer {
     return promise;
   }
 
-  /** Holds nothing back from now on. */
+  /** Releases all batches and stops pacing. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();

@@ -21,11 +21,11 @@ export interface ListenersOptions {
   config: BrokerConfig;
   clock: Clock;
   log: Logger;
-  /** Serves MQTT on a stream that carries nothing but valid packets. */
+  /** Serves MQTT on a validated stream. */
   serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => Connection;
   observer: DeviceObserver;
   onSocket?: (socket: net.Socket) => void;
-  /** Told of each connection that was refused or cut off before Aedes saw it. */
+  /** Called for each connection closed before it reaches Aedes. */
   onRefused: () => void;
 }
 
@@ -33,15 +33,15 @@ export interface Listeners {
   readonly port: number;
   readonly wsPort: number | undefined;
   readonly tlsPort: number | undefined;
-  /** Serves a client in this process, which needs no TLS and takes no place among the sockets. Undefined once closing. */
+  /** Serves an in-process client, without TLS or connection limits. Undefined once closing. */
   acceptInProcess(stream: Duplex): Connection | undefined;
-  /** Accepts no more; connections that are open stay. */
+  /** Stops accepting; open connections stay open. */
   refuse(): void;
-  /** The same, and ends every connection. */
+  /** Stops accepting and closes every connection. */
   close(): Promise<void>;
 }
 
-/** Listens for MQTT over TCP, and over WebSocket if a port is given for it; with TLS too if there is a certificate. Throws PORT_TAKEN, CERTIFICATE_INVALID. */
+/** Listens for MQTT over TCP and, if configured, WebSocket and TLS. Throws PORT_TAKEN or CERTIFICATE_INVALID. */
 export async function openListeners(options: ListenersOptions): Promise<Listeners> {
   const { config, clock, log, observer } = options;
   const { host, port, wsPort, tlsPort } = config.listen;
@@ -174,7 +174,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
 
 /** A fleet reconnects all at once after an outage. Beyond Node's default of 511, each client would wait a second or more to retry. */
 const ACCEPT_BACKLOG = 4_096;
-/** Packets of the largest size that one WebSocket message of a client may hold together: MQTT.js in a browser puts all of a turn into one. */
+/** Maximum-size packets per WebSocket message. MQTT.js in a browser batches all of a turn's packets into one. */
 const PACKETS_IN_MESSAGE = 16;
 const MESSAGE_BYTES_MAX = 16 * 1_024 * 1_024;
 /** Room for packets that a client sends with CONNECT, before it is authenticated. */
@@ -182,12 +182,12 @@ const PIPELINED_BYTES_MAX = 192 * 1_024;
 /** In order of preference. MQTT 3.1 clients offer the second. */
 const SUBPROTOCOLS = ['mqtt', 'mqttv3.1'];
 
-/** Of a socket that `ws` serves. It keeps a message as a whole in memory, so strangers may not send what clients may. */
+/** Internals of `ws`. It buffers whole messages, so the limit is lower before authentication. */
 interface Receiving {
   _receiver: { _maxPayload: number };
 }
 
-/** An HTTP server that upgrades to WebSocket with an MQTT subprotocol, which is mandatory [MQTT-6.0.0-3], and to nothing else. */
+/** An HTTP server that accepts only WebSocket upgrades with an MQTT subprotocol [MQTT-6.0.0-3]. */
 function webSocketServer(
   limits: BrokerLimits,
   serve: (stream: Duplex, socket: net.Socket, told: { onClient: () => void }) => void,
@@ -203,7 +203,7 @@ function webSocketServer(
     handleProtocols: (offered) => SUBPROTOCOLS.find((name) => offered.has(name)) ?? false,
   });
   http.on('upgrade', (request, socket, head) => {
-    // Until the WebSocket takes over, and after it has let go, nobody else listens.
+    // The socket has no other error listener before or after the WebSocket owns it.
     socket.on('error', () => {});
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',').map((each) => each.trim());
     if (!SUBPROTOCOLS.some((name) => offered.includes(name))) {
