@@ -2,12 +2,12 @@ import { newLine, parseLineAt, parseSeriesKey } from '../../core/line-protocol/i
 import { partOf } from '../../core/store-client/index.ts';
 
 const NEWLINE = 0x0a;
-/** Senders repeat their series. */
+/** Size of the partition cache; senders repeat their series keys. */
 const KEYS_MAX = 10_000;
 
 /**
- * Divides a body of line protocol among parts of the data. Lines that cannot be read go where `unreadable` says, which tells what is wrong
- * with them. A line without a stamp gets this one, in the unit of the request: every store that has the point has to have the same.
+ * Splits line protocol by partition. Malformed lines go to the `unreadable` partition, whose store reports the error. Lines
+ * without a timestamp get `stamp` (in the request's unit), so that all replicas store the same one.
  */
 export class LineSplitter {
   readonly #placedBy: string;
@@ -50,7 +50,7 @@ export class LineSplitter {
     const known = this.#partsOf.get(key);
     if (known !== undefined) return known;
     const series = parseSeriesKey(key);
-    // What is wrong with a key is said by the store that it goes to.
+    // The store that receives an invalid key reports the error.
     const part = typeof series === 'string' ? 0 : partOf(series.measurement, series.tags.get(this.#placedBy));
     if (this.#partsOf.size >= KEYS_MAX) this.#partsOf.clear();
     this.#partsOf.set(key, part);

@@ -8,24 +8,24 @@ export interface SpreadOptions {
   members: readonly Member[];
   placement: Placement;
   splitter: LineSplitter;
-  /** For lines without a stamp. */
+  /** The timestamp for lines that have none. */
   wallMs: number;
   isAway(member: number): boolean;
   onAway(error: MemberOffline): void;
-  /** Told of what another owner has taken, before the sender is. */
+  /** Called for each owner that missed a write, before the write is acknowledged. */
   onMissed(member: number, request: WriteRequest): void;
 }
 
 const NS_PER_MS = 1_000_000n;
-/** Any part will do for lines that no store can read. */
+/** Malformed lines can go to any partition. */
 const UNREADABLE_PART = 0;
 
-/** Writes each line to the owners of its part. Rejects when of some part none has taken its lines; the same ones are to be sent again. */
+/** Writes each line to its partition's owners. Rejects if some partition had no successful owner; the sender should then retry. */
 export async function spreadWrite(request: WriteRequest, options: SpreadOptions): Promise<WriteOutcome> {
   const { placement, splitter, wallMs } = options;
   const stamp = (BigInt(Math.round(wallMs)) * NS_PER_MS) / request.stampUnitNs;
   const parts = splitter.split(request.body, stamp, UNREADABLE_PART);
-  // Parts with the same owners go together.
+  // Partitions with the same owners share a request.
   const byOwners = Map.groupBy(parts, ([part]) => placement.ownersOf(part).toSorted().join());
   const outcomes = await Promise.all(
     [...byOwners.values()].map((some) => {
@@ -43,7 +43,7 @@ async function writeTo(
   options: SpreadOptions,
 ): Promise<WriteOutcome> {
   const { members, isAway, onAway, onMissed } = options;
-  // One that is away is tried when there is nobody else: then the sender hears of it.
+  // If all owners are marked down, try them anyway, so that the sender gets a real error.
   const there = owners.filter((owner) => !isAway(owner));
   const asked = there.length > 0 ? there : owners;
   const results = await Promise.allSettled(asked.map((owner) => (members[owner] as Member).write(request)));
@@ -53,10 +53,10 @@ async function writeTo(
   const outcomes = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
   const [first] = outcomes;
   if (first === undefined) throw (results[0] as PromiseRejectedResult).reason;
-  // Whoever has seen a greater token is right.
+  // One owner that has seen a higher token is enough to fence the write.
   const fenced = outcomes.find(({ fencedBy }) => fencedBy !== undefined);
   if (fenced !== undefined) return fenced;
-  // One that is away and took it all the same gets it again, behind what it missed before.
+  // An owner marked down gets a hint even if it accepted the write, to keep the order with its earlier hints.
   for (const owner of owners) if (isAway(owner) || !asked.includes(owner)) onMissed(owner, request);
   return first;
 }

@@ -18,36 +18,35 @@ import { LineSplitter } from './split-lines.ts';
 import { spreadWrite } from './spread-write.ts';
 
 export interface StoreGroupOptions {
-  /** By their places in the configuration. */
+  /** In configuration order. */
   members: readonly Member[];
   placement: Placement;
-  /** The tag that says where a point belongs. */
+  /** The partitioning tag. */
   placedBy: string;
-  /** Of the store that this process is. */
+  /** The local store's engine. */
   engine: Engine;
   clock: Clock;
   log: Pick<Logger, 'info' | 'warn'>;
-  /** Points that one statement may bring here, bytes. */
+  /** Limit on the points that one statement may fetch from members. */
   gatherBytesMax: number;
 }
 
-/** How often a member that did not answer is asked whether it is back. */
+/** How often a down member is probed. */
 const LOOK_INTERVAL_MS = 500;
 const LISTS_MAX = 1_000;
 
 /**
- * Stores that share the data, as the one sees them that was asked. A statement runs here, over what all of them have together: they tell
- * what there is, then each computes what can be computed apart, or hands over the points. When one dies meanwhile, the statement is run
- * again without it.
+ * The coordinator for a store group. It runs a statement over the members' merged schemas, and they return partial aggregates or
+ * raw points. If a member fails meanwhile, the statement is retried without it.
  */
 export class StoreGroup {
   readonly #options: StoreGroupOptions;
   readonly #splitter: LineSplitter;
-  /** Passed over while others can do without them. */
+  /** Members marked down; skipped while other replicas suffice. */
   readonly #away = new Set<number>();
   readonly #missed = new MissedWrites();
   readonly #closing = new AbortController();
-  /** By place; kept until the series of a member change. */
+  /** Series lists cached per measurement until a member's series change. */
   readonly #lists = new Map<string, { versions: string; shared: Promise<SharedSeries> }>();
 
   constructor(options: StoreGroupOptions) {
@@ -55,14 +54,14 @@ export class StoreGroup {
     this.#splitter = new LineSplitter(options.placedBy);
   }
 
-  /** Names of the members that did not answer when they were last asked. */
+  /** Names of the members marked down. */
   get away(): string[] {
     return [...this.#away].map((at) => this.#member(at).name);
   }
 
   /**
-   * As executeStatement, over the data of the group. Throws STORE_PARTS_AWAY when no store has some part of it, unless `allowsParts`: then the
-   * result says in its messages what is missing. Throws STORE_MEMBER_AWAY when something is to be deleted and a store is away.
+   * Like executeStatement, over the whole group. Throws STORE_PARTS_AWAY if a partition has no reachable replica; with
+   * `allowsParts`, the result's messages report the gap instead. Throws STORE_MEMBER_AWAY for a deletion while a member is down.
    */
   async execute(statement: Statement, context: QueryContext, allowsParts: boolean): Promise<StatementResult> {
     for (let attempt = 1; ; attempt++) {
@@ -91,7 +90,7 @@ export class StoreGroup {
     }
   }
 
-  /** The data of the group as one store's, to be read as a whole. Throws STORE_PARTS_AWAY. */
+  /** A view of all the group's data as one store. Throws STORE_PARTS_AWAY. */
   async everything(): Promise<Engine> {
     const schemas = await this.#schemas(false);
     const fault = this.#faultOf(schemas);
@@ -99,9 +98,7 @@ export class StoreGroup {
     return this.#open(() => true, schemas);
   }
 
-  /**
-   * Stores lines where they belong. Resolves when of each point one owner has it; the others get it now too, or before they are asked again.
-   */
+  /** Resolves once every point is on at least one owner. The other owners get it now, or before they are next queried. */
   write(request: WriteRequest): Promise<WriteOutcome> {
     const { members, placement, clock } = this.#options;
     return spreadWrite(request, {
@@ -113,13 +110,13 @@ export class StoreGroup {
       onAway: (error) => this.#noteAway(error.member, error),
       onMissed: (member, missed) => {
         this.#missed.keep(member, missed);
-        // It may have come back while the others wrote.
+        // The member may have been marked up again during the write.
         this.#passOver(member);
       },
     });
   }
 
-  /** Fetches what this store has lost from the others. Resolves with whether they had all of it. */
+  /** Fetches this store's lost points from the other members. Resolves true if they had all of them. */
   async heal(loss: Loss): Promise<boolean> {
     const { members, placement, placedBy, engine } = this.#options;
     const own = members.findIndex((member) => member instanceof OwnMember);
@@ -127,7 +124,7 @@ export class StoreGroup {
       await new Promise((resolve) => setImmediate(resolve));
       this.#closing.signal.throwIfAborted();
     };
-    // Not by #ask: a member that is still starting would be passed over by queries.
+    // Not via #ask, which would mark a member that is still starting as down.
     const answers = await Promise.allSettled(members.map((member) => member.schema(true)));
     const schemas = new Map(
       answers.flatMap((one, at) => (one.status === 'fulfilled' ? [[at, one.value] as const] : [])),
@@ -144,7 +141,7 @@ export class StoreGroup {
     return this.#options.members[at] as Member;
   }
 
-  /** What each member that answers has, in order of their places. Where nobody else has some part, the others are waited for. */
+  /** The reachable members' schemas, by index. If a partition has no replica among them, waits longer for the rest. */
   async #schemas(allowsParts: boolean): Promise<ReadonlyMap<number, Schema>> {
     const { members, placement } = this.#options;
     const places = [...members.keys()];
@@ -172,7 +169,7 @@ export class StoreGroup {
     return new Map(answers.flat());
   }
 
-  /** Why an answer would not be whole; undefined when it would. */
+  /** Why a result would be incomplete, or undefined. */
   #faultOf(schemas: ReadonlyMap<number, Schema>): string | undefined {
     const { members, placement } = this.#options;
     const missing = placement.partsWithout(new Set(schemas.keys()));
@@ -181,7 +178,7 @@ export class StoreGroup {
     return `${away.join(', ')} did not respond; ${missing.length} of the 64 shards have no available replica`;
   }
 
-  /** `isRead`: whether the series of a measurement will be asked for. `onHold` is told of the points that are gathered. */
+  /** `isRead` selects the measurements whose series are loaded. `onHold` receives the size of fetched points. */
   async #open(
     isRead: (measurement: string) => boolean,
     schemas: ReadonlyMap<number, Schema>,
@@ -224,7 +221,7 @@ export class StoreGroup {
     const lists = [...versions.keys()].map(async (at) => [at, await this.#member(at).series(place)] as const);
     const shared = Promise.all(lists).then((found) => shareSeries(new Map(found), this.#options.placedBy));
     const entry = { versions: wanted, shared };
-    // Put last: the first of the map is what was asked for longest ago.
+    // Reinserted to keep the map in LRU order.
     this.#lists.delete(key);
     this.#lists.set(key, entry);
     const [oldest] = this.#lists.keys();
@@ -235,7 +232,7 @@ export class StoreGroup {
     return shared;
   }
 
-  /** What is made is made where it can be, and the others get it by repair; what is removed has to be removed everywhere. */
+  /** Creations apply to the reachable members and spread by repair. Deletions need every member. */
   async #change(change: GroupChange): Promise<void> {
     const { members } = this.#options;
     const removes = change.type.startsWith('drop') || change.type === 'deleteRange';
@@ -252,7 +249,7 @@ export class StoreGroup {
     this.#passOver(at);
   }
 
-  /** Until it answers and has what it missed. */
+  /** Marks a member down until it responds and has received its missed writes. */
   #passOver(at: number): void {
     if (this.#away.has(at)) return;
     this.#away.add(at);
@@ -273,7 +270,7 @@ export class StoreGroup {
           () => true,
           () => false,
         );
-      // It may have missed another one since.
+      // The member may have missed another write meanwhile.
       if (!isBack || this.#missed.has(at)) continue;
       this.#away.delete(at);
       log.info({ member: member.name, dropped: this.#missed.dropped }, 'store cluster member reachable again');

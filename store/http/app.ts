@@ -24,7 +24,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
     genReqId: () => randomUUID(),
     forceCloseConnections: true,
   });
-  // Clients label line protocol with whatever they like (curl calls it a form), so every body is taken as bytes.
+  // Clients send line protocol with any content type (curl says form), so every body is read as bytes.
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
   app.addHook('onRequest', async (request, reply) => {
@@ -38,7 +38,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   });
   app.setNotFoundHandler((_request, reply) => sendError(reply, 404, 'not found'));
 
-  // Who repairs stores looks at it.
+  // Lets repair detect a restart.
   const startedMs = Math.round(deps.clock.wallMs());
   app.get('/ping', (_request, reply) => reply.code(204).send());
   app.get('/health', (_request, reply) =>
@@ -71,7 +71,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
       return false;
     };
     app.register(async (scope) => {
-      // They look at codes, which InfluxDB's clients do not know.
+      // Group members need error codes, which InfluxDB's format lacks.
       scope.setErrorHandler((error, _request, reply) =>
         sendError(reply, statusOf(error), messageFor(error), codeOf(error)),
       );

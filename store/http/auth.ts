@@ -36,13 +36,10 @@ export function credentialsOf(authorization: string | undefined): { username: st
   return colon < 0 ? undefined : { username: text.slice(0, colon), password: text.slice(colon + 1) };
 }
 
-/**
- * What each connection has proven with its last header. Checking a password costs more than storing a point, and whoever keeps a
- * connection sends the same one with each request.
- */
+/** Each connection's last verified Authorization header. A password check costs more than storing a point. */
 const proven = new WeakMap<object, { authorization: string; identity: Identity }>();
 
-/** What came of a login before the HTTP server had the connection: asked again, a wrong password would count twice. */
+/** The fast path's login result, reused so that a wrong password is not counted twice. */
 const tried = new WeakMap<object, { authorization: string; result: LoginResult }>();
 
 export function passOnLogin(socket: object, authorization: string, result: LoginResult): void {
@@ -50,8 +47,8 @@ export function passOnLogin(socket: object, authorization: string, result: Login
 }
 
 /**
- * Who sends the request, by its Authorization header or by the parameters `u` and `p` (in the query string or in a form). Answers 401
- * and returns undefined when that is nobody who may use the store; 429 with Retry-After after too many wrong tries.
+ * Authenticates by the Authorization header or the `u` and `p` parameters. On failure, sends 401 (or 429 with Retry-After when
+ * throttled) and returns undefined.
  */
 export async function authenticate(
   authenticator: Authenticator,

@@ -8,7 +8,7 @@ export const BUSY = {
   code: 'STORE_BUSY',
 } as const satisfies WriteAnswer;
 
-/** What the bodies of all connections together may take while they come in. */
+/** A memory budget for the incoming bodies of all connections. */
 export class BodyRoom {
   readonly #bytesMax: number;
   #bytes = 0;
@@ -17,7 +17,7 @@ export class BodyRoom {
     this.#bytesMax = bytesMax;
   }
 
-  /** Undefined when there is no room; one body always has it. Returns what gives it back, to be called once. */
+  /** Returns a release function to call once, or undefined if over budget. A single body is always admitted. */
   reserve(bytes: number): (() => void) | undefined {
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) return undefined;
     this.#bytes += bytes;
@@ -26,11 +26,11 @@ export class BodyRoom {
     };
   }
 
-  /** A hook of the HTTP server, before a body of up to `bodyBytesMax` is read: holds room for it until the request is over, or answers 503. */
+  /** A Fastify hook that reserves memory for the body until the request ends, or responds 503. */
   hook(bodyBytesMax: number) {
     return async ({ headers }: FastifyRequest, reply: FastifyReply): Promise<FastifyReply | undefined> => {
       const bytes = headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : bodyBytesMax;
-      // The server refuses it unread.
+      // Fastify rejects an oversized body without reading it.
       if (bytes > bodyBytesMax) return undefined;
       const giveBack = this.reserve(bytes);
       if (giveBack === undefined) return sendError(reply, BUSY.status, BUSY.message, BUSY.code);

@@ -3,7 +3,7 @@ import { gunzip } from 'node:zlib';
 
 const gunzipBuffer = promisify(gunzip);
 
-/** A body that cannot be taken; the status is the one to answer with. */
+/** An invalid body, with the HTTP status to respond with. */
 export class BodyError extends Error {
   readonly statusCode: number;
 
@@ -13,7 +13,7 @@ export class BodyError extends Error {
   }
 }
 
-/** The body's bytes, unpacked if need be; bytesMax holds for the unpacked size too. */
+/** Decompresses the body if needed; `bytesMax` limits the decompressed size. */
 export async function unpack(body: Buffer, encoding: string | undefined, bytesMax: number): Promise<Buffer> {
   const name = encoding?.toLowerCase() || 'identity';
   if (name === 'identity') return body;

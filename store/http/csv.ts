@@ -3,8 +3,8 @@ import type { ResultSeries, ResultValue, StatementResult } from '../influxql/ind
 import type { Encoder } from './encoder.ts';
 
 /**
- * Answers in influxd's form of CSV: a header for each statement and each change of columns, after an empty line, and in
- * front of each row the measurement and its tags as line protocol writes them. Stamps are ns unless `epoch` names a unit.
+ * influxd's CSV format: a blank line and a new header for each statement or change of columns; each row starts with the
+ * measurement and its tags in line protocol form. Timestamps are ns unless `epoch` sets a unit.
  */
 export class CsvEncoder implements Encoder {
   readonly contentType = 'text/csv';
@@ -31,7 +31,7 @@ export class CsvEncoder implements Encoder {
     return text;
   }
 
-  /** What comes too late for the HTTP header is a table of one column, `warning` or `error`. */
+  /** A message too late for the HTTP headers becomes a one-column table, `warning` or `error`. */
   end(_statementId: number, { messages = [], error }: Pick<StatementResult, 'messages' | 'error'>): string {
     const all = error === undefined ? messages : [...messages, { level: 'error', text: error }];
     return all.map(({ level, text }) => `${this.#header(rowOf([level]))}${rowOf([text])}`).join('');

@@ -14,6 +14,6 @@ export interface StoreAppDeps {
   clock: Clock;
   site: string;
   log: FastifyBaseLogger;
-  /** The stores that this one shares the data with, and its own part in that; undefined when it has all. */
+  /** Undefined for a standalone store. */
   shared?: SharedStore | undefined;
 }

@@ -1,7 +1,7 @@
 import type { FastifyReply } from 'fastify';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 
-/** An answer in InfluxDB's form: the text is in the body and in a header. The code is for what InfluxDB does not know. */
+/** Sends an error as InfluxDB does, in both the body and a header. `code` is a Lattice extension. */
 export function sendError(reply: FastifyReply, status: number, message: string, code?: ErrorCode): FastifyReply {
   return reply
     .code(status)
@@ -14,7 +14,6 @@ export function errorBody(message: string, code?: ErrorCode): string {
   return `${JSON.stringify({ error: message, code })}\n`;
 }
 
-/** The status of an error that was thrown while a request was served. */
 export function statusOf(error: unknown): number {
   const status = (error as { statusCode?: unknown }).statusCode;
   if (typeof status === 'number') return status;
@@ -35,7 +34,7 @@ export function statusOf(error: unknown): number {
   }
 }
 
-/** What a client is told: our own errors are written for it, others stay in the log. */
+/** The message for the client. Details of unexpected errors stay in the log. */
 export function messageFor(error: unknown): string {
   if (error instanceof LatticeError || statusOf(error) < 500) return messageOf(error);
   return 'internal error';

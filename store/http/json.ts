@@ -2,10 +2,10 @@ import { type ResultSeries, type ResultValue, type StatementResult, zoneOffsetNs
 import type { Encoder } from './encoder.ts';
 
 export interface JsonOptions {
-  /** Stamps as whole numbers of this many ns; RFC 3339 when left out. */
+  /** The unit of integer timestamps; undefined gives RFC 3339. */
   epochUnitNs: bigint | undefined;
   isPretty: boolean;
-  /** For `chunked`: a document for each series, and for so many of its rows. */
+  /** For `chunked`: one document per series and per this many rows. */
   chunkRows?: number | undefined;
 }
 
@@ -14,14 +14,14 @@ const PRETTY_INDENT = '    ';
 const DEPTH = { none: 0, results: 2, result: 3, seriesList: 4, series: 5, values: 6 } as const;
 
 /**
- * The answers of /query as JSON. Whole numbers beyond 2^53 keep all their digits. Keys are in influxd's order, which Grafana's
- * streaming parser relies on; `partial`, `messages` and `error` follow the rows, so nothing has to be known in advance.
+ * Encodes /query responses as JSON, keeping all digits of integers beyond 2^53. Keys are in influxd's order, which Grafana's
+ * streaming parser relies on. `partial`, `messages` and `error` follow the rows, which allows streaming.
  */
 export class JsonEncoder implements Encoder {
   readonly contentType = 'application/json';
   readonly hasMessages = true;
   readonly #options: JsonOptions;
-  /** The brackets that will close what is open. */
+  /** Stack of pending closing brackets. */
   readonly #closers: string[] = [];
   #isFirst = true;
   #rowsInChunk = 0;
@@ -129,7 +129,7 @@ export class JsonEncoder implements Encoder {
     else this.#text += `${this.#start()}${JSON.stringify(items).slice(1, -1)}`;
   }
 
-  /** What stands before a property or an item. */
+  /** The comma, line break and key that precede a property or item. */
   #start(key?: string): string {
     const start = `${this.#isFirst ? '' : ','}${this.#lineBreak()}`;
     this.#isFirst = false;
@@ -180,10 +180,10 @@ const NS_PER_MS = 1_000_000n;
 const NS_PER_MINUTE = 60_000_000_000n;
 const MINUTES_PER_HOUR = 60;
 
-/** Of the last timestamp: formatting a date is slow, and neighbouring rows mostly share it. */
+/** Caches the last timestamp's minute: date formatting is slow, and adjacent rows usually share it. */
 let minute = { startNs: 0n, endNs: 0n, text: '' };
 
-/** Go's RFC3339Nano: as many decimals as there are digits, none for a whole second; in a zone's local time if one is given. */
+/** Go's RFC3339Nano, which trims trailing zeros; in local time if a zone is given. */
 export function rfc3339(timeNs: bigint, timeZone?: string): string {
   const offsetNs = timeZone === undefined ? 0n : zoneOffsetNs(timeZone, timeNs);
   const localNs = timeNs + offsetNs;

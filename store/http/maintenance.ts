@@ -8,8 +8,8 @@ import { sendError } from './errors.ts';
 import { parametersOf } from './parameters.ts';
 
 /**
- * What `lattice store` asks for, for operators alone: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir=,
- * and GET /store/export?db=. The folder of a backup is one of the store's machine. GET /store/damage is for every account that may query.
+ * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
+ * path on the store's machine), and GET /store/export?db=. GET /store/damage needs only query access.
  */
 export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
   const asOperator =
@@ -43,7 +43,7 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
     asOperator(async () => {
       const losses = engine.damage.losses();
       for (const loss of losses) {
-        // Only what no other store has is given up.
+        // Heal first, so that only data that no other store has is written off.
         await shared?.group.heal(loss);
         await loss.settle();
       }
@@ -62,7 +62,7 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
     '/store/export',
     asOperator(async (parameters, reply) => {
       const name = parameters.get('db') ?? '';
-      // A store of a group looks after its own files, and gives out what all of them have.
+      // Unlike the other maintenance routes, export covers the whole group.
       const all = shared === undefined ? engine : await shared.group.everything();
       const database = all.database(name);
       if (database === undefined) return sendError(reply, 404, `database not found: "${name}"`);
@@ -71,7 +71,7 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
   );
 }
 
-/** Lets other requests in between two pieces. */
+/** Yields to other requests between pieces. */
 async function* inTurns(pieces: AsyncIterable<string>): AsyncGenerator<string> {
   for await (const piece of pieces) {
     yield piece;

@@ -4,15 +4,15 @@ import type { FastifyRequest } from 'fastify';
 export const FORM_TYPE = 'application/x-www-form-urlencoded';
 
 /**
- * Removes any Content-Type but a form's, the only one that matters here. Fastify answers an empty or malformed one with
- * 415, and InfluxData's Go clients send an empty one.
+ * Removes every Content-Type except a form's. Fastify rejects an empty or malformed one with 415, and InfluxData's Go clients
+ * send an empty one.
  */
 export function normalizeContentType(headers: IncomingHttpHeaders): void {
   if (headers['content-type']?.toLowerCase().startsWith(FORM_TYPE)) headers['content-type'] = FORM_TYPE;
   else delete headers['content-type'];
 }
 
-/** The query string's parameters, and for a form the body's too, which win. */
+/** Merges query string and form parameters; the form wins. */
 export function parametersOf(request: FastifyRequest, form?: Buffer): URLSearchParams {
   const mark = request.url.indexOf('?');
   const parameters = new URLSearchParams(mark < 0 ? '' : request.url.slice(mark + 1));
@@ -33,7 +33,7 @@ const UNITS_NS: Readonly<Record<string, bigint>> = {
   h: 3_600_000_000_000n,
 };
 
-/** One unit of `precision` or `epoch` in ns; undefined when there is no such unit. */
+/** Nanoseconds per `precision` or `epoch` unit; undefined for an unknown unit. */
 export function unitNs(name: string): bigint | undefined {
   return Object.hasOwn(UNITS_NS, name) ? UNITS_NS[name] : undefined;
 }

@@ -8,15 +8,15 @@ import { type RunningQueries, type RunningQuery, timedOut } from '../influxql/in
 /** A shorter body is sent whole, so that its status and headers can depend on the outcome. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 const WRITE_BYTES_MIN = 64 * 1024;
-/** Little enough that a slow client shows progress. */
+/** Small enough that a slow client still shows progress. */
 const WRITE_BYTES_MAX = 128 * 1024;
-/** A client that takes nothing for this long loses its query. */
+/** A query is aborted if its client reads nothing for this long. */
 export const STALL_MS = 30_000;
-/** How long the client of a stopped query has to read why. */
+/** How long a stopped query's client has to read the error. */
 const FAREWELL_MS = 2_000;
-/** What fits into the ten packets that a server sends at once (RFC 6928) arrives no sooner when it is compressed. */
+/** A body that fits TCP's initial window of ten packets (RFC 6928) gains nothing from compression. */
 const GZIP_BYTES_MIN = 14_000;
-/** Numbers hardly get any smaller with more, which takes several times as long. */
+/** Higher levels barely shrink numbers and take several times as long. */
 const GZIP = { level: constants.Z_BEST_SPEED };
 /** RFC 1952: deflate, no flags, no time, any system. */
 const GZIP_HEADER = Buffer.from('1f8b08000000000000ff', 'hex');
@@ -29,7 +29,7 @@ export interface ResponseDeps {
   deadlineMs: number;
 }
 
-/** The body of a query's response, sent no faster than the client reads it. What waits counts against the memory budget. */
+/** Streams a query's response with backpressure. Buffered bytes count against the memory budget. */
 export class QueryResponse {
   readonly #reply: FastifyReply;
   readonly #deps: ResponseDeps;
@@ -58,7 +58,7 @@ export class QueryResponse {
     this.#bytes += part.length;
   }
 
-  /** Sends what was added if that is enough, and waits for the client. Throws QUERY_LIMIT, STORE_BUSY. */
+  /** Sends the buffer once it is large enough, and waits for the client. Throws QUERY_LIMIT or STORE_BUSY. */
   async flush(): Promise<void> {
     const { running, query } = this.#deps;
     this.#hold();
@@ -72,8 +72,8 @@ export class QueryResponse {
   }
 
   /**
-   * Sends the rest. `late` are headers that become trailers if the body has begun. With `isBroken`, the connection is closed
-   * before the body's end, which every HTTP client reports. Never rejects.
+   * Sends the rest. The `late` headers become trailers if the body has begun. `isBroken` closes the connection mid-body, which
+   * every HTTP client reports as an error. Never rejects.
    */
   async end(late: Record<string, string>, isBroken: boolean): Promise<void> {
     const { raw } = this.#reply;
@@ -101,7 +101,7 @@ export class QueryResponse {
     this.#heldBytes = this.#bytes;
   }
 
-  /** The next bytes for the socket; the first ones send the headers. */
+  /** Returns the next bytes for the socket. The first call sends the headers. */
   #take(): Buffer {
     const all = this.#parts.length === 1 ? (this.#parts[0] as Buffer) : Buffer.concat(this.#parts);
     const bytes = all.subarray(0, WRITE_BYTES_MAX);
@@ -118,7 +118,7 @@ export class QueryResponse {
     reply.raw.writeHead(200, reply.getHeaders() as OutgoingHttpHeaders);
   }
 
-  /** Blocks that end on a byte can be joined into one stream, so no compressor has to be kept between writes. */
+  /** Sync-flushed blocks concatenate into one stream, so no compressor is kept between writes. */
   #deflate(bytes: Buffer): Buffer {
     if (bytes.length === 0) return bytes;
     this.#checksum = crc32(bytes, this.#checksum);
@@ -134,7 +134,7 @@ export class QueryResponse {
     return end;
   }
 
-  /** Resolves when the socket has taken the bytes; with false if the wait ended before. */
+  /** Resolves true when the socket accepts the bytes, or false on a timeout or stop. */
   #write(bytes: Buffer, isLast = false): Promise<boolean> {
     const { query, clock, deadlineMs } = this.#deps;
     const { raw } = this.#reply;

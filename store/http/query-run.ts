@@ -16,24 +16,24 @@ import { headerText, messageFor, sendError, statusOf } from './errors.ts';
 import { QueryResponse } from './query-response.ts';
 
 const NS_PER_MS = 1_000_000n;
-/** Rows that are encoded in one go, which takes a few milliseconds. */
+/** Size of the rows encoded at once, which takes a few milliseconds. */
 const PIECE_BYTES = 256 * 1024;
 
 export interface QueryRequest extends Pick<QueryContext, 'database' | 'policy' | 'running' | 'query' | 'pause'> {
   encoder: Encoder;
-  /** Whether a store of a group answers only with its own data. */
+  /** Query only the local store, not its group. */
   isOwn: boolean;
-  /** Whether it answers although a part of the data cannot be reached. */
+  /** Return a partial result if some data is unreachable. */
   allowsParts: boolean;
 }
 
-/** Runs the statements of one request, and sends their results as they come. */
+/** Runs one request's statements and streams their results. */
 export class QueryRun {
   readonly #deps: StoreAppDeps;
   readonly #request: QueryRequest;
   readonly #reply: FastifyReply;
   readonly #response: QueryResponse;
-  /** Those that are in the header. */
+  /** Warnings already sent in a header. */
   readonly #warnings = new Set<string>();
 
   constructor(deps: StoreAppDeps, request: QueryRequest, reply: FastifyReply) {
@@ -45,7 +45,7 @@ export class QueryRun {
     this.#response = new QueryResponse(reply, { running, query, clock: deps.clock, deadlineMs });
   }
 
-  /** What follows a statement that fails may count on it, so it is not run. */
+  /** Statements after a failed one are not run, since they may depend on it. */
   async answer(statements: readonly Statement[]): Promise<void> {
     const { encoder, running, query } = this.#request;
     const response = this.#response;
@@ -129,7 +129,7 @@ export class QueryRun {
   }
 }
 
-/** Whether a limit ended the query, and not its client or an operator. */
+/** Whether a limit ended the query, rather than its client or an operator. */
 export function isRefusal(error: unknown): boolean {
   return ['QUERY_LIMIT', 'STORE_BUSY'].includes(codeOf(error) ?? '') && messageOf(error) !== INTERRUPTED;
 }

@@ -11,7 +11,7 @@ import { FORM_TYPE, parametersOf, unitNs } from './parameters.ts';
 import { isRefusal, QueryRun } from './query-run.ts';
 import { Turns } from './turns.ts';
 
-/** The connection, the request and the state of any query. */
+/** Fixed memory overhead per query. */
 const REQUEST_BYTES = 32 * 1024;
 /** influxd's DefaultChunkSize. */
 const CHUNK_ROWS = 10_000;
@@ -19,13 +19,12 @@ const FORM_BYTES_MAX = 1024 * 1024;
 const FORMS_BYTES_MAX = 16 * FORM_BYTES_MAX;
 
 /**
- * GET or POST /query?q=&db=&rp=&epoch=&pretty=&chunked=&chunk_size=: one or several statements of InfluxQL, answered in
- * JSON or, by `Accept: application/csv`, in CSV. A text that cannot be parsed is a 400; a statement that fails has its
- * error in its own result, as with influxd. CSV has no place for that, so there it is an HTTP error, or a broken connection once
- * rows have been sent. The header x-lattice-rows-read, a trailer of a long response, counts the rows read of readings and rollups.
+ * GET or POST /query?q=&db=&rp=&epoch=&pretty=&chunked=&chunk_size=: runs InfluxQL and responds in JSON, or in CSV for `Accept:
+ * application/csv`. As in influxd, a parse error is a 400 and a failed statement has the error in its result. In CSV a failure is
+ * an HTTP error, or a broken connection once rows were sent. The x-lattice-rows-read header (a trailer on long responses) counts
+ * the raw and rollup rows read.
  *
- * A store of a group answers for all of them. `own=true` asks for what it has itself, and `partial=true` for an answer even when some part of
- * the data cannot be reached.
+ * A group member queries the whole group. `own=true` restricts it to local data; `partial=true` tolerates unreachable data.
  */
 export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
   const { running } = deps;
@@ -39,7 +38,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
     const database = parameters.get('db') || undefined;
     const hasPriority = identity.role === 'gateway' || identity.role === 'store';
     const query = running.start(text, database ?? '', deps.clock.monotonicMs(), hasPriority);
-    // A dashboard that gave up asks again, and must not find the store busy with what nobody waits for.
+    // Cancel on disconnect, so that a dashboard's retry does not compete with its abandoned query.
     const stop = (): void => running.stop(query);
     reply.raw.once('close', stop);
     try {
@@ -69,14 +68,14 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
     }
   };
   app.get('/query', answer);
-  // Accounts may be in the body, so that anybody can send one.
+  // The body is read before authentication, as it may hold the credentials, so its memory is limited.
   const room = new BodyRoom(FORMS_BYTES_MAX);
   app.post('/query', { bodyLimit: FORM_BYTES_MAX, onRequest: room.hook(FORM_BYTES_MAX) }, answer);
 }
 
 function encoderFor(request: FastifyRequest, parameters: URLSearchParams): Encoder {
   const epoch = parameters.get('epoch') || undefined;
-  // influxd takes any unknown unit for ns.
+  // influxd treats an unknown unit as ns.
   const epochUnitNs = epoch === undefined ? undefined : (unitNs(epoch) ?? 1n);
   const { accept } = request.headers;
   if (accept === 'application/csv' || accept === 'text/csv') return new CsvEncoder(epochUnitNs);

@@ -12,11 +12,11 @@ import { parametersOf } from './parameters.ts';
 const WAIT_MS = 2_000;
 
 /**
- * POST /store/rollups: rolls up what has changed in this store. A long run answers `busy` and goes on; the same request again waits for
- * it, and then for a run that began after the request.
+ * POST /store/rollups: rolls up this store's changes. A long run responds `busy` and continues; a repeated request waits for it
+ * and then for a fresh run.
  */
 export function rollupRoute(app: FastifyInstance, { engine, authenticator, clock }: StoreAppDeps): void {
-  /** By database: the run in progress, and what runs have done that no response has reported. */
+  /** Per database: the run in progress, and outcomes not yet reported. */
   const runs = new Map<string, Promise<void>>();
   const unreported = new Map<string, RollupOutcome>();
   app.post(ROLLUPS_PATH, async (request, reply) => {

@@ -1,8 +1,8 @@
 import type { RunningQuery } from '../influxql/index.ts';
 
 /**
- * Lets one query run in each iteration of the event loop, so that writes wait equally long however many queries there are. Every
- * second turn goes to the query that has had the fewest, which keeps short ones quick; the others go round.
+ * Runs one query per event loop iteration, so that write latency does not grow with the number of queries. Every second turn goes
+ * to the query that has had the fewest, which keeps short queries fast; the rest are round robin.
  */
 export class Turns {
   readonly #waiting: { query: RunningQuery; resume(): void }[] = [];

@@ -11,10 +11,9 @@ import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { parametersOf, unitNs } from './parameters.ts';
 
-/** Where the points of a write go. */
 export type WriteTarget = Pick<WriteRequest, 'database' | 'policy' | 'stampUnitNs'>;
 
-/** 204 once everything is stored, else why it is not. */
+/** Status 204 if everything was stored, otherwise an error. */
 export interface WriteAnswer {
   status: number;
   message?: string;
@@ -22,11 +21,9 @@ export interface WriteAnswer {
 }
 
 /**
- * POST /write?db=&rp=&precision=: line protocol. 204 once everything is stored and synced; 400 when lines were refused,
- * after the others were stored. With the header X-Lattice-Fence (`scope:token`) 409, and nothing is stored, once a greater
- * token of that scope was seen; the greatest is as durable as the points that came with it.
- *
- * POST /api/v2/write?bucket=&precision= does the same.
+ * POST /write?db=&rp=&precision= and /api/v2/write?bucket=&precision=. Responds 204 once all lines are synced, or 400 if some
+ * were rejected (the rest are stored). With an X-Lattice-Fence header (`scope:token`), a stale token gets 409 and stores nothing;
+ * the highest token is as durable as its points.
  */
 export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: BodyRoom): void {
   const { engine, authenticator, limits } = deps;
@@ -34,7 +31,7 @@ export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: Body
   const route = (
     toV1: (parameters: URLSearchParams) => URLSearchParams | WriteAnswer,
   ): RouteShorthandOptionsWithHandler => ({
-    // Before the body is read: nobody unknown may fill the memory.
+    // Authenticates before reading the body, so that anonymous clients cannot fill memory.
     onRequest: [
       async (request, reply) => {
         const identity = await authenticate(authenticator, request, reply, parametersOf(request));
@@ -68,7 +65,7 @@ export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: Body
 
 const V2_PRECISIONS: readonly string[] = ['ns', 'us', 'ms', 's'];
 
-/** The parameters of /api/v2/write as those of /write. As in InfluxDB 1.8, a bucket is `db` or `db/rp`, and `org` is ignored. */
+/** Converts /api/v2/write parameters to those of /write. As in InfluxDB 1.8, a bucket is `db` or `db/rp`, and `org` is ignored. */
 function fromV2(parameters: URLSearchParams): URLSearchParams | WriteAnswer {
   const precision = parameters.get('precision') || 'ns';
   if (!V2_PRECISIONS.includes(precision)) {
@@ -84,7 +81,7 @@ function fromV2(parameters: URLSearchParams): URLSearchParams | WriteAnswer {
   return { status: 404, message: `bucket name "${bucket}" ${fault}` };
 }
 
-/** Who knows where a point belongs says so; all others may write to any store of a group. */
+/** Clients that route points themselves pass `own=true`; other writes are distributed over the group. */
 export function storeFor(
   parameters: URLSearchParams,
   { engine, shared }: Pick<StoreAppDeps, 'engine' | 'shared'>,
@@ -92,7 +89,7 @@ export function storeFor(
   return parameters.get('own') === 'true' ? engine : (shared?.group ?? engine);
 }
 
-/** What the query string asks for, or the answer when it makes no sense, or the sender may not write. */
+/** The write's target, or an error response for invalid parameters or missing permission. */
 export function targetOf(parameters: URLSearchParams, identity: Identity): WriteTarget | WriteAnswer {
   const database = parameters.get('db') ?? '';
   if (database === '') return { status: 400, message: 'database is required' };
@@ -108,17 +105,17 @@ export function targetOf(parameters: URLSearchParams, identity: Identity): Write
   return { database, policy: parameters.get('rp') || undefined, stampUnitNs };
 }
 
-/** The answer when there is no such database or policy. */
+/** An error response if the database or policy does not exist. */
 function refusalOf(engine: Pick<Engine, 'database'>, { database, policy }: WriteTarget): WriteAnswer | undefined {
   const found = engine.database(database);
   if (found === undefined) return { status: 404, message: `database not found: "${database}"` };
   const home = policy === undefined ? found.defaultPolicy : found.policy(policy);
   if (home !== undefined) return undefined;
-  // influxd's status, for which senders keep the points: the policy can be made, or another one the default.
+  // 500 as in influxd, so that senders keep the points and retry once the policy exists.
   return { status: 500, message: `retention policy not found: ${policy ?? 'there is no default'}` };
 }
 
-/** The response to a write that does not pass through the HTTP server. Never rejects. */
+/** Writes without going through the HTTP server. Never rejects. */
 export async function writeTo(
   store: Pick<Engine, 'write'>,
   request: WriteRequest,
@@ -133,7 +130,7 @@ export async function writeTo(
   }
 }
 
-/** In influxd's words, which clients match: `partial write` means that the good points are stored. */
+/** Uses influxd's wording, which clients match: `partial write` means that the valid points were stored. */
 export function answerTo({ stored, malformed, dropped, dropReason, fencedBy }: WriteOutcome): WriteAnswer {
   if (fencedBy !== undefined) {
     return { status: 409, message: `stale fencing token; the highest seen is ${fencedBy}`, code: 'FENCED' };

@@ -15,13 +15,13 @@ export function showQueries({ running, monotonicMs }: QueryContext): StatementRe
   return { series: [{ columns: ['qid', 'query', 'database', 'duration', 'status'], values: rows, isTimed: false }] };
 }
 
-/** In the greatest unit of which there is a whole one. */
+/** Rounds down to the largest whole unit. */
 function formatElapsed(elapsedMs: number): string {
   for (const [unit, unitMs] of UNITS) if (elapsedMs >= unitMs) return `${Math.floor(elapsedMs / unitMs)}${unit}`;
   return '0s';
 }
 
-/** People's accounts stand in the configuration; machines' passwords are derived and have none. */
+/** Lists only user accounts: machine accounts have derived passwords and are not configured. */
 export function showUsers({ accounts }: QueryContext): StatementResult {
   const rows = accounts.map(({ username, role }) => [username, role === 'operator']);
   return { series: [{ columns: ['user', 'admin'], values: rows, isTimed: false }] };

@@ -6,7 +6,7 @@ export type LogicOp = 'AND' | 'OR';
 export type BinaryOp = CompareOp | ArithmeticOp | LogicOp;
 
 export type Cast = 'field' | 'tag' | 'float' | 'integer' | 'string' | 'boolean';
-/** What a value is, the widest first: where several measurements disagree about a name, the wider type counts. */
+/** Widest first. If measurements disagree on a name's type, the wider type wins. */
 export type DataType = 'float' | 'integer' | 'string' | 'boolean' | 'tag';
 
 export type Expr =
@@ -24,7 +24,7 @@ export type Expr =
 export interface RefExpr {
   type: 'ref';
   name: string;
-  /** As written; after the plan is made it is the type that the name has, or nothing when nothing has that name. */
+  /** The cast as written. Planning replaces it with the resolved type, or undefined for an unknown name. */
   cast?: Cast;
 }
 
@@ -39,7 +39,7 @@ export interface BinaryExpr {
   op: BinaryOp;
   left: Expr;
   right: Expr;
-  /** Stood in parentheses, which messages show again. */
+  /** Written in parentheses, which error messages reproduce. */
   isGrouped?: boolean;
 }
 
@@ -48,7 +48,6 @@ export interface SelectField {
   alias?: string;
 }
 
-/** Measurements of a database. */
 export interface MeasurementSource {
   type: 'measurement';
   database?: string;
@@ -58,7 +57,7 @@ export interface MeasurementSource {
 
 export type Source = MeasurementSource | { type: 'subquery'; statement: SelectStatement };
 
-/** Where SELECT INTO writes; without a name, to the name that the points come from. */
+/** The target of SELECT INTO; without a name, the source measurement's name is used. */
 export interface Target {
   database?: string;
   policy?: string;
@@ -70,13 +69,13 @@ export type Dimension =
   | { type: 'wildcard' }
   | { type: 'regex'; regex: RE2JS }
   | TimeDimension
-  /** What cannot be grouped by; the statement says so when it is run. */
+  /** An invalid GROUP BY term, reported when the statement runs. */
   | { type: 'invalid'; reason: string };
 
 export interface TimeDimension {
   type: 'time';
   intervalNs: bigint;
-  /** `now` starts a window at the time of the query. */
+  /** `now` aligns the windows to the query time. */
   offsetNs: bigint | 'now';
 }
 
@@ -98,13 +97,12 @@ export interface SelectStatement {
   isDescending: boolean;
   /** Whether ORDER BY was written. */
   isOrdered: boolean;
-  /** Rows of each series; limit 0 is all. */
+  /** LIMIT and OFFSET per series; limit 0 means no limit. */
   rows: Page;
   series: Page;
   timeZone?: string;
 }
 
-/** What the SHOW statements about one database have in common. */
 interface ShowBase {
   database?: string;
   sources: MeasurementSource[];
@@ -145,7 +143,7 @@ export type Statement =
   | { type: 'dropPolicy'; name: string; database: string };
 
 export interface PolicyOptions {
-  /** 0 keeps for ever. */
+  /** 0 keeps points forever. */
   durationNs?: bigint;
   isDefault?: boolean;
 }

@@ -15,7 +15,7 @@ import { type Found, tagKeysIn } from './sources.ts';
 
 const EVERY_MEASUREMENT: MeasurementSource = { type: 'measurement', match: RE2JS.compile('.+') };
 
-/** SHOW … CARDINALITY, in the shapes that influxd answers in. Every count is exact. Throws QUERY_SYNTAX, STORE_NOT_FOUND. */
+/** SHOW … CARDINALITY in influxd's result format, but always exact. Throws QUERY_SYNTAX or STORE_NOT_FOUND. */
 export function showCardinality(statement: CardinalityStatement, context: QueryContext): StatementResult {
   const { of, isExact, sources, where, groupBy, rows } = statement;
   const isPlain = !isExact && sources.length + groupBy.length + rows.limit + rows.offset === 0 && where === undefined;

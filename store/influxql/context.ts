@@ -18,20 +18,19 @@ export interface QueryContext {
   policy: string | undefined;
   nowNs: bigint;
   limits: QueryLimits;
-  /** Lets other work of the process go first. */
+  /** Yields to the event loop. */
   pause(): Promise<void>;
   monotonicMs(): number;
   running: RunningQueries;
-  /** The query that the statement belongs to. */
   query: RunningQuery;
   accounts: readonly Pick<Account, 'username' | 'role'>[];
   /** Without it, a SELECT returns all its rows at once. */
   output?: StatementOutput;
 }
 
-/** Takes the rows of a long result while the statement is still running. */
+/** Receives a long result's rows while the statement is still running. */
 export interface StatementOutput {
-  /** Called whenever the statement starts. Throws if it is being run again after rows have been sent. */
+  /** Called on each attempt. Throws on a retry after rows have been sent. */
   begin(): void;
   /** Resolves when the client is ready for more. */
   send(part: StatementResult): Promise<void>;
@@ -52,10 +51,10 @@ export function policyOf(context: QueryContext, database: Database, name: string
   throw new LatticeError('STORE_NOT_FOUND', `retention policy not found: ${wanted ?? ''}`);
 }
 
-/** A query works this long before other requests get their turn. */
+/** A query's time slice. */
 const TURN_MS = 10;
 
-/** Lets other work go first if the query's turn is over. Throws QUERY_LIMIT after the timeout, or why the query was stopped. */
+/** Yields if the query's time slice is over. Throws QUERY_LIMIT on timeout, or the error that stopped the query. */
 export async function giveWay(
   context: Pick<QueryContext, 'limits' | 'query' | 'monotonicMs' | 'pause'>,
 ): Promise<void> {

@@ -3,7 +3,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import type { Page } from './ast.ts';
 import { Lexer, type Token } from './lexer.ts';
 
-/** Names that must stand in quotes when they are meant as names. */
+/** Keywords that must be quoted to be used as identifiers. */
 const RESERVED = new Set(
   `ALL ALTER ANY AS ASC BEGIN BY CREATE CONTINUOUS DATABASE DATABASES DEFAULT DELETE DESC DESTINATIONS DIAGNOSTICS
    DISTINCT DROP DURATION END EVERY EXPLAIN FIELD FOR FROM FUTURE GRANT GRANTS GROUP GROUPS IN INF INSERT INTO KEY KEYS KILL
@@ -11,14 +11,14 @@ const RESERVED = new Set(
    REPLICATION RESAMPLE RETENTION REVOKE SELECT SERIES SET SHARD SHARDS SLIMIT SOFFSET STATS SUBSCRIPTION SUBSCRIPTIONS
    TAG TO USER USERS VALUES WHERE WITH WRITE AND OR TRUE FALSE`.split(/\s+/),
 );
-/** Grafana and people write these as names all the time, and influxd takes them in that place. */
+/** Grafana and users often write `name` unquoted, and influxd accepts it. */
 RESERVED.delete('NAME');
 
 export function isReserved(name: string): boolean {
   return RESERVED.has(name.toUpperCase());
 }
 
-/** Tokens in order, and the small forms that every part of the parser needs. */
+/** A token stream with the parser's shared helpers. */
 export class Cursor {
   readonly #lexer: Lexer;
 
@@ -38,12 +38,12 @@ export class Cursor {
     return this.#lexer.regex();
   }
 
-  /** `line 1, char 8` for the place of a token. */
+  /** Formats an offset as `line 1, char 8`. */
   placeOf(start: number): string {
     return this.#lexer.placeOf(start);
   }
 
-  /** Takes the next token if it is one of the words. */
+  /** Consumes the next token if it is one of `words`. */
   takeWord(...words: string[]): string | undefined {
     const token = this.peek();
     if (token.type !== 'word' || !words.includes(token.word)) return undefined;
@@ -85,7 +85,7 @@ export class Cursor {
     return Number(token.value);
   }
 
-  /** 0 stands for ever. */
+  /** Returns 0 for INF. */
   expectDuration(): bigint {
     if (this.takeWord('INF') !== undefined) return 0n;
     const token = this.peek();
@@ -98,7 +98,7 @@ export class Cursor {
     return token.ns;
   }
 
-  /** `LIMIT n OFFSET m`, or the words for series. */
+  /** Parses `LIMIT n OFFSET m` or `SLIMIT n SOFFSET m`. */
   page(limitWord: string, offsetWord: string): Page {
     const page = { limit: 0, offset: 0 };
     if (this.takeWord(limitWord) !== undefined) page.limit = this.expectInteger();
@@ -106,20 +106,18 @@ export class Cursor {
     return page;
   }
 
-  /** Throws QUERY_SYNTAX about the next token. */
+  /** Throws QUERY_SYNTAX at the next token. */
   fail(...expected: string[]): never {
     const token = this.peek();
     const found = token.type === 'word' && isReserved(token.word) ? token.word : token.text;
     throw this.#lexer.fault(`found ${found}, expected ${expected.join(', ')}`, token.start);
   }
 
-  /** Throws QUERY_SYNTAX in words of its own. */
   failWith(message: string): never {
     throw new LatticeError('QUERY_SYNTAX', `error parsing query: ${message}`);
   }
 }
 
-/** Throws QUERY_UNSUPPORTED, which names the word. */
 export function unsupported(word: string): never {
   throw new LatticeError('QUERY_UNSUPPORTED', `${word} is not supported by the embedded store`);
 }

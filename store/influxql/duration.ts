@@ -12,7 +12,7 @@ const UNITS_NS: Readonly<Record<string, bigint>> = {
 
 const PART = /(\d+)(ns|ms|u|µ|s|m|h|d|w)/gy;
 
-/** Reads a duration such as `1h30m` at a place of a text; undefined when none starts there. */
+/** Parses a duration such as `1h30m` at `start`; undefined if there is none. */
 export function durationAt(text: string, start: number): { ns: bigint; end: number } | undefined {
   PART.lastIndex = start;
   let ns = 0n;
@@ -24,7 +24,7 @@ export function durationAt(text: string, start: number): { ns: bigint; end: numb
   return end === start ? undefined : { ns, end };
 }
 
-/** As influxd shows the duration of a policy: `168h0m0s`, and `0s` for none. */
+/** influxd's format for a policy's duration: `168h0m0s`, or `0s` for infinite. */
 export function formatDuration(ns: bigint): string {
   const units = [
     ['h', 3_600_000_000_000n],

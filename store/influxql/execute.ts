@@ -10,10 +10,10 @@ import type { StatementResult } from './result.ts';
 import { select } from './select/index.ts';
 import { showContents, showDatabases, showPolicies } from './show.ts';
 
-/** What is shown of others, to those alone who may change things. */
+/** SHOW statements about other users, which require write access. */
 const CONFIDENTIAL: ReadonlySet<Statement['type']> = new Set(['showUsers', 'showGrants', 'showQueries']);
 
-/** Whether somebody who may only read may send a statement. */
+/** Whether a read-only account may run the statement. */
 export function isReadOnly(statement: Statement): boolean {
   if (statement.type === 'select') return statement.target === undefined;
   return statement.type.startsWith('show') && !CONFIDENTIAL.has(statement.type);
@@ -54,13 +54,13 @@ type Change = Exclude<Statement, { type: 'select' | `show${string}` }>;
 
 const HOUR_NS = 3_600_000_000_000n;
 
-/** Throws QUERY_SYNTAX for less than an hour, as influxd does: what is kept no longer is deleted at once. */
+/** Throws QUERY_SYNTAX for less than an hour, as influxd does: such a policy would delete data almost at once. */
 function assertDuration({ durationNs = 0n }: PolicyOptions): void {
   if (durationNs === 0n || durationNs >= HOUR_NS) return;
   throw new LatticeError('QUERY_SYNTAX', 'retention policy duration must be at least 1h0m0s');
 }
 
-/** influxd's rule. It applies only to new names, so that what was created without it stays usable. Throws QUERY_SYNTAX. */
+/** influxd's naming rule, applied only to new names so that existing ones stay usable. Throws QUERY_SYNTAX. */
 function assertName(name: string): void {
   const isPrintable = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]+$/u.test(name);
   if (!isPrintable || /^\.\.?$|[/\\]/.test(name)) throw new LatticeError('QUERY_SYNTAX', 'invalid name');
@@ -117,7 +117,7 @@ async function createDatabase(
       throw new LatticeError('QUERY_SYNTAX', 'retention policy conflicts with an existing policy');
     }
   }
-  // Also when it is known: a member of a group may lack it.
+  // Even if the database exists, a group member may lack it.
   await engine.createDatabase(name);
   if (policy === undefined || (known !== undefined && known.policies.length > 0)) return;
   if (known === undefined && policyName === DEFAULT_POLICY) await engine.alterPolicy(name, policyName, policy);

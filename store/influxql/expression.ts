@@ -4,14 +4,13 @@ import type { CallExpr, Expr, RefExpr } from './ast.ts';
 import { computeMath, isMath, mathKind } from './math.ts';
 import { type Kind, operationFor, type Value } from './operators.ts';
 
-/** An expression that is ready to be computed for rows of some form. */
 export interface Compiled<Row> {
   kind: Kind;
   read(row: Row): Value;
 }
 
 export interface CompileOptions<Row> {
-  /** Where the value of a name, or of a function over many rows, stands in a row. */
+  /** Compiles the lookup of a field, tag or aggregate in a row. */
   resolve(expr: RefExpr | CallExpr): Compiled<Row>;
   dividesToFloat: boolean;
 }
@@ -48,7 +47,7 @@ export function compile<Row>(expr: Expr, options: CompileOptions<Row>): Compiled
   }
 }
 
-/** What a literal stands for; undefined when the expression is none. */
+/** Undefined if the expression is not a literal. */
 export function literalOf(expr: Expr): { kind: Kind; value: Value } | undefined {
   switch (expr.type) {
     case 'integer':
@@ -68,7 +67,6 @@ export function literalOf(expr: Expr): { kind: Kind; value: Value } | undefined 
   }
 }
 
-/** The names that an expression speaks of. */
 export function refsOf(expr: Expr | undefined): RefExpr[] {
   if (expr === undefined) return [];
   if (expr.type === 'ref') return [expr];

@@ -1,14 +1,11 @@
 import type { Field, FieldValue, Measurement, Series } from '../engine/index.ts';
 import type { FoldRange, Grid, VectorCall, VectorWindow } from './vector/index.ts';
 
-/**
- * A measurement whose points are in other stores. It is read like any other once they have been fetched; what several stores can
- * compute by themselves does not travel.
- */
+/** A measurement on other stores of a group. Once fetched it reads like a local one; aggregates are pushed down where possible. */
 export interface FarMeasurement extends Measurement {
   /**
-   * What functions come to over each list of series, as foldSeries has it; undefined when it takes the points themselves. `passed` is told how
-   * many rows were read.
+   * Aggregates each list of series as foldSeries does; undefined if the raw points are needed. `passed` receives the number of
+   * rows read.
    */
   fold(
     lists: readonly (readonly Series[])[],
@@ -25,7 +22,7 @@ export interface EndPoint {
   value: FieldValue;
 }
 
-/** Undefined for a measurement whose points are in this store. */
+/** Undefined for a local measurement. */
 export function asFar(measurement: Measurement): FarMeasurement | undefined {
   return 'fold' in measurement ? (measurement as FarMeasurement) : undefined;
 }

@@ -10,7 +10,7 @@ import { measurementsOf } from './sources.ts';
 
 const CHARACTERS_PER_WRITE = 1024 * 1024;
 
-/** SELECT … INTO: writes each row as a point, and answers how many. What is null is left out. */
+/** SELECT … INTO: writes each row as a point, skipping nulls, and returns the count. */
 export function selectInto(
   statement: SelectStatement,
   target: Target,
@@ -26,7 +26,7 @@ export function selectInto(
   };
   return withSelection(statement, context, async (selection) => {
     const { batches, reader, columns } = selection;
-    // A statement must not read what it has written itself.
+    // Writes are deferred if the statement could otherwise read its own output.
     const isDeferred = readsTarget(statement, { ...target, ...home }, context);
     const bodies: Buffer[] = [];
     let lines = '';
@@ -55,7 +55,7 @@ export function selectInto(
   });
 }
 
-/** Subqueries do not count: they have been read before anything is written. */
+/** Ignores subqueries, which are fully read before anything is written. */
 function readsTarget({ sources }: SelectStatement, target: Target, context: QueryContext): boolean {
   return sources.some((source) => {
     if (source.type === 'subquery') return false;

@@ -5,7 +5,7 @@ import { REGEX_SIZE_MAX, regexSize } from './limits.ts';
 
 export type Token = { start: number; text: string } & (
   | { type: 'end' }
-  /** A name without quotes; `word` is its upper case, to be compared with keywords. */
+  /** An unquoted name; `word` is uppercased for comparison with keywords. */
   | { type: 'word'; word: string }
   | { type: 'name'; value: string }
   | { type: 'string'; value: string }
@@ -19,10 +19,9 @@ const BLANK = /(?:\s+|--[^\n]*|\/\*[\s\S]*?\*\/)*/y;
 const WORD = /[A-Za-z_][A-Za-z0-9_]*/y;
 const NUMBER = /\d+\.\d*|\.\d+|\d+/y;
 const SYMBOL = /=~|!~|!=|<>|<=|>=|::|[-+*/%&|^=<>(),;.:]/y;
-/** The greatest that a field of whole numbers holds. */
 const WHOLE_MAX = 2n ** 63n - 1n;
 
-/** Splits a text into tokens, one at a time, since `/` starts a regular expression only where a value may stand. */
+/** Tokenizes on demand, since only the parser knows whether `/` starts a regular expression. */
 export class Lexer {
   readonly #text: string;
   #at = 0;
@@ -77,7 +76,7 @@ export class Lexer {
     try {
       return RE2JS.compile(source);
     } catch (error) {
-      // influxd names the character before it.
+      // influxd reports the position of the preceding character.
       throw this.fault(messageOf(error), start - 1);
     }
   }

@@ -7,7 +7,6 @@ import type { WriteAnswer, WriteTarget } from '../write.ts';
 import { type PlainHead, plainHead } from './head.ts';
 import { responseTo } from './response.ts';
 
-/** Where the bodies of a sender go. */
 export interface Destination {
   target: WriteTarget;
   store: Pick<Engine, 'write'>;
@@ -15,23 +14,23 @@ export interface Destination {
 
 export interface FastPathServices {
   clock: Clock;
-  /** Undefined when the HTTP server has to answer. */
+  /** Undefined hands the request over to the HTTP server. */
   authorize(head: PlainHead): Promise<Destination | undefined>;
-  /** Room for a body that is still coming; returns what gives it back, or undefined when there is none. */
+  /** Reserves memory for an incoming body. Returns a release function, or undefined if over budget. */
   reserve(bytes: number): (() => void) | undefined;
   write(destination: Destination, body: Buffer): Promise<WriteAnswer>;
-  /** The connection is closed, or the HTTP server's. */
+  /** Called when the connection closes or is handed to the HTTP server. */
   left(): void;
   serve(socket: Socket): void;
 }
 
-/** A head as it was sent before, with what it came to: a sender repeats itself, but for the length. */
+/** A cached, authorized request head. A sender's heads differ only in Content-Length. */
 interface KnownHead {
   contentLength: number;
   destination: Destination;
 }
 
-/** A body of which a part has come. */
+/** A partly received body. */
 interface Gathering {
   body: Buffer;
   filled: number;
@@ -41,21 +40,21 @@ interface Gathering {
 
 const HEAD_END = '\r\n\r\n';
 const METHOD = 'POST /write?';
-/** A longer head is for the HTTP server, as is one that does not come at once. */
+/** Longer or fragmented heads go to the HTTP server. */
 const HEAD_BYTES_MAX = 4_096;
 const HEADS_MAX = 64;
-/** What a client sends before it has its answer waits, up to here in memory and beyond in the network. */
+/** Pipelined bytes buffered before the socket is paused. */
 const AHEAD_BYTES_MAX = 64 * 1024;
-/** As the HTTP server has it. */
+/** Matches Fastify's keep-alive timeout. */
 const IDLE_MS = 72_000;
 const NOTHING = Buffer.alloc(0);
 
-/** One connection: a request at a time, each answered before the next is looked at. */
+/** Handles one connection's requests strictly in sequence. */
 export class FastPathConnection {
   readonly #socket: Socket;
   readonly #services: FastPathServices;
   readonly #heads = new Map<string, KnownHead>();
-  /** Bytes that came and were not looked at yet. */
+  /** Received but unparsed bytes. */
   #rest: Buffer = NOTHING;
   #gathering: Gathering | undefined;
   #isBusy = false;
@@ -70,7 +69,7 @@ export class FastPathConnection {
     socket.on('timeout', this.#onFault).on('error', this.#onFault);
   }
 
-  /** Closes when the request under way is answered. */
+  /** Closes after responding to the request in flight. */
   close(): void {
     this.#isClosing = true;
     if (!this.#isBusy) this.#socket.destroy();
@@ -80,7 +79,7 @@ export class FastPathConnection {
     this.#socket.destroy();
   };
 
-  /** Sockets of an HTTP server stay half open when the other side has ended: without this, until they have been idle for long enough. */
+  /** HTTP server sockets allow half-open connections, which would otherwise linger until the idle timeout. */
   readonly #onEnd = (): void => {
     if (!this.#isBusy) this.#socket.end();
   };
@@ -101,11 +100,11 @@ export class FastPathConnection {
     else if (this.#rest.length > AHEAD_BYTES_MAX) this.#socket.pause();
   };
 
-  /** Looks at what stands at the beginning of the rest. */
+  /** Parses the next buffered request. */
   #next(): void {
     const rest = this.#rest;
     if (rest.length === 0) {
-      // Whoever ended while it was busy has its last answer now.
+      // A client that half-closed during a request now has its last response.
       if (this.#socket.readableEnded) this.#socket.end();
       return;
     }
@@ -120,7 +119,7 @@ export class FastPathConnection {
     else this.#read(known, end + HEAD_END.length);
   }
 
-  /** Finds out what a head asks for, and whether its sender may. */
+  /** Parses and authorizes a new request head. */
   #meet(text: string): void {
     const head = plainHead(text);
     if (head === undefined) {
@@ -181,7 +180,7 @@ export class FastPathConnection {
       if (this.#socket.destroyed) return;
       const response = responseTo(answer, this.#services.clock.wallMs());
       if (this.#isClosing) this.#socket.end(response, 'latin1');
-      // Whoever does not read its answers gets no more of them.
+      // Backpressure: stop reading requests until the client reads its responses.
       else if (this.#socket.write(response, 'latin1')) this.#goOn();
       else this.#socket.once('drain', () => this.#goOn());
     }, this.#onFault);
@@ -192,7 +191,7 @@ export class FastPathConnection {
     this.#next();
   }
 
-  /** From here on the HTTP server has the connection, with what was not answered. */
+  /** Hands the connection and its unanswered bytes to the HTTP server for good. */
   #leave(): void {
     const socket = this.#socket;
     if (this.#isClosing) {

@@ -1,6 +1,6 @@
-/** What a plain write says before its body. */
+/** The head of a write request that the fast path can handle. */
 export interface PlainHead {
-  /** What stands behind the question mark. */
+  /** The query string, without `?`. */
   query: string;
   authorization: string;
   contentLength: number;
@@ -8,13 +8,13 @@ export interface PlainHead {
 
 const REQUEST_LINE = /^POST \/write\?([!-~]*) HTTP\/1\.1$/;
 const HEADER = /^([a-z-]+):[ \t]*([ -~]*?)[ \t]*$/i;
-/** Headers that change nothing about what is stored. Whoever sends others is served by the HTTP server. */
+/** Headers that do not affect a write. Any unknown header sends the request to the HTTP server. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   ...['host', 'user-agent', 'accept', 'accept-encoding', 'accept-language', 'content-type', 'date'],
 ]);
 const DIGITS = /^\d{1,9}$/;
 
-/** Reads the head of a request, without the empty line behind it; undefined when it is anything but a plain write. */
+/** Parses a request head, given without its final blank line. Undefined unless it is a plain write. */
 export function plainHead(text: string): PlainHead | undefined {
   const [first = '', ...lines] = text.split('\r\n');
   const query = REQUEST_LINE.exec(first)?.[1];

@@ -8,11 +8,11 @@ const FIXED = Object.entries(INFLUXDB_HEADERS)
   .map(([name, value]) => `${name}: ${value}\r\n`)
   .join('');
 
-/** The last second, as the date header has it. */
+/** The Date header, cached per second. */
 let second = Number.NaN;
 let date = '';
 
-/** The whole answer as the bytes of an HTTP response. */
+/** Serializes the HTTP response as a Latin-1 string. */
 export function responseTo({ status, message, code }: WriteAnswer, wallMs: number): string {
   const now = Math.floor(wallMs / MS_PER_S);
   if (now !== second) {
@@ -21,7 +21,7 @@ export function responseTo({ status, message, code }: WriteAnswer, wallMs: numbe
   }
   const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${FIXED}date: ${date}\r\n`;
   if (message === undefined) return `${head}\r\n`;
-  // Written as Latin-1, in which UTF-8 stands byte for byte.
+  // The socket is written as Latin-1, which passes these UTF-8 bytes through unchanged.
   const body = Buffer.from(errorBody(message, code)).toString('latin1');
   return (
     `${head}x-influxdb-error: ${headerText(message)}\r\ncontent-type: application/json\r\n` +

@@ -7,8 +7,8 @@ import { type Destination, FastPathConnection } from './connection.ts';
 import type { PlainHead } from './head.ts';
 
 /**
- * The way of plain writes past the HTTP server, which takes several times as long for one as the store does. A connection begins here; with the first
- * request that is anything else it goes to the server, and stays there.
+ * Fast path for plain writes, since the HTTP server costs several times as much as storing them. Connections start here, and move
+ * to the server for good on their first other request.
  */
 export class WriteFastPath {
   readonly #deps: StoreAppDeps;
@@ -21,7 +21,7 @@ export class WriteFastPath {
     this.#room = room;
   }
 
-  /** Takes the place of the server's own listener. */
+  /** Replaces the server's connection listeners. */
   attach(server: Server): void {
     const listeners = server.listeners('connection') as ((socket: Socket) => void)[];
     server.removeAllListeners('connection');
@@ -31,7 +31,7 @@ export class WriteFastPath {
     server.on('connection', (socket) => this.#take(socket, serve));
   }
 
-  /** Answers what is under way, and closes. */
+  /** Closes each connection after its request in flight. */
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections) connection.close();
@@ -53,7 +53,7 @@ export class WriteFastPath {
     this.#connections.add(connection);
   }
 
-  /** Undefined for what the HTTP server has to refuse. */
+  /** Undefined leaves the rejection to the HTTP server. */
   async #authorize(head: PlainHead, socket: Socket): Promise<Destination | undefined> {
     const { query, authorization, contentLength } = head;
     const credentials = credentialsOf(authorization);

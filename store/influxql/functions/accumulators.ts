@@ -3,21 +3,21 @@ import { addWhole, type Kind } from '../operators.ts';
 import type { ResultValue } from '../result.ts';
 import { Collector, distinct, extremes, median, mode, percentile } from './collectors.ts';
 
-/** Reads what stands beside a point, which only a point that is chosen needs. */
+/** Lazily reads a point's auxiliary columns, which only selected points need. */
 export interface Origin {
   besideOf(row: unknown): readonly ResultValue[];
 }
 
-/** A point that comes out. One without a time belongs to the start of its window. */
+/** A result point. Without `timeNs`, it gets its window's start time. */
 export interface Outcome {
   value: FieldValue;
   timeNs?: bigint;
   beside?: readonly ResultValue[];
 }
 
-/** Folds the points of one group and one window of time; they come in any order. */
+/** Aggregates the points of one group and time window, in any order. */
 export interface Accumulator {
-  /** Points that it has to keep by now, where it is not just one. */
+  /** The number of points buffered, for accumulators that keep several. */
   readonly held?: number;
   add(value: FieldValue, timeNs: bigint, row: unknown, origin: Origin): void;
   finish(): Outcome[];
@@ -25,7 +25,7 @@ export interface Accumulator {
 
 type Wins = (value: FieldValue, timeNs: bigint, chosen: FieldValue, chosenNs: bigint) => boolean;
 
-/** Keeps the point that wins; ties go as in influxd. */
+/** Keeps the winning point, breaking ties as influxd does. */
 class Selector implements Accumulator {
   #value: FieldValue | undefined;
   #timeNs = 0n;
@@ -151,13 +151,12 @@ class StdDev implements Accumulator {
 }
 
 export interface AccumulatorOptions {
-  /** percentile's percent, or how many points top and bottom give. */
+  /** The percentage for percentile, or the count for top and bottom. */
   size?: number;
-  /** Whether the query goes backwards, in which distinct meets another point first. */
+  /** A descending query changes which point distinct sees first. */
   isDescending?: boolean;
 }
 
-/** Makes the accumulators of a function over values of one kind. */
 export function accumulatorsFor(
   name: string,
   kind: Kind,
@@ -195,7 +194,6 @@ const NUMERIC_ONLY: ReadonlySet<string> = new Set([
   'cumulative_sum',
 ]);
 
-/** Whether a function takes values of a kind. */
 export function takesKind(name: string, kind: Kind): boolean {
   if (NUMERIC_ONLY.has(name)) return kind === 'float' || kind === 'integer' || kind === undefined;
   return (name !== 'min' && name !== 'max') || kind !== 'string';

@@ -9,12 +9,12 @@ export interface Sample {
 }
 
 type Summary = (samples: Sample[]) => Outcome[];
-/** Leaves those of which something may come yet, whatever follows. */
+/** Discards the samples that can no longer affect the result. */
 type Sieve = (samples: Sample[]) => Sample[];
 
 const SIEVED_MIN = 16;
 
-/** For what needs all the points of a window at once, or those that a sieve leaves of them. */
+/** Buffers a window's points for functions that need them all; an optional sieve prunes them. */
 export class Collector implements Accumulator {
   #samples: Sample[] = [];
   #sievedAt = SIEVED_MIN;
@@ -59,10 +59,7 @@ export const median: Summary = (samples) => {
   return [{ value: low + (high - low) / 2 }];
 };
 
-/**
- * The value that occurs most often; of several, the one that came first. When none occurs twice it is the smallest, and of
- * booleans that are even it is true: so has influxd it.
- */
+/** The most frequent value, the earliest on a tie. As in influxd, all-unique values give the smallest, and tied booleans give true. */
 export const mode: Summary = (samples) => {
   if (typeof samples[0]?.value === 'boolean') {
     return [{ value: 2 * samples.filter(({ value }) => value === true).length >= samples.length }];
@@ -84,7 +81,7 @@ export const mode: Summary = (samples) => {
   return [{ value: best.value }];
 };
 
-/** Each value once, in order of the time at which a query in its order meets it first. */
+/** Each value once, with the time at which the query's scan order first meets it. */
 export function distinct(isDescending: boolean): Collector {
   const order = (a: Sample, b: Sample): number => byTime(a, b) || byValue(a, b);
   const firsts: Sieve = (samples) => {
@@ -108,7 +105,7 @@ export function percentile(percent: number): Summary {
   };
 }
 
-/** The greatest or the smallest values; of equal ones the earlier. */
+/** top and bottom; the earlier point wins a tie. */
 export function extremes(isTop: boolean, count: number): Collector {
   const best: Sieve = (samples) =>
     samples.sort((a, b) => (isTop ? byValue(b, a) : byValue(a, b)) || byTime(a, b)).slice(0, count);

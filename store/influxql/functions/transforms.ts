@@ -6,14 +6,14 @@ export interface Step {
   value: FieldValue;
 }
 
-/** Takes the points of one series in order and gives up to one for each. */
+/** Takes one series' points in order and returns at most one point for each. */
 export type Transformer = (point: Step) => Step | undefined;
 
 export interface TransformOptions {
   kind: Kind;
   unitNs: bigint;
   isDescending: boolean;
-  /** moving_average's points. */
+  /** The window size of moving_average. */
   size: number;
 }
 
@@ -35,7 +35,7 @@ export function transformerFor(name: string, options: TransformOptions): Transfo
   return (TRANSFORMERS[name] as (options: TransformOptions) => Transformer)(options);
 }
 
-/** Neighbours with different stamps; of several points with one stamp the first counts. */
+/** Computes over consecutive points; for duplicate timestamps only the first point counts. */
 function pairwise(compute: (previous: Step, current: Step) => FieldValue | undefined): Transformer {
   let previous: Step | undefined;
   return (current) => {
@@ -72,7 +72,7 @@ function minus(kind: Kind, a: FieldValue, b: FieldValue): number | bigint {
 }
 
 function movingAverage({ kind, size }: TransformOptions): Transformer {
-  /** A ring. */
+  /** A ring buffer. */
   const values: FieldValue[] = [];
   let count = 0;
   let sum: number | bigint = 0;
