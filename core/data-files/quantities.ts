@@ -47,15 +47,22 @@ const SPELLINGS = Object.entries({
   '°C': '(?:[°º˚*?]|deg(?:rees?)?|grad)[ _]?c(?:elsius)?|celsius', '°F': '(?:[°º˚*?]|deg(?:rees?)?)[ _]?f(?:ahrenheit)?|fahrenheit',
   '%RH': '% ?(?:r\\.?[hf]\\.?|hr)|rh ?%', '%': 'pct|percent', V: 'volts?', A: 'amps?|amperes?', W: 'watts?', deg: 'deg(?:rees?)?|grad',
   hPa: 'hpa|mbar|millibars?', kPa: 'kpa', inHg: 'in ?hg', mmHg: 'mm ?hg', kW: 'kw', kWh: 'kwh', Wh: 'wh', ppm: 'ppm', lx: 'lux',
-  'm/s': 'met(?:er|re)s/sec(?:ond)?|mps', 'km/h': 'km/?hr?|kph', mph: 'mph', kn: 'knots?|kts?', in: 'inch(?:es)?',
-  'mm/h': 'mm/hr', 'in/h': 'in/hr', 'ug/m3': '[uμ]g/m\\^?3',
-}).map(([unit, spelling]) => ({ unit, pattern: new RegExp(`^(?:${spelling})$`, 'i') }));
+  'm/s': 'm/s|met(?:er|re)s/sec(?:ond)?|mps', 'km/h': 'km/?hr?|kph', mph: 'mph', kn: 'knots?|kts?', in: 'in|inch(?:es)?', mm: 'mm',
+  'mm/h': 'mm/hr?', 'in/h': 'in/hr?', 'ug/m3': '[uμ]g/m\\^?3',
+}).map(([unit, spelling]) => ({ unit, pattern: new RegExp(`^(?:${spelling})\\.?$`, 'i') }));
 const HEADING_LENGTH_MAX = 200;
+const SPELLED_MAX = 256;
+const spelled = new Map<string, string>();
 
-/** A unit as the unit table spells it: `Deg C` is `°C`. Other text is unchanged. */
+/** A unit as the unit table spells it: `Deg C` is `°C`. Other text is only normalized. */
 export function standardUnit(text: string): string {
-  if (isUnit(text)) return text;
-  return SPELLINGS.find(({ pattern }) => pattern.test(text.normalize('NFKC')))?.unit ?? text;
+  // A column of units repeats a few spellings in every row.
+  const known = spelled.get(text);
+  if (known !== undefined) return known;
+  const plain = text.normalize('NFKC');
+  const unit = isUnit(text) ? text : (SPELLINGS.find(({ pattern }) => pattern.test(plain))?.unit ?? plain);
+  if (spelled.size < SPELLED_MAX && text.length < HEADING_LENGTH_MAX) spelled.set(text, unit);
+  return unit;
 }
 
 /**
@@ -66,7 +73,10 @@ export function recognize(heading: string, stated = ''): Quantity | undefined {
   if (heading.length > HEADING_LENGTH_MAX) return undefined;
   const [, channel, label = ''] = LOGGER_NOTE.exec(heading) ?? [];
   const sensor = channel === undefined ? wordsOf(label).join('_') : `ch${channel}`;
-  const text = heading.replace(LOGGER_NOTE, '').trim();
+  const text = heading
+    .replace(LOGGER_NOTE, '')
+    .replace(/[（）［］]/g, (wide) => wide.normalize('NFKC'))
+    .trim();
   const [bracket = '', inside = ''] = /[([] ?([^()[\]]+?) ?[)\]](?!.*[)\]])/.exec(text) ?? [];
   const [, start = '', end = ''] = TRAILING_UNIT.exec(text) ?? [];
   // A bare K is as often a type of thermocouple.
@@ -75,7 +85,7 @@ export function recognize(heading: string, stated = ''): Quantity | undefined {
     [start, end === 'K' ? '' : end],
   ] as const;
   for (const [rest, written] of [...readings.filter(([, unit]) => isUnit(standardUnit(unit))), [text, ''] as const]) {
-    const unit = standardUnit(stated || written);
+    const unit = standardUnit(stated || written || (/fahrenheit|celsius|°[CF]|[℃℉]/i.exec(text)?.[0] ?? ''));
     const metric = metricNamed(` ${wordsOf(rest).join(' ')} `, unit);
     if (metric !== undefined) return { metric, unit, sensor };
   }

@@ -88,22 +88,28 @@ export function findColumns(
 /** In 00:00-01:00, the end differs from row to row, as an offset does not. */
 function isPeriodColumn(cells: readonly string[]): boolean {
   const [first = '', second = ''] = cells;
-  if (first.length < 100 && PERIOD_END.test(first)) return true;
+  if ([first, second].some((cell) => cell.length < 100 && PERIOD_END.test(cell))) return true;
   return CLOCK_END.test(first) && CLOCK_END.test(second) && first.slice(-5) !== second.slice(-5);
 }
 
 function startOf(cell: string): string {
-  return cell.length < 100 ? cell.replace(PERIOD_END, '').replace(CLOCK_END, '') : cell;
+  return cell.length < 100 ? cell.replace(/\s+/g, ' ').replace(PERIOD_END, '').replace(CLOCK_END, '') : cell;
 }
 
 function timeColumns(headings: string[], sample: string[][], chosen: number | undefined): number[] {
   const where = (test: (cell: string) => boolean): number[] =>
     [...headings.keys()].filter((column) => sample.filter((row) => test(row[column] ?? '')).length * 2 > sample.length);
   const isTitled = (column: number): boolean => HEADINGS.time.includes(keyOf(headings[column] ?? ''));
+  const isPartner = (clock: number, day: number): boolean =>
+    keyOf(headings[clock] ?? '') === keyOf(headings[day] ?? '');
+  const stamp = headings.findIndex((heading) => /^timestamp/i.test(heading));
   const first = (columns: number[]): number | undefined => columns.find(isTitled) ?? columns[0];
   const year = findColumn(headings, HEADINGS.year);
   const main =
-    chosen ?? findColumn(headings, HEADINGS.time) ?? where((cell) => parseDate(cell) !== undefined)[0] ?? year;
+    chosen ??
+    findColumn(headings, HEADINGS.time) ??
+    where((cell) => parseDate(cell) !== undefined)[0] ??
+    (stamp < 0 ? year : stamp);
   if (main === undefined) return [];
   if (main === year) {
     const absent = DATE_PARTS.findIndex((part, at) => !part.test(keyOf(headings[year + 1 + at] ?? '')));
@@ -119,7 +125,9 @@ function timeColumns(headings: string[], sample: string[][], chosen: number | un
         ? main
         : first(days.filter((column) => column !== main));
     const clock =
-      day === main ? clocks.find((column) => column !== day && (isTitled(column) || column === day + 1)) : main;
+      day === main
+        ? clocks.find((column) => column !== day && (isTitled(column) || column === day + 1 || isPartner(column, day)))
+        : main;
     if (day !== undefined && clock !== undefined && clocks.includes(clock)) return [day, clock];
   }
   return [main];

@@ -1,5 +1,5 @@
 import type { FileOptions } from '../options.ts';
-import { standardUnit } from '../quantities.ts';
+import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
 import { findColumn, HEADINGS, namedColumn } from './headings.ts';
@@ -81,8 +81,11 @@ export function findLayout(head: readonly string[], options: FileOptions, report
   for (const { line, cells } of above) report.warn('skipped text above the header', line, cells.join(separator));
   const below = data.length === 0 ? [] : text.slice(text.indexOf(header) + 1);
   const unitRow = below.find(isUnitRow);
-  const subheader = below.find((row) => row.cells[0] === '' && row !== unitRow && !isSamplingRow(row));
-  const last = below.findLast((row) => row === unitRow || row === subheader || isSamplingRow(row));
+  const rest = below.filter((row) => row.cells[0] === '' && row !== unitRow && !isSamplingRow(row));
+  const subheader = rest.find(({ cells }) => header.cells.includes('', 1) || cells.some((cell) => recognize(cell)));
+  for (const { line, cells } of rest.filter((row) => row !== subheader))
+    report.warn('skipped text below the header', line, cells.join(separator));
+  const last = below.findLast((row) => row === unitRow || row.cells[0] === '');
   const headings = subheader ? grouped(subheader.cells, [header], true) : grouped(header.cells, above, false);
   // SMA has the date format there.
   headings[0] ||= cellAt(unitRow?.cells ?? [], 0);

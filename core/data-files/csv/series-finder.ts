@@ -1,5 +1,5 @@
 import { converterOf } from '../../protocol/index.ts';
-import { recognize } from '../quantities.ts';
+import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import type { Columns } from './columns.ts';
 import { isClock, parseDate } from './dates.ts';
@@ -155,7 +155,11 @@ export class SeriesFinder {
 
   #verdict({ at, key, isText, labels, labelsMax, switches, returns }: Candidate): 'sure' | 'suspect' | undefined {
     const [backward, tied, forward] = this.#steps;
-    const [steps, changes, all] = [backward + tied + forward, switches[0] + switches[1] + switches[2], [...labels]];
+    const [steps, changes, all] = [
+      backward + tied + forward,
+      switches[0] + switches[1] + switches[2],
+      [...labels].map(standardUnit),
+    ];
     if (changes === 0 || labels.size > labelsMax) return undefined;
     if (at === this.#columns.unit && all.every(isUnit)) {
       const isScaled = all.every((unit) => rescale(1, unit, all[0] ?? ''));

@@ -1,5 +1,5 @@
 import { mapSeries } from '../influx-series.ts';
-import { recognize } from '../quantities.ts';
+import { recognize, standardUnit } from '../quantities.ts';
 import type { Columns } from './columns.ts';
 import { cellAt } from './records.ts';
 
@@ -50,7 +50,7 @@ function plainSeries(cells: readonly string[], headings: readonly string[], colu
       : cellAt(cells, at);
   const join = (among: number[]): string => among.map(label).filter(Boolean).join('.');
   const name = join(columns.metric.filter((at) => at !== columns.unit));
-  const unit = columns.metric.includes(columns.unit ?? -1) ? cellAt(cells, columns.unit) : undefined;
+  const unit = columns.metric.includes(columns.unit ?? -1) ? standardUnit(cellAt(cells, columns.unit)) : undefined;
   const metric = unit === undefined ? name : `${name || cellAt(headings, columns.value)}${unit && ` (${unit})`}`;
   // Sensors in °C and in °F have one metric.
   return { device: join(columns.device), metric: (unit && recognize(metric)?.metric) || metric, unit: '' };

@@ -1,6 +1,6 @@
 import type { MetricValue } from '../../protocol/index.ts';
 import { ColumnChoices } from '../column-choices.ts';
-import { recognize } from '../quantities.ts';
+import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { headOf, type LineBatches, passesOf, type TextFile } from '../text-file.ts';
 import { type Columns, findColumns, timeText } from './columns.ts';
@@ -180,7 +180,12 @@ class RowReader {
     this.finder?.check(report);
     const columns = this.#values.filter(({ choice }) => !choice.isDropped);
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
-    for (const column of columns) column.settle(marks, { decimal, keepsText: !isReplay, keepsName: keepNames });
+    // Beside Temp_E, Temp_F is the sixth probe.
+    const isLettered = (label: string): boolean =>
+      /[CF]$/i.test(label) &&
+      headings.includes(label.replace(/.$/, (last) => String.fromCharCode(last.charCodeAt(0) - 1)));
+    for (const column of columns)
+      column.settle(marks, { decimal, keepsText: !isReplay, keepsName: keepNames || isLettered(column.label) });
     for (const names of [this.devices, this.#bySeries.keys()]) {
       const seen = new Map<string, string>();
       for (const name of names) {
@@ -257,7 +262,7 @@ class RowReader {
       const cell = cells[at];
       if (!cell || (this.#missing.size > 0 && this.#missing.has(numberOf(cell) ?? cell))) continue;
       const stated =
-        at === this.#unitOwner && (series.unit || (unit !== undefined && cellAt(cells, unit).normalize('NFKC')));
+        at === this.#unitOwner && (series.unit || (unit !== undefined && standardUnit(cellAt(cells, unit))));
       use(columns?.[at] ?? this.#addColumn(at, series.metric), cell, stated || cellAt(this.#layout.units, at));
     }
   }

@@ -15,7 +15,7 @@ it.each<[headings: string[], metric: string, written: number, stored: number]>([
   [['REL Pressure(kPa)'], 'rel.pressure', 99.5, 995],
   [['Carbon dioxide(ppm)', 'CO₂ (ppm)', 'co2_ppm'], 'co2', 700, 700],
   [['Wind(km/h)', 'Windgeschwindigkeit (km/h)'], 'wind_speed', 36, 10],
-  [['Daily Rain(in)'], 'daily.rain', 1, 25.4],
+  [['Daily Rain(in)', 'DAILY RAIN(IN)', 'Daily Rain（in）'], 'daily.rain', 1, 25.4],
   [['Rain Rate(in/Hr)'], 'rain_rate', 1, 25.4],
   [['Battery Voltage (mV)'], 'battery.voltage', 3000, 3],
   [['Leistung (kW)', 'Puissance [kW]'], 'power', 1.5, 1500],
