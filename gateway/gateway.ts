@@ -57,16 +57,16 @@ import {
 } from './wiring/index.ts';
 
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
-/** These come through the feed. Only those that a broker journalled in format 1 come through the session. */
+/** These arrive through the feed. Only messages that a broker journalled in format 1 arrive through the session. */
 const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
-/** With these doubts the clock is behind, and cannot judge a device's timestamp. */
+/** In these states the clock is behind, and cannot validate a device's timestamp. */
 const UNKNOWN_TIME = new Set<TimeDoubt | undefined>(['implausible', 'behind']);
 
 export interface GatewayService extends Service {
   agreement: SiteParts['agreement'];
 }
 
-/** One gateway: takes the readings of its shards into the buffer, and copies the buffer to the store. */
+/** Starts a gateway, which buffers the readings of its shards and copies them to the store. */
 export async function startGateway(given: GatewayConfig, deps: GatewayDeps): Promise<GatewayService> {
   const config = withStoreAccount(given);
   await useEncryption(config);
@@ -89,15 +89,15 @@ export async function startGateway(given: GatewayConfig, deps: GatewayDeps): Pro
   }
 }
 
-/** Wires the rooms of a gateway, and starts and stops them in order. */
+/** Wires a gateway's components, and starts and stops them in order. */
 class Gateway {
   readonly #config: GatewayConfig;
   readonly #deps: GatewayDeps;
   readonly #buffer: DurableLog;
   readonly #startedMs: number;
-  /** The store that is asked: one, or a group as one. */
+  /** The store for queries: a single store, or a client for its group. */
   readonly #store: TimeSeriesStore;
-  /** What readings are copied to; the first of them are that store, or the stores of its group. */
+  /** The replication targets, starting with the primary store or its group's members. */
   readonly #copies: readonly TimeSeriesStore[];
   readonly #site: SiteParts;
   readonly #fleet: FleetParts;
@@ -106,13 +106,13 @@ class Gateway {
   readonly #readings: Readings;
   readonly #client: MeshClient;
   readonly #feedClient: FeedClient;
-  /** The shards of this gateway where shards never move. */
+  /** This gateway's shards under static sharding. */
   readonly #fixedShards: number[];
   readonly #authenticator: Authenticator;
   readonly #accounts: ReturnType<typeof followAccounts>;
   readonly #timeTopic: string;
   readonly #topics: GatewayTopics;
-  /** Undefined where shards never move. */
+  /** Undefined under static sharding. */
   #shards: ShardParts | undefined;
   #inspector: SiteInspector | undefined;
   #alerts: AlertService | undefined;
@@ -151,7 +151,7 @@ class Gateway {
       publishSurely: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
       buffer,
       takenPosition: () => {
-        // The statistics are being saved. Readings that they count, and that a crash took from the buffer, would be counted again.
+        // Syncs the buffer with the statistics; otherwise counted readings lost in a crash would be counted again on redelivery.
         void this.#readings.buffer.sync();
         return this.#readings.intake.takenPosition;
       },
@@ -248,7 +248,8 @@ class Gateway {
     this.#shards?.start();
     this.#readings.feed.start();
     this.#health = repeat(clock, HEALTH_INTERVAL_MS, () => this.#publishHealth());
-    // Whoever waits for `ready` may then send readings; but a broker that is away must not keep a gateway from its buffer.
+    // Clients may publish once the gateway is ready, so wait for the subscription, but not indefinitely for an unreachable
+    // broker.
     await Promise.race([this.#client.subscribed, delay(clock, SUBSCRIBE_TIMEOUT_MS)]);
     return {
       detail: { id: this.#config.id, http: url },
@@ -260,7 +261,7 @@ class Gateway {
     };
   }
 
-  /** One after the other, each before what it needs. One that fails does not keep the others from writing what they hold. */
+  /** Stops components in reverse dependency order. One failure does not keep the others from flushing. */
   async #stop(api: FastifyInstance): Promise<void> {
     this.#health?.cancel();
     const stops = [
@@ -433,9 +434,9 @@ class Gateway {
     }
     if (!this.#owns(of.shard)) return undefined;
     const answer = this.#site.time?.answer(topic, payload);
-    // Who hears nothing asks again.
+    // A device without a response retries.
     if (answer !== undefined) this.#topics.publish(answer.topic, Buffer.from(answer.payload));
-    // A health report that a full buffer refuses is not worth the connection; the next one follows in seconds.
+    // A health report refused by a full buffer is dropped without closing the connection; the next follows in seconds.
     return intake.take(topic, payload).catch((error: unknown) => {
       this.#deps.log.debug({ code: codeOf(error), topic }, 'failed to buffer a report');
     });

@@ -1,6 +1,5 @@
 import { type GatewayHealth, type GatewayStatus, isMaster } from '../core/protocol/index.ts';
 
-/** A gateway's status in the form that is published and stored. */
 export function gatewayHealth(status: GatewayStatus, atMs: number): GatewayHealth {
   const { account, buffer, latencyMs } = status;
   return {

@@ -7,7 +7,7 @@ import type { RepairSide } from './repair/index.ts';
 import type { FencedStore, TimeSeriesStore } from './types.ts';
 import { VictoriaStore } from './victoria/index.ts';
 
-/** The store of a configuration. Nothing is sent before the first call. */
+/** Does not connect until the first call. */
 export function createStore(config: StoreConfig, deps: StoreDeps): TimeSeriesStore {
   switch (config.driver) {
     case 'embedded':
@@ -25,19 +25,19 @@ export function createStore(config: StoreConfig, deps: StoreDeps): TimeSeriesSto
   }
 }
 
-/** What readings are copied to, each at its own pace: the store itself, or every store of a group. */
+/** The replication targets: the store itself, or each member of its group. */
 export function copyTargets(config: StoreConfig, store: TimeSeriesStore, deps: StoreDeps): TimeSeriesStore[] {
   return config.group === undefined ? [store] : memberClients(config, config.group, deps);
 }
 
-/** A store that can be repaired, and others from it; undefined when it cannot be asked. `member`: of a group, that store alone. */
+/** A client for repair; undefined if the engine does not support it. `member` selects one store of a group. */
 export function repairSide(config: StoreConfig, deps: StoreDeps, member?: string): RepairSide | undefined {
   // Repair creates databases and retention policies, which a bucket does not have.
   const isAsked = config.driver === 'embedded' || (config.driver === 'influx' && config.bucket === undefined);
   return isAsked ? new EmbeddedStoreClient(config, deps, member) : undefined;
 }
 
-/** The store as one that checks fencing tokens; undefined when it is not. */
+/** Undefined if the store does not check fencing tokens. */
 export function asFencedStore(store: TimeSeriesStore): FencedStore | undefined {
   return store instanceof EmbeddedStoreClient || store instanceof GroupClient ? store : undefined;
 }
@@ -49,14 +49,13 @@ export function influxRollupStore(config: StoreConfig, deps: StoreDeps): FencedS
 
 export type RollupMember = Pick<EmbeddedStoreClient, 'query' | 'rollUp' | 'close'>;
 
-/** The stores that hold rollups, each by itself; none for an engine without retention policies. */
+/** A client for each store that holds rollups; none for an engine without retention policies. */
 export function rollupMembers(config: StoreConfig, deps: StoreDeps): RollupMember[] {
   if (!hasPolicies(config)) return [];
   const members = config.group?.members ?? [{ name: undefined, url: config.url }];
   return members.map(({ name, url }) => new EmbeddedStoreClient({ ...config, url }, deps, name));
 }
 
-/** The store as a group that can be told which of its members lack readings; undefined when it is none. */
 export function asGroup(store: TimeSeriesStore): Pick<GroupClient, 'noteBehind'> | undefined {
   return store instanceof GroupClient ? store : undefined;
 }

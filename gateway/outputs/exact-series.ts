@@ -2,7 +2,7 @@ import type { Answer } from '../../core/store-client/index.ts';
 import type { ExactSeries } from './repair/side.ts';
 import { querySeries } from './responses.ts';
 
-/** More digits than a double is sure to hold. */
+/** A number that may exceed a double's precision. */
 const LONG_NUMBER = /[[,]-?\d{16,}[\],]/;
 
 type Reviver = (key: string, value: unknown, context: { source?: string }) => unknown;
@@ -17,7 +17,7 @@ interface Results {
   results: { series?: { values?: ExactSeries['rows'][number]['values'][] }[] }[];
 }
 
-/** Reads an answer whose stamps are texts, as they are without `epoch`. Throws as querySeries does. */
+/** Parses a response with RFC 3339 timestamps, as sent without `epoch`. Throws as querySeries does. */
 export function exactSeries(answer: Answer): ExactSeries[] {
   const series = querySeries(answer);
   const { results } = JSON.parse(
@@ -35,7 +35,7 @@ export function exactSeries(answer: Answer): ExactSeries[] {
 const NS_PER_MS = 1_000_000n;
 const SECONDS_LENGTH = 'YYYY-MM-DDThh:mm:ss'.length;
 
-/** RFC 3339 in UTC with up to nine decimals, as ns since 1970. */
+/** Converts RFC 3339 in UTC, with up to nine decimals, to epoch ns. */
 function stampOf(text: string): bigint {
   const fraction = text.slice(SECONDS_LENGTH + 1, -1);
   return BigInt(Date.parse(`${text.slice(0, SECONDS_LENGTH)}Z`)) * NS_PER_MS + BigInt(fraction.padEnd(9, '0'));

@@ -13,14 +13,14 @@ import type {
 } from './types.ts';
 
 /**
- * The embedded stores of a group as one store: whichever answers is asked, and puts what is written where it belongs. Gateways copy
- * readings to each by itself; this is for questions, and for what the leader computes.
+ * A failover client for a group of embedded stores, any of which routes a request. Used for queries and the leader's writes;
+ * readings are copied to each member directly.
  */
 export class GroupClient implements FencedStore {
   readonly name: string;
   readonly #members: readonly EmbeddedStoreClient[];
   readonly #names: readonly string[];
-  /** The one that answered last. */
+  /** Index of the member that responded last. */
   #current = 0;
 
   constructor(config: StoreConfig, { members }: StoreGroupConfig, deps: StoreDeps) {
@@ -41,7 +41,7 @@ export class GroupClient implements FencedStore {
     return this.#any((member) => member.query(statement, signal), signal);
   }
 
-  /** Of all stores together that answer: what several of them have counts several times. */
+  /** Summed over the reachable stores, so replicas count several times. */
   async usage(signal?: AbortSignal): Promise<StoreUsage> {
     const answers = await Promise.allSettled(this.#members.map((member) => member.usage(signal)));
     const all = answers.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value);
@@ -67,7 +67,7 @@ export class GroupClient implements FencedStore {
     return this.#any((member) => member.ensureDatabase());
   }
 
-  /** Tells them which of them, by place, lack readings: then the others are asked first. One that knows is enough. */
+  /** Reports the indexes of the members that lack readings, so that queries prefer the others. Notifying one member is enough. */
   noteBehind(places: readonly number[]): Promise<void> {
     const names = this.#names.filter((_, at) => places.includes(at));
     return this.#any((member) => member.noteBehind(names));
@@ -77,7 +77,10 @@ export class GroupClient implements FencedStore {
     await Promise.all(this.#members.map((member) => member.close()));
   }
 
-  /** Each in turn, from the one that answered last; what a store says is final, and only one that is away is passed over. */
+  /**
+   * Tries each member, starting with the last to respond. Only an unreachable or misconfigured member is skipped; other errors
+   * are final.
+   */
   async #any<T>(call: (member: EmbeddedStoreClient) => Promise<T>, signal?: AbortSignal): Promise<T> {
     const first = this.#current;
     let failure: unknown;
@@ -97,7 +100,7 @@ export class GroupClient implements FencedStore {
   }
 }
 
-/** The stores of a group one by one, for whoever knows where a point belongs: each takes what it is given, and tells of that alone. */
+/** A client for each member, which reads and writes only that member's own data. */
 export function memberClients(config: StoreConfig, { members }: StoreGroupConfig, deps: StoreDeps): TimeSeriesStore[] {
   return members.map(({ name, url }) => new EmbeddedStoreClient({ ...config, url }, deps, name));
 }

@@ -1,7 +1,7 @@
 import { policyDurationMs, quoteIdentifier } from '../../core/store-client/index.ts';
 import type { QuerySeries, TimeSeriesStore } from './types.ts';
 
-/** How long a retention policy of the store keeps points; Infinity is for ever. */
+/** A retention policy. A `keepMs` of Infinity means unlimited. */
 export interface Policy {
   name: string;
   keepMs: number;
@@ -16,7 +16,7 @@ export async function readPolicies(
   return policiesIn(await store.query(`SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`, signal));
 }
 
-/** Makes a policy, or changes how long it keeps; a policy that is as wanted is let alone. Says whether anything had to be done. */
+/** Creates or alters a policy. Resolves with whether anything changed. */
 export async function settlePolicy(
   store: Pick<TimeSeriesStore, 'query'>,
   { database, name, keepMs }: { database: string; name: string; keepMs: number },
@@ -28,7 +28,7 @@ export async function settlePolicy(
   if (found?.keepMs === keepS * 1_000) return false;
   const duration = Number.isFinite(keepS) ? `${keepS}s` : 'INF';
   const what = `RETENTION POLICY ${quoteIdentifier(name)} ON ${quoteIdentifier(database)} DURATION ${duration}`;
-  // InfluxDB refuses a duration below the policy's shard duration, which is a week for one that kept for ever.
+  // InfluxDB refuses a duration below the shard duration, which is a week for an unlimited policy.
   const shard = keepS < 7 * 86_400 ? ` SHARD DURATION ${keepS < 2 * 86_400 ? '1h' : '1d'}` : '';
   await store.query(found === undefined ? `CREATE ${what} REPLICATION 1` : `ALTER ${what}${shard}`, signal);
   return true;

@@ -18,11 +18,11 @@ export interface FleetOptions {
   group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch'>;
   clock: Clock;
   random: Random;
-  /** How long a change waits for others that hold the device, ms. Default 15,000. */
+  /** How long a change waits for a locked device. Default 15,000. */
   changeTimeoutMs?: number;
 }
 
-/** The desired state of a device as of some revision; undefined when it has none (any more). */
+/** `desired` is undefined if the device's desired state was deleted. */
 export interface DesiredEvent {
   device: string;
   desired: Desired | undefined;
@@ -30,16 +30,16 @@ export interface DesiredEvent {
 
 export interface Change {
   device: string;
-  /** See DeviceChange; or made of what is desired at the moment of the change, which may be asked several times. */
+  /** A merge patch, or a function of the current state, which may be called again on a conflict. */
   settings: Settings | ((desired: Desired | undefined) => Settings);
-  /** An object takes the place of what was there, instead of being merged into it. */
+  /** Replaces objects instead of merging them. */
   isWhole?: boolean;
 }
 
 const CHANGE_TIMEOUT_MS = 15_000;
 const HELD_RETRY_MS = 100;
 
-/** The desired state of the devices of one site, as its gateways agree on it. Every change is an entry of the ledger. */
+/** The desired state of one site's devices, in the replicated KV store. Every change is audited. */
 export class Fleet {
   readonly #options: FleetOptions;
 
@@ -47,21 +47,15 @@ export class Fleet {
     this.#options = options;
   }
 
-  /** Undefined for a device that nothing was ever asked of. */
   async getDesired(device: string): Promise<Desired | undefined> {
     const { site, group } = this.#options;
     return desiredIn(await group.get(desiredKey(site, device)));
   }
 
   /**
-   * Changes settings of devices, of all or of none, as one entry of the ledger. Gives what is desired of each then, in their order; where
-   * nothing is to be changed, nothing is entered.
-   *
-   * With `guard` it is only made while these comparisons hold, and else rejects with FENCED.
-   *
-   * Rejects with COORDINATION_REJECTED when a name or the settings do not fit, or the author is none of the ledger;
-   * TRANSACTION_IN_DOUBT when a change over several sites holds a device for too long; else as the ledger does, and with what a
-   * `settings` throws. After COORDINATION_TIMEOUT the change may have been made.
+   * Changes devices' settings atomically, with one audit entry unless nothing changes. Resolves with each device's new state.
+   * Rejects with FENCED if `guard` fails, COORDINATION_REJECTED for an invalid name, settings or author, and TRANSACTION_IN_DOUBT
+   * if a multi-site change locks a device for too long. After COORDINATION_TIMEOUT the change may have been applied.
    */
   async change(
     author: AuditAuthor,
@@ -108,7 +102,7 @@ export class Fleet {
     }
   }
 
-  /** What is desired of each device, and then each change, in order for one device. Ends when the signal aborts. */
+  /** Yields each device's desired state and then every change, in order per device, until the signal aborts. */
   async *watchDesired(signal: AbortSignal): AsyncGenerator<DesiredEvent, void, void> {
     const { site, group } = this.#options;
     const range = { prefix: desiredPrefix(site) };
@@ -128,7 +122,7 @@ export class Fleet {
         }
       } catch (error) {
         if (signal.aborted) return;
-        // Compacted while the watch was away: what has changed is read above.
+        // After a compaction, the next iteration reads the whole range again.
         if (codeOf(error) !== 'REVISION_COMPACTED') throw error;
       }
     }
@@ -145,7 +139,7 @@ export class Fleet {
     return { device, desired: undefined };
   }
 
-  /** What stands at the keys once no change over several sites holds them. */
+  /** Reads the keys once no multi-site transaction locks them. */
   async #unheld(keys: string[], deadlineMs: number): Promise<(KeyValue | undefined)[]> {
     const { group, clock } = this.#options;
     for (;;) {
@@ -164,7 +158,7 @@ async function checkGuard(group: Pick<Coordinator, 'transaction'>, guard: readon
   if (!succeeded) throw new LatticeError('FENCED', 'The precondition of the change failed.');
 }
 
-/** Holds while nobody has written there since it was read. */
+/** A comparison that holds if the key has not changed since `found` was read. */
 export function unchanged(key: string, found: KeyValue | undefined): Compare {
   return { key, target: 'modRevision', op: '=', value: found?.modRevision ?? 0 };
 }

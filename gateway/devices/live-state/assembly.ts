@@ -1,25 +1,25 @@
-/** Messages of one site that are remembered at once; beyond, the oldest goes, and is asked for again where it was not whole. */
+/** Per site. Beyond this, the oldest message is dropped, and requested again if it was incomplete. */
 const MESSAGES_MAX = 4;
 
 interface Message {
   count: number;
-  /** How many parts have come. */
+  /** Parts received. */
   there: number;
-  /** None any more once it was whole: it is remembered so that a part that comes again begins no new one. */
+  /** Emptied on completion. The entry stays, so that a duplicate part does not start a new message. */
   parts: (Buffer | undefined)[];
 }
 
-/** What has come of the messages that another site sends in parts: in any order, and some twice. */
+/** Reassembles another site's messages from parts, which may be reordered or duplicated. */
 export class Assembly {
   readonly #messages = new Map<string, Message>();
   readonly #onDropped: () => void;
 
-  /** `onDropped`: one went that was not whole. */
+  /** `onDropped` is called when an incomplete message is evicted. */
   constructor(onDropped: () => void) {
     this.#onDropped = onDropped;
   }
 
-  /** Returns how many parts of the message are there, and with the last one the message. */
+  /** Returns the number of parts received, and the message once it is complete. */
   take(id: string, number: number, count: number, part: Buffer): { there: number; whole?: Buffer } {
     const message = this.#messages.get(id) ?? this.#begin(id, count);
     if (message.count !== count) throw new RangeError('Invalid message fragment.');

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 
-/** The state that the gateways share, at one of them. */
 export const stateConfigSchema = z.strictObject({
   flushIntervalMs: z.int().min(5).max(10_000).default(50).describe('Interval between disk flushes and pushes.'),
   pullIntervalMs: z.int().min(100).max(600_000).default(2_000).describe('Interval between anti-entropy pulls.'),

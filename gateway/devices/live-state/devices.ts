@@ -37,7 +37,7 @@ export class SharedDevices {
     this.#own = own;
   }
 
-  /** In the order of their keys. */
+  /** Sorted by key. */
   *entries(): Generator<DeviceEntry> {
     this.#own.refresh();
     const docs = [...this.#state.docs(DEVICES)].sort((one, other) => (one.key < other.key ? -1 : 1));
@@ -47,7 +47,7 @@ export class SharedDevices {
     }
   }
 
-  /** The newest value of a metric, of each device that has any; in no order that means anything. */
+  /** Each device's latest value of a metric, in no particular order. */
   *newest(metric: string): Generator<{ site: string; device: string; value: MetricValue; seenMs: number | undefined }> {
     this.#own.refresh();
     for (const doc of this.#state.docs(DEVICES)) {
@@ -66,7 +66,7 @@ export class SharedDevices {
     }
   }
 
-  /** Its values and last-seen time may lag behind the registry's; see `complete`. */
+  /** The entry's values and last-seen time may lag behind the registry's; see `complete`. */
   get(site: string, device: string): DeviceEntry | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
     return doc && entryOf(doc);
@@ -92,7 +92,7 @@ function entryOf(doc: Doc): DeviceEntry | undefined {
   const metrics: DeviceEntry['metrics'] = {};
   let isThere = false;
   for (const { leaf, value } of doc.leaves()) {
-    // A message from before the device's removal may have assigned names again.
+    // Field name assignments alone do not make a device: a message from before its removal may have restored them.
     if (value === undefined || leaf === NAMES_LEAF) continue;
     isThere = true;
     const metric = metricOf(leaf);

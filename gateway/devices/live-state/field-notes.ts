@@ -2,7 +2,7 @@ import { type CountedIssue, countedIssueSchema, type NormalReading } from '../..
 import type { StateValue } from '../../cluster/crdt/index.ts';
 import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, ROLE_PREFIX, UNIT_PREFIX } from './places.ts';
 
-/** Per device; at the limit the least recent field goes. */
+/** Per device; at the limit the least recent field is dropped. */
 const ISSUES_MAX = 20;
 const TEXT_LENGTH_MAX = 200;
 /** At the limit the notes are written at once. */

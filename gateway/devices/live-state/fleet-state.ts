@@ -22,18 +22,17 @@ export interface FleetStateOptions {
   /** Each write of last values costs a sync on every gateway. */
   isLowWear?: boolean;
   site: string;
-  /** Name of this gateway. */
+  /** This gateway's name. */
   name: string;
   dataDir: string;
-  /** Undefined where it agrees with nobody: then the state is its own. */
+  /** Undefined without consensus; the state is then local. */
   agreement: Consensus | undefined;
   /** No other gateway has a copy of the state. */
   isAlone?: boolean;
-  /** The other sites, and how they are reached. */
   otherSites: readonly string[];
   siteLink: SiteLink | undefined;
   clock: Clock;
-  /** The time of the mesh; as for the transport's stamps. */
+  /** Mesh time, for hybrid logical timestamps. */
   stamps: { clock: Pick<Clock, 'wallMs' | 'monotonicMs'>; uncertaintyMs: () => number };
   random: Random;
   log: Logger;
@@ -44,7 +43,7 @@ const TOLD_INTERVAL_MS = 60_000;
 const STATE_LOSS =
   'Entries of the device list, latest values, reported state and statistics may be missing until their devices publish again. No reading is lost.';
 
-/** What the gateways know together of their fleet, at one of them. */
+/** One gateway's replica of the fleet's live state. */
 export class FleetState {
   readonly shared: SharedState;
   readonly devices: SharedDevices;
@@ -84,7 +83,7 @@ export class FleetState {
     this.devices = new SharedDevices(shared.state, this.#lastValues);
   }
 
-  /** Rejects when the disk cannot be used at all. */
+  /** Rejects if the disk is unusable. */
   static async open(options: FleetStateOptions): Promise<FleetState> {
     const { config, site, name, dataDir, agreement, siteLink, clock, stamps, random, log } = options;
     const transport = agreement?.transport;
@@ -116,7 +115,7 @@ export class FleetState {
       link: {
         send: (to, message) => {
           if (!to.startsWith('site/')) link?.send(to, message);
-          // What waited for the disk may come when another gateway leads by now.
+          // Leadership may have changed while the message waited for a disk sync.
           else if (opened?.speaksForSite) siteLink?.send(to, message);
         },
       },
@@ -132,7 +131,7 @@ export class FleetState {
     return opened;
   }
 
-  /** The leader does, with other sites. */
+  /** Only the leader syncs with other sites. */
   get speaksForSite(): boolean {
     return this.#isLeader;
   }
@@ -160,7 +159,7 @@ export class FleetState {
     );
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     for (const stop of this.#stops.splice(0)) stop();
     this.#lead(false);
@@ -230,7 +229,7 @@ export class FleetState {
       held: shared.sync.heldCount,
       waitsFor: shared.sync.stability.missing(),
       peers: this.#peers().map((name) => ({ name, lag: shared.sync.lagOf(name) })),
-      // Another gateway's connection may be up before ours to it: what comes then is sent again, and no fault.
+      // Unknown peers are no fault: their connection can come up before ours, and they resend.
       refused: Object.values(refused).reduce((sum, count) => sum + count, 0) - refused.unknownPeer,
       diverged: shared.counters.diverged,
     };
@@ -242,7 +241,7 @@ export class FleetState {
 
   #set(key: string, leaf: string, value: StateValue | undefined): void {
     const place: Place = { collection: DEVICES, key, leaf };
-    // Retained messages come again with each connection.
+    // Skips unchanged values, since retained messages are redelivered on each connection.
     if (JSON.stringify(this.shared.state.leaf(place)?.value) === JSON.stringify(value)) return;
     try {
       this.shared.write(place, value);
@@ -251,7 +250,7 @@ export class FleetState {
     }
   }
 
-  /** The leader speaks with other sites for all gateways of its own. */
+  /** The leader syncs with other sites on behalf of its site. */
   #lead(isLeader: boolean): void {
     this.#isLeader = isLeader;
     this.#stopHearingSites?.();
@@ -269,7 +268,7 @@ export class FleetState {
   #tellPeers(): void {
     const { name, otherSites } = this.#options;
     const others = this.#members.filter((member) => member !== name);
-    // Who is not agreed on yet knows of nobody who has to know.
+    // Until the membership is known, so is not the set of peers that must acknowledge changes.
     if (this.#members.length > 0) this.shared.setPeers(this.#peers(), [...others, ...otherSites.map(siteName)]);
   }
 

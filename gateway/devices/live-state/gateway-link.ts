@@ -6,7 +6,7 @@ import { packLarge, packMessage, SYNC_BYTES_MAX, type SyncMessage, unpackMessage
 import type { Transport } from '../../cluster/transport/index.ts';
 
 const CHANNEL = 'state';
-/** Larger messages go as a stream, between the frames of others. */
+/** Larger messages are streamed, so that they do not block other frames. */
 const FRAME_BYTES_MAX = 256 * 1024;
 const deflate = promisify(deflateRaw);
 
@@ -17,11 +17,11 @@ export interface GatewayLinkOptions {
   onRefused: (from: string, reason: 'invalid' | 'tooLarge') => void;
 }
 
-/** The messages of the shared state on the connections between the gateways of a site. */
+/** Carries CRDT sync messages between the gateways of a site. */
 export class GatewayLink {
   readonly #options: GatewayLinkOptions;
   readonly #stops: (() => void)[] = [];
-  /** Peers that a large message is on its way to; a second one waits for its turn, which the next question gives it. */
+  /** Peers with a stream in progress. A further large message waits for the peer's next request. */
   readonly #streaming = new Set<string>();
 
   constructor(options: GatewayLinkOptions) {

@@ -16,9 +16,8 @@ export interface LastValuesOptions {
   /** `key`: site/device. */
   write: (key: string, leaf: string, value: MetricValue | null) => void;
   onWritten?: (device: LiveDevice) => void;
-  /** Called after each flush. */
   onFlushed?: () => void;
-  /** The state did not take it. */
+  /** Called when the CRDT state rejects a write. */
   onRefused: (error: unknown) => void;
 }
 
@@ -37,7 +36,6 @@ export class LastValues {
     this.#timer = new OnDemandTimer(options.clock, options.intervalMs, () => this.#flushDue());
   }
 
-  /** Writes what is pending. */
   stop(): void {
     this.#timer.cancel();
     this.flush();

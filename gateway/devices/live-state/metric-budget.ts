@@ -27,7 +27,7 @@ export class MetricBudget {
     this.#namesMax = namesMax;
   }
 
-  /** Admits names that the device `key` does not have yet. Returns the reasons for those that it refuses. */
+  /** Admits names that are new to the device `key`. Returns the reasons for refused names. */
   admit(key: string, names: readonly string[]): Map<string, string> {
     const refused = new Map<string, string>();
     let used = namesOf(this.#state.doc(DEVICES, key)).length;

@@ -1,14 +1,11 @@
-/*
- * Where things lie in the shared state. A device's document has its description, whether it is online, when it was heard last, and its
- * newest values, each a last-writer register of its own.
- */
+/* Layout of a device's document in the shared state. Each leaf is a last-writer-wins register. */
 
 /** Documents by `site/device`. */
 export const DEVICES = 'device';
 
 export const META_LEAF = '=meta';
 export const AVAILABILITY_LEAF = '=availability';
-/** When its last reading came, in ms since 1970. */
+/** The receive time of the last reading, in epoch ms. */
 export const SEEN_LEAF = '=seen';
 export const INPUT_LEAF = '=input';
 export const ISSUES_LEAF = '=issues';
@@ -22,7 +19,6 @@ const METRIC_PREFIX = '=m.';
 const names = new Map<string, string>();
 const NAMES_MAX = 4_096;
 
-/** The leaf of a metric's newest value. */
 export function metricLeaf(metric: string): string {
   const known = names.get(metric);
   if (known !== undefined) return known;
@@ -31,7 +27,6 @@ export function metricLeaf(metric: string): string {
   return leaf;
 }
 
-/** The metric whose newest value lies at a leaf. */
 export function metricOf(leaf: string): string | undefined {
   return leaf.startsWith(METRIC_PREFIX) ? leaf.slice(METRIC_PREFIX.length) : undefined;
 }

@@ -6,10 +6,10 @@ import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
 
 const COLLECTION = 'input';
-/** Each has a second leaf for its history. */
+/** Each declaration has a second leaf for its history. */
 const DECLARATIONS_PER_SCOPE_MAX = 8_192;
 const HISTORY_LEAF = `=${HISTORY_PREFIX}`;
-/** Beyond these, ingest goes on: readings matter more than a failing disk or a peer that hangs. */
+/** After these timeouts ingestion continues, so that a failing disk or hung peer does not block readings. */
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 
 function placeOf(scope: string, name: string): Place {
@@ -32,7 +32,7 @@ export class SharedStore implements DeclarationStore {
     this.#clock = clock;
   }
 
-  /** Until then, every access throws STATE_BEHIND. */
+  /** Before this call, every access throws STATE_BEHIND. */
   open(shared: SharedState): void {
     this.#opened = shared;
     shared.state.onChange(({ collection, leaf }) => {
@@ -71,7 +71,7 @@ export class SharedStore implements DeclarationStore {
     this.#isUnsaved = true;
   }
 
-  /** Resolves when the messages may be decoded, unless they already may: a gateway that was down lacks declarations. */
+  /** A gateway that was down lacks declarations. Returns a promise if decoding must wait for it to catch up. */
   ready(messages: FeedMessages): Promise<void> | undefined {
     if (this.#opened?.isCatchingUp !== true) return undefined;
     return [...messages].every(({ topic }) => topic.startsWith('mesh/')) ? undefined : this.#opened.caughtUp();
@@ -93,7 +93,7 @@ export class SharedStore implements DeclarationStore {
     return this.#shared.flushed(TIMEOUT_MS.disk).catch(() => {});
   }
 
-  /** At the limit, the histories of deleted declarations go first. */
+  /** At the limit, first deletes the histories of deleted declarations. */
   #makeRoom(key: string): void {
     const doc = this.#shared.state.doc(COLLECTION, key);
     if (doc === undefined || doc.size < 2 * DECLARATIONS_PER_SCOPE_MAX) return;

@@ -7,10 +7,9 @@ import { packMessage, type SyncMessage, siteName, unpackMessage } from '../../cl
 import { Assembly } from './assembly.ts';
 import { Transfer } from './transfer.ts';
 
-/** Bytes of a message, in parts of what a broker takes at once. */
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 const PART_BYTES = 48 * 1024;
-/** What is larger is not deflated only to see whether it is one part then. */
+/** Larger messages are assumed to need several parts, without compressing them to check. */
 const MAYBE_ONE_PART_BYTES_MAX = 256 * 1024;
 const ID_BYTES = 8;
 const HEAD_BYTES = 16;
@@ -19,7 +18,7 @@ const TAG_BYTES = 16;
 
 export interface SiteLinkOptions {
   site: string;
-  /** The other sites, each with the secret that the two share. */
+  /** The federated sites, each with its link key. */
   others: readonly { site: string; linkKey: string }[];
   publish: (topic: string, payload: Buffer) => void;
   clock: Clock;
@@ -29,27 +28,31 @@ export interface SiteLinkOptions {
 interface Other {
   key: Buffer;
   topic: string;
-  /** What it sends. */
+  /** Incoming parts. */
   assembly: Assembly;
-  /** What it is being sent in parts: one message at a time. */
+  /** The outgoing multi-part message; one at a time. */
   transfer: { id: Buffer; parts: Transfer } | undefined;
-  /** It has asked meanwhile. Next in parts is what answers its next question: anything else might hang on what it lacks. */
+  /**
+   * The site sent a request during the transfer. The next multi-part message must answer a new request, since any other may
+   * depend on deltas that the site lacks.
+   */
   hasAsked: boolean;
-  /** It was told of that a difference does not get there; it is asked for again and again. */
+  /** An oversized delta was logged already; the site keeps requesting it. */
   isTooLargeTold: boolean;
 }
 
 type Listener = (from: string, message: SyncMessage) => void;
 
 /**
- * The messages of the shared state between sites, on the links of their brokers: each part encrypted and signed with what the two sites share
- * (AES-256-GCM; a key for each direction). What is lost, late or doubled does no harm: deltas say what they hang on.
+ * Carries CRDT sync messages between sites over their brokers' links. Each part is encrypted with AES-256-GCM under the link key,
+ * with the direction as associated data. Deltas name their dependencies, so loss, delay and duplication are harmless.
  *
- * A message of one part is sent once. Of a larger one each part is acknowledged, and only a few are under way (see Transfer): brokers drop what
- * waits for a slow line. Until it is there, another one of more than one part is left out, counted as `deferred`, and asked for again.
+ * A single-part message is sent once. Larger ones use acknowledgements and a small window (see Transfer), because brokers drop
+ * the backlog of a slow link. During a transfer, other multi-part messages are skipped, counted as `deferred`, and requested
+ * again.
  *
- *   part:             nonce (12), then sealed: id of the message (8), number of the part (4), number of parts (4), bytes
- *   acknowledgement:  nonce (12), then sealed: id of the message (8), number of the part (4), 0 (4), number of parts that are there (4)
+ *    part:             nonce (12), then encrypted: message id (8), part number (4), part count (4), bytes
+ *    acknowledgement:  nonce (12), then encrypted: message id (8), part number (4), 0 (4), parts received (4)
  */
 export class SiteLink {
   readonly counters = { sent: 0, received: 0, refused: 0, dropped: 0, deferred: 0, givenUp: 0 };
@@ -71,12 +74,12 @@ export class SiteLink {
     }
   }
 
-  /** Topics on which the other sites speak to this one. */
+  /** The topics on which other sites send to this one. */
   get topics(): string[] {
     return this.#options.others.map(({ site }) => meshTopic(this.#options.site, site, 'sync'));
   }
 
-  /** Who listens speaks for the site: only then are parts taken and acknowledged. When nobody listens any more, what is under way ends. */
+  /** Parts are accepted only while there is a listener, on the leader. Removing the last listener aborts all transfers. */
   onMessage(listener: Listener): () => void {
     this.#listeners.add(listener);
     return () => {
@@ -110,7 +113,7 @@ export class SiteLink {
     else this.#transfer(to, other, id, packed);
   }
 
-  /** A payload of one of the topics. */
+  /** Handles a payload from one of `topics`. */
   deliver(fromSite: string, payload: Uint8Array): void {
     const from = siteName(fromSite);
     const other = this.#others.get(from);
@@ -163,14 +166,14 @@ export class SiteLink {
     this.#options.publish(topic, seal(key, direction, Buffer.concat([head, bytes])));
   }
 
-  /** Whether it asks while a large message is on its way to it: the answer would be made, as large as that, only to be left out. */
+  /** Whether this is a request during a transfer, whose large response would be built only to be skipped. */
   #isTooEarly(other: Other, message: SyncMessage): boolean {
     if (message.type !== 'digest' || !message.wantsReply) return false;
     other.hasAsked = other.transfer !== undefined;
     return other.hasAsked;
   }
 
-  /** The message, once its last part is there. */
+  /** Returns the message once its last part has arrived. */
   #take(from: string, other: Other, part: Buffer): SyncMessage | undefined {
     const id = part.subarray(0, ID_BYTES);
     const number = part.readUInt32BE(8);
@@ -200,7 +203,7 @@ function seal(key: Buffer, direction: string, plain: Buffer): Buffer {
   return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** Throws when it is not what the other site sealed for this one. */
+/** Throws if authentication fails. */
 function unseal(key: Buffer, direction: string, sealed: Buffer): Buffer {
   if (sealed.length < NONCE_BYTES + HEAD_BYTES + TAG_BYTES) throw new RangeError('The message is too short.');
   const decipher = createDecipheriv('aes-256-gcm', key, sealed.subarray(0, NONCE_BYTES));

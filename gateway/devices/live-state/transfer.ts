@@ -1,41 +1,39 @@
 import type { Clock, Timer } from '../../../core/time/index.ts';
 
-/** Parts under way at once: 192 KiB, well below the 1 MiB that a broker lets wait for a link. */
+/** The send window: 192 KiB, well below a broker's 1 MiB link queue. */
 const UNDER_WAY_MAX = 4;
-/** A part is taken for lost when one has arrived that was sent so many sendings later. */
+/** A part counts as lost when one sent this many transmissions later is acknowledged. */
 const OVERTAKEN_MAX = 3;
 const TIMEOUT_MS_FIRST = 4_000;
 const TIMEOUT_MS_MIN = 1_000;
 const TIMEOUT_MS_MAX = 30_000;
-/** Without any new part arriving. */
+/** Aborts after this long without progress. */
 const GIVE_UP_MS = 120_000;
 
 export interface TransferOptions {
   clock: Clock;
-  /** How many there are. */
   parts: number;
   send: (part: number) => void;
-  /** All parts are there, or it is given up. Not called after stop(). */
+  /** Called on completion or abort, but not after stop(). */
   onEnd: (isThere: boolean) => void;
 }
 
 interface Sent {
-  /** Which of all sendings it was. */
+  /** Transmission sequence number. */
   nth: number;
   atMs: number;
   isAgain: boolean;
-  /** Parts that had arrived when it was sent first. */
+  /** Parts acknowledged when this one was first sent. */
   arrivedBefore: number;
 }
 
 /**
- * A message on its way to another site, a few parts at a time, each sent until it is acknowledged. A part that others have overtaken is sent again
- * at once. When nothing comes back, the one that was sent longest ago is sent again after a time-out, which follows the line: it is twice the last round
- * trip, of a part that was sent once (Karn, Partridge 1987), and doubles each time.
+ * Sends a multi-part message with a sliding window and fast retransmit. The retransmission timeout is twice the last round trip
+ * of a part that was sent once (Karn, Partridge 1987), and doubles on each expiry.
  */
 export class Transfer {
   readonly #options: TransferOptions;
-  /** In the order in which they were sent last. */
+  /** Ordered by last transmission. */
   readonly #underWay = new Map<number, Sent>();
   #next = 0;
   #arrived = 0;
@@ -58,11 +56,11 @@ export class Transfer {
     this.#timer?.cancel();
   }
 
-  /** A part has arrived where `there` parts of the message are by now. */
+  /** `there` is the number of parts that the receiver has. */
   acknowledge(part: number, there: number): void {
     const sent = this.#underWay.get(part);
     if (sent !== undefined) {
-      // Another gateway hears for that site by now, and lacks what the one before it has taken. It asks by itself.
+      // The site has a new leader, which lacks the earlier parts and will request the message itself.
       if (there <= sent.arrivedBefore) {
         this.#end(false);
         return;
@@ -81,7 +79,7 @@ export class Transfer {
     this.#underWay.delete(part);
     this.#arrived++;
     this.#arrivedMs = this.#options.clock.monotonicMs();
-    // Nobody knows which of two sendings has arrived.
+    // Karn's rule: the round trip of a retransmitted part is ambiguous.
     if (isAgain) return;
     this.#timeoutMs = Math.min(Math.max(2 * (this.#arrivedMs - atMs), TIMEOUT_MS_MIN), TIMEOUT_MS_MAX);
     const overtaken = [...this.#underWay].filter(([, other]) => other.nth + OVERTAKEN_MAX < nth);

@@ -9,26 +9,26 @@ import type { ChangeOperation } from '../../cluster/transactions/index.ts';
 import { NOTES_PREFIX, SET_DESIRED, unchanged } from '../desired-config/index.ts';
 
 /*
- * How a change over several sites comes into the ledger of each. An entry as a part of the change would hold the ledger until all sites have
- * voted. So the change leaves a note at each site, in the same transaction as what it changes, and the site's leader makes an entry of the note
- * and takes it away, again in one: there is one entry for each change that was made, and none for one that was not.
+ * An outbox for auditing multi-site changes. Appending within the change would lock the audit log until all sites have voted. So
+ * the change writes a note at each site, and that site's leader atomically replaces the note with an audit entry: exactly one for
+ * each committed change.
  */
 
 const noteSchema = z.object({
-  /** Who has made the change. */
+  /** The coordinating gateway. */
   from: z.object({ site: z.string(), gateway: z.string() }),
-  /** Who has asked for it. */
+  /** The requesting user. */
   by: z.string().exactOptional(),
-  /** At this site. */
+  /** The changes at this site. */
   changes: z.array(z.record(z.string(), z.json())).min(1),
 });
 export type AuditNote = z.infer<typeof noteSchema>;
 
-/** An entry takes 64 KiB. Beyond this the settings are left out: the ledger of the site that asked has them. */
+/** An audit entry is limited to 64 KiB. A larger note omits the settings, which the requesting site's audit log has. */
 const NOTE_BYTES_MAX = 60 * 1024;
 const LOOK_MS = 1_000;
 const NOTES_PER_LOOK = 50;
-/** A gateway that stops waits for it. */
+/** Short, because shutdown waits for it. */
 const ENTER_WITHIN_MS = 2_000;
 
 export function leaveNote(id: string, note: AuditNote): ChangeOperation {
@@ -45,7 +45,7 @@ export interface AuditNotesOptions {
   log: Logger;
 }
 
-/** Makes entries of the notes at a site. Its leader runs it; any number may at once. */
+/** Turns a site's notes into audit entries. Runs on the leader; concurrent instances are safe. */
 export class AuditNotes {
   readonly #options: AuditNotesOptions;
   #timer: Timer | undefined;
@@ -63,14 +63,14 @@ export class AuditNotes {
     });
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
     await this.#looking;
   }
 
-  /** Never rejects: what cannot be entered now is looked at again. */
+  /** Never rejects; a failed note is retried in the next pass. */
   async #look(): Promise<void> {
     const { group, log } = this.#options;
     try {
@@ -100,7 +100,7 @@ export class AuditNotes {
     await auditedTransaction(
       { group, clock, author, appendTimeoutMs: ENTER_WITHIN_MS },
       { act: SET_DESIRED, details: note },
-      // Another gateway that thinks it leads may have been first.
+      // Guards against a concurrent, deposed leader.
       { compare: [unchanged(key, found)], operations: [removalOf(key)] },
     );
   }
@@ -109,7 +109,7 @@ export class AuditNotes {
 const removalOf = (key: string) => ({ op: 'delete', range: { key } }) as const;
 
 function noteIn({ value }: KeyValue): AuditNote | undefined {
-  // No entry takes it, and those behind it would wait for ever.
+  // An oversized note would block the later ones for ever.
   if (Buffer.byteLength(value) > NOTE_BYTES_MAX) return undefined;
   return tryParseJson(value, noteSchema);
 }

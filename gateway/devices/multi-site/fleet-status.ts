@@ -11,16 +11,13 @@ import {
   type SiteGroup,
 } from '../../cluster/transactions/index.ts';
 
-/** A change over several sites that is prepared somewhere and not carried out there yet. */
+/** A multi-site change that is prepared but not yet applied at some site. */
 export interface PendingChange {
   id: string;
   participants: string[];
-  /** Where it waits. */
+  /** The sites at which it is prepared. */
   heldAt: string[];
-  /**
-   * `committing` or `aborting`: decided, and on its way. `undecided`: nobody has decided yet. `inDoubt`: whether it was decided cannot be
-   * seen from here, because a site that may know cannot be reached.
-   */
+  /** `committing` and `aborting` are decided but not applied. `inDoubt` means that a site that may know the decision is unreachable. */
   state: 'committing' | 'aborting' | 'undecided' | 'inDoubt';
 }
 
@@ -33,12 +30,12 @@ const PENDING_MAX = 100;
 
 interface Waiting {
   participants: string[];
-  /** The sites that may know how it was decided. */
+  /** The sites that may know the decision. */
   witnesses: string[];
   heldAt: string[];
 }
 
-/** What every site holds prepared, as far as it can be reached; at most 100 changes a site. */
+/** The prepared transactions of every reachable site, at most 100 per site. */
 export async function sitesStatus(
   sites: ReadonlyMap<string, SiteGroup>,
   options: { timeoutMs: number; signal: AbortSignal },
@@ -98,7 +95,7 @@ async function outcomeOf(
   return undefined;
 }
 
-/** Undefined when it is none that this version knows: a site may run a later one. */
+/** Undefined for an unknown format, since another site may run a later version. */
 function recordIn<T>(schema: z.ZodType<T>, value: string): T | undefined {
   return tryParseJson(value, schema);
 }

@@ -6,7 +6,7 @@ import type { Consensus, ConsensusConfig } from '../../cluster/bootstrap/index.t
 import { parseAddress } from '../../cluster/transport/index.ts';
 import { Sites } from './sites.ts';
 
-/** Takes part in changes over several sites, as the configuration names them; through etcd it is this site alone. */
+/** With etcd, only the local site takes part. */
 export function openSites(
   config: ConsensusConfig,
   agreement: Consensus,

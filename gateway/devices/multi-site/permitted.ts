@@ -9,32 +9,32 @@ import {
 } from '../../cluster/transactions/index.ts';
 import { ADDRESSES_PREFIX, DESIRED_PREFIX, NOTES_PREFIX, RELEASES_PREFIX } from '../desired-config/index.ts';
 
-/** What a change over several sites may change here. */
+/** The prefixes that a multi-site change may modify. */
 const CHANGED = [DESIRED_PREFIX, NOTES_PREFIX, RELEASES_PREFIX];
-/** The keys that another site may change here, and those that it may read; all others are this site's own. */
+/** The prefixes that another site may write and read. All other keys are private. */
 const WRITABLE = [TRANSACTIONS_PREFIX, ...CHANGED];
 const READABLE = [...WRITABLE, ADDRESSES_PREFIX];
 const LOCKS = lockKey('');
 
-/** Throws COORDINATION_REJECTED when another site has no business with the range. */
+/** Throws COORDINATION_REJECTED if another site may not access the range. */
 export function checkRange(range: KeyRange, prefixes: readonly string[] = READABLE): void {
   const ends = 'key' in range ? [range.key] : 'prefix' in range ? [range.prefix] : [range.from, range.to];
-  // Whatever lies between two keys that begin with a prefix begins with it too.
+  // Every key between two keys with a common prefix has that prefix too.
   if (!prefixes.some((prefix) => ends.every((end) => end.startsWith(prefix)))) refuse(ends.join(' to '));
-  // Whoever holds a lock keeps this site from writing there.
+  // A lock blocks local writes, so the locked key must be permitted too.
   for (const end of ends) if (end.startsWith(LOCKS)) checkChanged(end.slice(LOCKS.length));
 }
 
 /**
- * Throws COORDINATION_REJECTED when the transaction looks at or changes what is not for other sites. What a prepared record
- * is to change is looked at too: this site's own recovery carries it out, unasked.
+ * Throws COORDINATION_REJECTED if the transaction touches a private key. Prepared records are checked too, since local recovery
+ * applies them.
  */
 export function checkTransaction({ compare, success, failure }: Transaction): void {
   for (const { key } of compare) checkRange({ key });
   for (const operation of [...success, ...failure]) {
     if (operation.op === 'put') checkRange({ key: operation.key }, WRITABLE);
     else if (operation.op === 'get') checkRange(operation.range);
-    // Of transactions one by one, or it would take those of other sites along, with their locks.
+    // Transaction records may be deleted only by key; a range could remove other sites' records and locks.
     else checkRange(operation.range, 'key' in operation.range ? WRITABLE : CHANGED);
     checkPrepared(operation);
   }

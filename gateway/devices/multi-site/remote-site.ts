@@ -17,13 +17,12 @@ import type { Method, Rpc } from '../../cluster/transport/rpc/index.ts';
 import { RANGE_LIMIT_MAX, siteRange, siteTransaction } from './methods.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
-/** Below what the state of the other site remembers of one client. */
+/** Below the size of the remote site's per-client deduplication window. */
 const REQUESTS_MAX = 48;
-/** How long one gateway is waited for before the next is asked; beyond an election of its group. */
+/** Timeout per gateway; longer than an election. */
 const ATTEMPT_MS = 1_000;
-/** Between two rounds over all gateways. */
 const ROUND_BACKOFF: BackoffBounds = { firstMs: 20, lastMs: 500 };
-/** Another gateway of the site may do better. */
+/** Errors after which another gateway is tried. */
 const NEXT_MAY_HELP: ReadonlySet<ErrorCode> = new Set([
   'RPC_UNREACHABLE',
   'RPC_TIMEOUT',
@@ -31,12 +30,12 @@ const NEXT_MAY_HELP: ReadonlySet<ErrorCode> = new Set([
   'COORDINATION_UNAVAILABLE',
   'COORDINATION_TIMEOUT',
 ]);
-/** After these, nobody knows whether it was carried out. */
+/** Errors that leave the outcome unknown. */
 const MAY_BE_DONE: ReadonlySet<ErrorCode> = new Set(['RPC_TIMEOUT', 'COORDINATION_TIMEOUT']);
 
 export interface RemoteSiteOptions {
   site: string;
-  /** Its gateways, at least one, as the transport knows them. */
+  /** Must not be empty. */
   gateways: readonly PeerId[];
   transport: Transport;
   rpc: Rpc;
@@ -46,16 +45,15 @@ export interface RemoteSiteOptions {
 }
 
 /**
- * The group of another site, through any of its gateways: one that does not answer is left for the next. A transaction keeps
- * its id on the way from one to the next, so it is carried out once.
+ * A client for another site's KV store, which fails over between its gateways. A transaction keeps its id, so it is applied at
+ * most once.
  */
 export class RemoteSite implements SiteGroup {
   readonly #options: Required<RemoteSiteOptions>;
   readonly #client: string;
   readonly #window: RequestWindow;
-  /** Of the gateway that has answered last. */
+  /** Index of the gateway that responded last. */
   #preferred = 0;
-  /** How often a gateway did not answer as it should, and the next was asked. */
   readonly counters = { failovers: 0 };
 
   constructor(options: RemoteSiteOptions) {
@@ -79,7 +77,7 @@ export class RemoteSite implements SiteGroup {
     });
   }
 
-  /** Linearizable, at the newest revision. */
+  /** Linearizable. */
   range(
     range: KeyRange,
     { limit = RANGE_LIMIT_MAX, timeoutMs = TIMEOUT_MS_DEFAULT, signal }: ReadOptions = {},
@@ -116,7 +114,7 @@ export class RemoteSite implements SiteGroup {
     }
   }
 
-  /** A gateway that goes away is not waited for. */
+  /** Aborts as soon as the gateway disconnects. */
   async #askOne<Request extends z.ZodType, Reply extends z.ZodType>(
     at: number,
     method: Method<Request, Reply>,
@@ -138,7 +136,7 @@ export class RemoteSite implements SiteGroup {
     }
   }
 
-  /** Those that are connected, the one that has answered last in front; all, when none is. */
+  /** The connected gateways, starting with the last to respond; all gateways if none is connected. */
   #order(): number[] {
     const { gateways, transport } = this.#options;
     const all = gateways.map((_, index) => (this.#preferred + index) % gateways.length);

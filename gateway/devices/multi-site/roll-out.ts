@@ -22,22 +22,22 @@ import {
 import { leaveNote } from './audit-notes.ts';
 
 export interface RolledOut {
-  /** Of the transaction over several sites. */
+  /** The id of a multi-site transaction. */
   id?: string;
   devices: { site: string; device: string; version: number }[];
-  /** Sites that have not confirmed yet; the change reaches them when they can be reached. */
+  /** Sites that have not confirmed yet. They get the change once they are reachable. */
   pendingSites: string[];
 }
 
 export interface RollOutOptions {
   ownSite: string;
-  /** Of the own site, which has the ledger, in whose name the change stands there, and what is desired there. */
+  /** The local site's KV store, desired state and audit author. */
   group: AuditLogOptions['group'];
   fleet: Pick<Fleet, 'change'>;
   author: AuditAuthor;
-  /** Who asked for it. */
+  /** The requesting user. */
   by?: string | undefined;
-  /** Has to hold at the own site for the change to be made. */
+  /** Preconditions at the local site. */
   guard?: readonly Compare[] | undefined;
   sites: ReadonlyMap<string, SiteGroup>;
   transactor: Transactor;
@@ -46,19 +46,16 @@ export interface RollOutOptions {
   signal: AbortSignal;
 }
 
-/**
- * How long a roll-out that others got in the way of is tried again. Less than a site is waited for to vote: one that cannot
- * is no reason to try again.
- */
+/** How long conflicts are retried. Shorter than the vote timeout, so that an unreachable site causes no retry. */
 const RETRY_WITHIN_MS = 3_000;
 
 /**
- * Changes settings of devices of several sites, for all of them or for none; what others change at the same time comes before or after,
- * never in between. Rejects with TRANSACTION_ABORTED, TRANSACTION_IN_DOUBT or COORDINATION_REJECTED, and as the own site's ledger does.
+ * Changes device settings at several sites, atomically and serializably. Rejects with TRANSACTION_ABORTED, TRANSACTION_IN_DOUBT,
+ * COORDINATION_REJECTED or an audit log error.
  *
- * At the own site alone, change and entry of the ledger are one transaction. Over several the entry is made first, once all sites were heard: as a
- * part of the change it would hold the ledger until the other sites have voted, and with it all that is entered there, such as shards that move.
- * What was made each site enters itself, afterwards (see audit-notes.ts).
+ * A local change is one transaction with its audit entry. A multi-site change is audited first, once all sites are reachable:
+ * including the entry would lock the audit log, and so block shard moves, until all sites have voted. Each site audits the commit
+ * later (see audit-notes.ts).
  */
 export async function rollOut(options: RollOutOptions, changes: readonly DeviceChange[]): Promise<RolledOut> {
   const { ownSite, sites } = options;
@@ -100,12 +97,12 @@ async function overSites(options: RollOutOptions, changes: readonly DeviceChange
       const devices = planned.flatMap((one) => one.devices);
       if (planned.every(({ change: { operations } }) => operations.length === 0)) return { devices, pendingSites: [] };
       if (!isEntered) {
-        // Not before: a roll-out is tried every few seconds while a site is away, and would fill the ledger.
+        // Audited only now: a rollout retries every few seconds while a site is down, and would flood the audit log.
         await enter(options, changes);
         isEntered = true;
         retryUntilMs = clock.monotonicMs() + RETRY_WITHIN_MS;
       }
-      // What the guard holds here must not wait for another site's decision.
+      // The local site goes first and so decides; the guarded keys must not stay locked for another site's decision.
       const change = new Map<string, SiteChange>(guard.length > 0 ? [[ownSite, { operations: [] }]] : []);
       for (const { site, change: one } of planned) change.set(site, one);
       if (guard.length > 0) {
@@ -122,7 +119,7 @@ async function overSites(options: RollOutOptions, changes: readonly DeviceChange
   }
 }
 
-/** Reads what the devices of a site are to do now, and makes of it what they are to do then. */
+/** Reads a site's desired states and plans their changes. */
 async function plan(
   { sites, signal, ownSite, author, by, random }: RollOutOptions,
   site: string,
@@ -166,7 +163,7 @@ async function plan(
   };
 }
 
-/** The first site decides a two-phase commit: best the one that is nearest. */
+/** The first site decides a two-phase commit, so it should be the local one. */
 function ownSiteFirst(changes: readonly DeviceChange[], ownSite: string): DeviceChange[] {
   return changes.toSorted((a, b) => Number(b.site === ownSite) - Number(a.site === ownSite));
 }

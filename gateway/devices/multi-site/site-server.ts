@@ -6,7 +6,7 @@ import type { Rpc } from '../../cluster/transport/rpc/index.ts';
 import { siteRange, siteTransaction } from './methods.ts';
 import { checkRange, checkTransaction } from './permitted.ts';
 
-/** Carries out what the gateways of other sites ask of this site's group. Returns how to stop. */
+/** Serves this site's KV store to the gateways of other sites. Returns a function that stops it. */
 export function serveSite(rpc: Rpc, group: SiteGroup, callers: ReadonlySet<PeerId>): () => void {
   const admit = (peer: PeerId): void => {
     if (!callers.has(peer))
@@ -30,7 +30,7 @@ export function serveSite(rpc: Rpc, group: SiteGroup, callers: ReadonlySet<PeerI
   };
 }
 
-/** The caller's name is in it, so that nobody can spend the ids of somebody else; at most 64 characters. */
+/** Includes the peer's name, so that no peer can use another's request ids. At most 64 characters. */
 function clientOf(peer: PeerId, client: string): string {
   return `site-${createHash('sha256').update(`${peer} ${client}`).digest('base64url')}`;
 }

@@ -20,25 +20,20 @@ import { RemoteSite } from './remote-site.ts';
 import { type RolledOut, rollOut } from './roll-out.ts';
 import { serveSite } from './site-server.ts';
 
-/** Another site whose group may take part in a change. */
 export interface OtherSite {
   site: string;
-  /** The secret that the two sites share for this, and for nothing else. */
+  /** A secret that the two sites share only for this link. */
   linkKey: string;
   gateways: { name: string; host: string; port: number }[];
 }
 
 export interface SitesOptions {
-  /** Name of this site. */
+  /** This site's name. */
   site: string;
-  /** Its group. */
   group: Coordinator;
-  /** In whose name this gateway stands in the ledger. */
   author: AuditAuthor;
-  /** See Consensus. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   decision: 'two-phase' | 'paxos';
-  /** The others, and how to reach them. */
   others: readonly OtherSite[];
   transport: Transport;
   clock: Clock;
@@ -49,13 +44,13 @@ export interface SitesOptions {
 
 export interface FleetStatus extends SitesStatus {
   decision: 'two-phase' | 'paxos';
-  /** What the recovery of this site has done since this gateway leads it; left out while it does not. */
+  /** Recovery counters since this gateway became leader; absent on a follower. */
   recovery?: Recovery['counters'];
 }
 
 const STATUS_TIMEOUT_MS = 2_000;
 
-/** This site and the others that changes may go over: asks them, serves them, and, while it leads, settles what others have left. */
+/** Coordinates and serves multi-site transactions. On the leader, it also recovers abandoned ones. */
 export class Sites {
   readonly #options: SitesOptions;
   readonly #groups: ReadonlyMap<string, SiteGroup>;
@@ -64,10 +59,10 @@ export class Sites {
   readonly #stops: (() => void)[] = [];
   #recovery: Recovery | undefined;
   #notes: AuditNotes | undefined;
-  /** The end of what belongs to an earlier leadership. */
+  /** Resolves when the previous leadership's tasks have stopped. */
   #ending: Promise<void> = Promise.resolve();
 
-  /** The transport has been started. */
+  /** The transport must be started. */
   constructor(options: SitesOptions) {
     this.#options = options;
     this.#groups = new Map<string, SiteGroup>([[options.site, options.group], ...this.#remoteSites()]);
@@ -85,7 +80,7 @@ export class Sites {
     this.#stops.push(this.#options.onLeadership((token) => this.#onLeadership(token)));
   }
 
-  /** What is under way ends as it stands; recovery settles it. Safe twice. */
+  /** Idempotent. Abandons transactions in flight to recovery. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     for (const stop of this.#stops.splice(0).reverse()) stop();
@@ -93,7 +88,7 @@ export class Sites {
     await this.#ending;
   }
 
-  /** Of every site that may take part, this one in front. */
+  /** The KV stores of all sites, the local one first. */
   get groups(): ReadonlyMap<string, SiteGroup> {
     return this.#groups;
   }
@@ -102,7 +97,7 @@ export class Sites {
     return this.#transactor;
   }
 
-  /** See rollOut. `by`: who asked for it. With `guard` it is only made while these comparisons hold at this site. */
+  /** `by` is the requesting user. `guard` holds preconditions at this site. */
   rollOut(changes: readonly DeviceChange[], by?: string, guard?: readonly Compare[]): Promise<RolledOut> {
     const { site, group, author, clock, random } = this.#options;
     return rollOut(
@@ -123,10 +118,7 @@ export class Sites {
     );
   }
 
-  /**
-   * What a device is to do; undefined when nothing was said. Rejects with TRANSACTION_IN_DOUBT while that is being changed,
-   * with COORDINATION_REJECTED for a site that is not known, and as its group does.
-   */
+  /** Rejects with TRANSACTION_IN_DOUBT during a change, COORDINATION_REJECTED for an unknown site, or a KV store error. */
   async desired(site: string, device: string): Promise<Desired | undefined> {
     const group = this.#groups.get(site);
     if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);

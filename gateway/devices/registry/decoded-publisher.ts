@@ -23,7 +23,7 @@ interface Pending {
   readings: number;
   /** NaN if the device sent no timestamp. */
   tsMs: number;
-  /** Of the readings since the last message. Their values are the device's latest. */
+  /** The shapes of the readings since the last message. Their values are the device's latest. */
   shapes: readonly Shape[];
 }
 

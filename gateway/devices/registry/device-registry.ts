@@ -2,24 +2,24 @@ import type { DeviceMeta, NormalReading } from '../../../core/protocol/index.ts'
 import { Column, DeviceRow, FLAGS, type ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
 import { CHANGE, type DeviceEntry, LiveDevice } from './live-device.ts';
 
-/** A mesh may be sent readings of any number of made-up devices; beyond this those silent for longest are evicted. */
+/** Device names are unbounded input. Beyond this limit, the longest-silent devices are evicted. */
 const DEVICES_MAX = 20_000;
 const EVICTED_AT_ONCE = 1_000;
 
 const LIVE = new Column<DeviceRow, LiveDevice>(DeviceRow);
 
 export interface RegistryListener {
-  /** What Home Assistant's discovery shows of the device has changed. */
+  /** Called when the device's Home Assistant discovery data has changed. */
   onDescribed?(device: LiveDevice): void;
-  /** A reading is about to change one of its booleans. */
+  /** Called before a reading changes one of the device's booleans. */
   beforeToggle?(device: LiveDevice): void;
-  /** It has taken its newest reading. `change` has the CHANGE bits. */
+  /** Called after the device's newest reading is applied. `change` has the CHANGE bits. */
   onNewest?(device: LiveDevice, change: number, batch: ReadingBatch, index: number): void;
 }
 
 /**
- * The devices of a gateway, in its series table; retained messages and the next readings fill it again after a restart. It also
- * limits the table's size and deletes its rows.
+ * A gateway's devices, kept in its series table, whose size it also limits. Retained messages and new readings rebuild it after a
+ * restart.
  */
 export class DeviceRegistry {
   readonly #table: SeriesTable;
@@ -31,7 +31,7 @@ export class DeviceRegistry {
     this.#listener = listener;
   }
 
-  /** Devices of the fleet, without probes. */
+  /** Excludes probes. */
   get size(): number {
     return this.#size;
   }
@@ -70,7 +70,7 @@ export class DeviceRegistry {
       if (flags & FLAGS.removed) continue;
       const device = this.#deviceOf((batch.shapes[index] as Shape).device);
       const seenMs = (flags & FLAGS.history ? batch.tsMs : batch.receivedMs)[index] as number;
-      // What a standby kept arrives behind newer readings. A live reading is the newest even if the clock was set back.
+      // A standby's readings arrive after newer ones. A live reading is the newest even if the clock was set back.
       const isNewest = (flags & FLAGS.live) !== 0 || !device.wasSeenAfter(seenMs);
       if (isNewest && device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
       const heardMs = flags & FLAGS.unheard ? (device.lastSeenMs ?? Number.NEGATIVE_INFINITY) : seenMs;
@@ -95,7 +95,7 @@ export class DeviceRegistry {
     known.shard = shard ?? known.shard;
   }
 
-  /** Fills in what was known of a device before this process owned it. */
+  /** Restores a device's state from before this process owned it. */
   restore(entry: DeviceEntry): void {
     this.#named(entry.site, entry.device).restore(entry);
   }
@@ -119,7 +119,7 @@ export class DeviceRegistry {
     if (row !== undefined) this.#delete(row);
   }
 
-  /** Forgets the devices of shards that are another gateway's now. */
+  /** Call when shards move to other owners. */
   forget(shards: ReadonlySet<number>): void {
     for (const row of this.#table.rows()) if (shards.has((LIVE.get(row) ?? row).shard)) this.#delete(row);
   }

@@ -10,7 +10,7 @@ import type { DeviceRegistry } from './device-registry.ts';
 import { EntityStates, type EntityStatesOptions } from './entity-states.ts';
 import { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
 
-/** Metrics of a device mostly arrive together; waiting this long makes one message of them. */
+/** Debounces a device's metrics into one message. */
 const GATHER_MS = 500;
 /** Devices announced per round, so that a thousand at once do not crowd out readings. */
 const PER_ROUND_MAX = 200;
@@ -28,8 +28,8 @@ export interface DiscoveryOptions extends EntityStatesOptions {
 }
 
 /**
- * Keeps the discovery of Home Assistant or openHAB in step with the registry: announces a device when its metrics or its
- * description change, and all of them when Home Assistant starts.
+ * Keeps Home Assistant or openHAB discovery in sync with the registry. Announces a device when its metrics or description change,
+ * and all devices when Home Assistant starts.
  */
 export class Discovery {
   readonly #options: DiscoveryOptions;
@@ -75,19 +75,19 @@ export class Discovery {
     this.#timer.arm();
   }
 
-  /** Home Assistant has started: everything is new to it. */
+  /** Call when Home Assistant starts. */
   announceAll(): void {
     const { registry, shared } = this.#options;
     for (const entry of shared?.owned() ?? []) if (entry.input === undefined) registry.restore(entry);
     for (const device of registry.devices()) this.noteDescribed(device);
   }
 
-  /** Home Assistant has stopped. When it returns, the retained values must not be older than those it has seen. */
+  /** Call when Home Assistant stops, so that the retained values are not older than those it has seen. */
   retainStates(): void {
     this.#states.retainAll();
   }
 
-  /** What changes meanwhile, or could not be published, is left for the next round. */
+  /** Concurrent changes and failed publishes are left for the next round. */
   async #round(): Promise<void> {
     const removed = this.#removed.splice(0, PER_ROUND_MAX);
     for (const device of this.#deferred.take(PER_ROUND_MAX)) if (!device.row.isDeleted) this.noteDescribed(device);

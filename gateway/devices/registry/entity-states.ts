@@ -23,7 +23,7 @@ export interface EntityStatesOptions {
 export class EntityStates {
   readonly #options: EntityStatesOptions;
   readonly #pending = new DeviceQueue('state');
-  /** Those of the pending whose message is to be retained. */
+  /** Pending devices whose message must be retained. */
   readonly #retained = new WeakSet<LiveDevice>();
   /** Earlier states that must not be skipped, such as a door that was briefly open. */
   readonly #transitions = new WeakMap<LiveDevice, string[]>();
@@ -57,7 +57,7 @@ export class EntityStates {
     this.#onPending();
   }
 
-  /** Brings every retained copy up to date with the next flushes. */
+  /** Schedules an update of every outdated retained message. */
   retainAll(): void {
     for (const device of this.#stale.take()) this.schedule(device, true);
   }

@@ -17,7 +17,7 @@ export interface LastSeenShiftOptions<T extends Seen> {
   signal: AbortSignal;
 }
 
-/** Moves the devices' last-seen times along with each step of mesh time, so that a device stays as long silent as it was. */
+/** Shifts last-seen times with each step of mesh time, so that silence durations are preserved. */
 export function shiftLastSeenOnSteps<T extends Seen>(options: LastSeenShiftOptions<T>): void {
   const stop = options.trust.onStep((step) => {
     if (step.cause !== 'suspend' && Math.abs(step.byMs) >= STEP_MS_MIN) void shift(step, options);

@@ -9,17 +9,17 @@ export interface DeviceEntry {
   /** undefined for a device that publishes no `availability`. */
   availability: 'online' | 'offline' | undefined;
   meta: DeviceMeta | undefined;
-  /** Wall ms of the last reading's receipt. */
+  /** Receive time of the last reading, in epoch ms. */
   lastSeenMs: number | undefined;
   /** The newest value of every metric seen; null while its sensor is unavailable. */
   metrics: Record<string, MetricValue | null>;
   /** The input decoder of a device that publishes outside its Lattice topics. */
   input?: string;
-  /** Of metrics outside the metric table. */
+  /** Only for metrics outside the metric table. */
   units?: Record<string, string>;
   /** The original names of renamed metrics. */
   labels?: Record<string, string>;
-  /** Of metrics that are no measurements. */
+  /** Only for metrics that are not measurements. */
   roles?: Record<string, FieldRole>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: CountedIssue[];
@@ -49,13 +49,12 @@ export class LiveDevice {
   availability: DeviceEntry['availability'];
   meta: DeviceMeta | undefined;
   input: string | undefined;
-  /** Where its messages arrive; for a decoded device the topic decides that. */
+  /** For a decoded device, the topic determines the shard. */
   shard: number;
-  /** A bit for each DeviceQueue that it is in. */
+  /** A bit for each DeviceQueue that holds the device. */
   queues = 0;
   /** When its values were last written to the CRDT state, by the monotonic clock. */
   savedMs = Number.NEGATIVE_INFINITY;
-  /** The timestamp of its newest reading. */
   tsMs = Number.NaN;
   // A field that is always a number is updated without an allocation.
   #seenMs = Number.NEGATIVE_INFINITY;
@@ -82,7 +81,7 @@ export class LiveDevice {
     return this.#seenMs > atMs;
   }
 
-  /** Takes the device's newest reading, and returns the CHANGE bits. Throws READING_SCHEMA at the limit of names. */
+  /** Applies the device's newest reading, and returns the CHANGE bits. Throws READING_SCHEMA at the limit of names. */
   update(batch: ReadingBatch, index: number, seenMs: number): number {
     const shape = batch.shapes[index] as Shape;
     const slots = SLOTS.get(shape) ?? this.#addSlots(shape);
@@ -107,7 +106,7 @@ export class LiveDevice {
     return change;
   }
 
-  /** Takes from an older reading only the metrics that are new. Returns and throws as `update` does. */
+  /** Applies only the new metrics of an older reading. Returns and throws as `update` does. */
   fill(batch: ReadingBatch, index: number): number {
     const shape = batch.shapes[index] as Shape;
     let change = 0;
@@ -117,7 +116,7 @@ export class LiveDevice {
     return change;
   }
 
-  /** Fills in what was known of the device before this process owned it. */
+  /** Restores the device's state from before this process owned it. */
   restore({ metrics, meta, availability }: DeviceEntry): void {
     for (const [name, value] of Object.entries(metrics)) this.#fill(this.#slotOf(name), value);
     this.meta ??= meta;
@@ -151,7 +150,7 @@ export class LiveDevice {
     return this.#collect(LISTED, (slot) => this.#valueAt(slot));
   }
 
-  /** The last value that each metric had, also of those that are unavailable. */
+  /** The last value of each metric, including unavailable ones. */
   samples(): Record<string, MetricValue> {
     return this.#collect(HAS_VALUE, (slot) => this.#sampleAt(slot));
   }

@@ -2,16 +2,16 @@ import { UPDATE_SETTING, updateReportSchema } from '../../../core/device/updates
 import type { ShadowState } from '../../../core/protocol/index.ts';
 import type { Outcome, Plan, Progress } from './core/index.ts';
 
-/** What a device says of the release of a roll-out, by its shadow. */
+/** A device's outcome, from its shadow's reported state. */
 export function outcomeIn(
   reported: ShadowState,
   { name, version }: Pick<Plan, 'name' | 'version'>,
   { attempt }: Pick<Progress, 'attempt'>,
 ): Outcome {
   const { data: report } = updateReportSchema.safeParse(reported[UPDATE_SETTING]);
-  // Versions of another program say nothing of this one.
+  // Ignores reports about another artifact.
   if (report === undefined || (report.name ?? name) !== name) return { is: 'waiting' };
-  // Somebody may have given it a later one meanwhile.
+  // The device may have received a later version meanwhile.
   if (report.state === 'done' && report.version >= version) return { is: 'updated' };
   const isOver = report.state === 'refused' || report.state === 'returned';
   if (!isOver || report.version !== version || report.attempt !== attempt) return { is: 'waiting' };

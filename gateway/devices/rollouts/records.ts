@@ -11,14 +11,14 @@ import { unlocked } from '../../cluster/transactions/index.ts';
 import { unchanged } from '../desired-config/index.ts';
 import { FIRST_PROGRESS, type Plan, type Progress, planSchema, progressSchema } from './core/index.ts';
 
-/* Roll-outs in the coordinator of the site that decides them: what was planned, which never changes, and how far it is. */
+/* Each rollout has an immutable plan and a progress record in the originating site's KV store. */
 
 const PREFIX = 'lattice/rollouts/';
 const planKey = (id: string): string => `${PREFIX}${id}/plan`;
 const progressKey = (id: string): string => `${PREFIX}${id}/progress`;
-/** Written with every start, so that of two at once one sees the other. */
+/** Written on every start, so that concurrent starts conflict. */
 const LAST_KEY = 'lattice/rollout-started-last';
-/** Of those that are over, the newest are kept. */
+/** Limit on finished rollouts; the oldest are deleted. */
 const KEPT_MAX = 20;
 
 export type Group = Pick<Coordinator, 'range' | 'transaction'>;
@@ -26,13 +26,13 @@ export type Group = Pick<Coordinator, 'range' | 'transaction'>;
 export interface Rollout {
   plan: Plan;
   progress: Progress;
-  /** Where the progress was read. */
+  /** The progress record as read. */
   found: KeyValue;
 }
 
 export const isOver = ({ phase }: Pick<Progress, 'phase'>): boolean => phase === 'done' || phase === 'halted';
 
-/** The oldest first; with `isUnderWay` only those that are not over. */
+/** Oldest first. `isUnderWay` selects the unfinished rollouts. */
 export async function readRollouts(
   group: Group,
   { isUnderWay = false, ...options }: ReadOptions & { isUnderWay?: boolean } = {},
@@ -44,7 +44,7 @@ export async function readRollouts(
     const planText = id === undefined ? undefined : values.get(planKey(id));
     if (planText === undefined) return [];
     const progress = progressSchema.safeParse(JSON.parse(found.value)).data;
-    // Plans are long.
+    // Filters before parsing the plan, which is large.
     if (progress === undefined || (isUnderWay && isOver(progress))) return [];
     const plan = planSchema.safeParse(JSON.parse(planText)).data;
     return plan === undefined ? [] : [{ plan, progress, found }];
@@ -52,17 +52,16 @@ export async function readRollouts(
   return all.sort((one, other) => one.plan.startedAtMs - other.plan.startedAtMs);
 }
 
-/** Holds while nobody has written the progress since it was read. */
+/** A comparison that holds if the progress has not changed since it was read. */
 export function stillSo({ found }: Rollout): Compare {
   return unchanged(found.key, found);
 }
 
-/** The start of the last one, to be read before all of them. */
+/** Read this before listing the rollouts, to detect a concurrent start. */
 async function lastStart(group: Group): Promise<KeyValue | undefined> {
   return (await group.range({ key: LAST_KEY })).keyValues[0];
 }
 
-/** Throws ROLLOUT_BUSY while there is one of the program. */
 function checkNotBusy(all: readonly Rollout[], name: string): void {
   const busy = all.find(({ plan, progress }) => plan.name === name && !isOver(progress));
   if (busy === undefined) return;
@@ -72,7 +71,7 @@ function checkNotBusy(all: readonly Rollout[], name: string): void {
   );
 }
 
-/** Rejects with ROLLOUT_BUSY while there is one of the same program. */
+/** Rejects with ROLLOUT_BUSY during another rollout of the same artifact. */
 export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promise<Plan> {
   for (;;) {
     const last = await lastStart(group);
@@ -97,7 +96,7 @@ export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promi
   }
 }
 
-/** One that is over begins again. As `saveProgress`; rejects with ROLLOUT_BUSY while there is another one of the same program. */
+/** `saveProgress` for restarting a halted rollout. Rejects with ROLLOUT_BUSY during another rollout of the same artifact. */
 export async function saveRestart(group: Group, rollout: Rollout, progress: Progress): Promise<boolean> {
   const last = await lastStart(group);
   checkNotBusy(await readRollouts(group), rollout.plan.name);
@@ -107,7 +106,7 @@ export async function saveRestart(group: Group, rollout: Rollout, progress: Prog
   });
 }
 
-/** False when somebody was first. `guard`: what has to hold beside; `beside`: what is written with it. */
+/** False on a concurrent change. `guard` adds comparisons, and `beside` adds writes, to the transaction. */
 export async function saveProgress(
   group: Group,
   rollout: Rollout,

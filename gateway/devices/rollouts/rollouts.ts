@@ -21,19 +21,19 @@ import { RolloutRunner, type RolloutRunnerOptions } from './runner.ts';
 export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'addresses'> {
   sites: Pick<Sites, 'rollOut' | 'groups' | 'transactor'>;
   artifacts: Pick<Artifacts, 'get'>;
-  /** Of all sites, as `site/device`. */
+  /** The devices of all sites, as `site/device`. */
   devices: () => Iterable<string>;
 }
 
 export interface RolloutRequest {
   name: string;
-  /** The newest when left out. */
+  /** Default: the newest. */
   version?: number;
-  /** `site/device`, where * stands for any characters; one without a * is taken as it is. */
+  /** `site/device` names, or patterns with `*`. */
   devices: string[];
-  /** Get it first, in this order; they are among the devices. */
+  /** Canary devices, updated first and in this order. Each must be in `devices`. */
   first: string[];
-  /** How many have it after each wave, but for the last. */
+  /** Cumulative wave sizes, without the final wave. */
   waves: { share?: number; count?: number }[];
   failingMax: number;
   patienceMs: number;
@@ -50,19 +50,18 @@ export interface WaveView {
 export interface RolloutView extends Pick<Plan, 'id' | 'name' | 'version' | 'failingMax' | 'by' | 'startedAtMs'> {
   phase: Progress['phase'];
   reason?: string;
-  /** From 1. */
+  /** 1-based. */
   wave: number;
   waves: WaveView[];
-  /** At most 20. */
   failures: { device: string; reason: string }[];
 }
 
 const DEVICES_MAX = 5_000;
 const FAILURES_MAX = 20;
-/** A change over several sites may hold the progress for some seconds. */
+/** A multi-site change may lock the progress for some seconds. */
 const HELD_RETRY_MS = 100;
 
-/** Roll-outs of releases to devices, as any gateway of the site shows and changes them, and the leader brings them forward. */
+/** OTA rollouts. Any gateway can list and change them; the leader runs them. */
 export class Rollouts {
   readonly #options: RolloutsOptions;
   readonly #runner: RolloutRunner;
@@ -84,14 +83,14 @@ export class Rollouts {
     return this.#runner.stop();
   }
 
-  /** The newest last. */
+  /** Oldest first. */
   async list(): Promise<RolloutView[]> {
     return (await readRollouts(this.#options.group)).map((rollout) => this.#view(rollout));
   }
 
   /**
-   * Gives the release to the sites that it concerns, in one transaction over them, and begins. Rejects with ARTIFACT_UNKNOWN, ROLLOUT_BUSY,
-   * COORDINATION_REJECTED when no or too many devices fit, and as changes over sites do.
+   * Publishes the release to the affected sites in one transaction, and starts the rollout. Rejects with ARTIFACT_UNKNOWN,
+   * ROLLOUT_BUSY, COORDINATION_REJECTED if no or too many devices match, or a transaction error.
    */
   async begin(request: RolloutRequest, by: string): Promise<RolloutView> {
     const { group, artifacts, clock } = this.#options;
@@ -123,7 +122,7 @@ export class Rollouts {
     return this.#viewOf(plan.id);
   }
 
-  /** Tells nobody else, and those that have not begun to stay as they are. Rejects with ROLLOUT_UNKNOWN. */
+  /** Stops further waves, and cancels the update on devices that have not started. Rejects with ROLLOUT_UNKNOWN. */
   halt(id: string, by: string): Promise<RolloutView> {
     return this.#change(
       id,
@@ -133,14 +132,14 @@ export class Rollouts {
   }
 
   /**
-   * Goes on with the wave that was halted; devices that failed try again. Rejects with ROLLOUT_UNKNOWN when it is not halted, and with
-   * ROLLOUT_BUSY while another one of the same program is under way: each would take its devices from the other.
+   * Continues the halted wave, retrying failed devices. Rejects with ROLLOUT_UNKNOWN unless halted, and ROLLOUT_BUSY during
+   * another rollout of the same artifact.
    */
   resume(id: string): Promise<RolloutView> {
     return this.#change(id, ({ phase }) => phase === 'halted', resumed, saveRestart);
   }
 
-  /** Whether one that is not over needs the artifact. */
+  /** Whether an unfinished rollout needs the artifact. */
   async isNeeded(name: string, version: number): Promise<boolean> {
     const all = await readRollouts(this.#options.group);
     return all.some(({ plan, progress }) => plan.name === name && plan.version === version && !isOver(progress));
@@ -156,7 +155,7 @@ export class Rollouts {
     return chosen;
   }
 
-  /** Their gateways fetch the chunks by themselves, then. */
+  /** Publishes only the record; the other sites' gateways fetch the chunks themselves. */
   async #publishElsewhere(release: Parameters<typeof planPublish>[2], devices: readonly string[]): Promise<void> {
     const { sites, clock } = this.#options;
     const change = new Map<string, SiteChange>();

@@ -11,30 +11,30 @@ import { type Group, type Rollout, readRollouts, saveProgress, stillSo } from '.
 
 export interface RolloutRunnerOptions {
   group: Group;
-  /** Tells when this gateway leads its site, with a token that grows from leader to leader, and when it does no more. */
+  /** The listener gets a fencing token when this gateway becomes leader, and undefined when it steps down. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
-  /** What the tokens are of; as for the jobs. */
+  /** The scope of the fencing tokens. */
   scope: string;
   sites: Pick<Sites, 'rollOut'>;
-  /** Where the devices of a site reach its gateways. */
+  /** The download URLs of a site's gateways. */
   addresses: (site: string) => Promise<string[]>;
   outcomeOf: (device: string, plan: Plan, progress: Progress) => Outcome;
   isOffline: (device: string) => boolean;
-  /** The time of the mesh. */
+  /** Its wall time is mesh time. */
   clock: Clock;
   log: Logger;
-  /** Between two looks at the devices, ms. Default 1,000. */
+  /** Polling interval. Default 1,000. */
   lookMs?: number;
 }
 
 const LOOK_MS = 1_000;
 const STOP_TIMEOUT_MS = 1_000;
-/** Each such part of a wave is told at all sites or at none; the coordinator takes no larger change. */
+/** Devices per atomic change, limited by the KV store's transaction size. */
 const DEVICES_PER_CHANGE = 50;
 
 /**
- * Brings the roll-outs of its site forward while this gateway leads it. How far they are stands in the coordinator, and every step is made on
- * the condition that it stands there as it was read: a new leader goes on, and who halts one halts it.
+ * Advances the site's rollouts while this gateway leads. Each step is a compare-and-swap on the stored progress, so a new leader
+ * can continue and a halt always wins.
  */
 export class RolloutRunner {
   readonly #options: RolloutRunnerOptions;
@@ -50,7 +50,7 @@ export class RolloutRunner {
     this.#stopListening ??= this.#options.onLeadership((token) => this.#lead(token));
   }
 
-  /** What devices are being told meanwhile ends with the agreement, at the latest. Safe twice. */
+  /** Idempotent. A change in flight ends when consensus stops, at the latest. */
   async stop(): Promise<void> {
     this.#stopListening?.();
     this.#leading.abort();
@@ -66,7 +66,7 @@ export class RolloutRunner {
     this.#over = this.#over.then(() => this.#serve(fence, leading.signal));
   }
 
-  /** Until the leadership ends. Never rejects. */
+  /** Runs until the leadership ends. Never rejects. */
   async #serve(fence: FencingToken, signal: AbortSignal): Promise<void> {
     const { group, clock, log, lookMs = LOOK_MS } = this.#options;
     while (!signal.aborted) {
@@ -97,7 +97,7 @@ export class RolloutRunner {
     const { from, to } = waveOf(plan, progress.wave);
     switch (progress.phase) {
       case 'telling': {
-        // Tried again, it is told to whoever of the earlier waves does not have it either.
+        // A retry also notifies the devices of earlier waves that have not updated.
         const first = progress.attempt > 1 ? 0 : from;
         const places = placesFrom(first, to).filter((place) => outcomeAt(place).is !== 'updated');
         await this.#tell(rollout, places, await this.#wanted(rollout));
@@ -120,7 +120,7 @@ export class RolloutRunner {
     }
   }
 
-  /** What devices of a site are told. */
+  /** Builds each site's desired `update` setting. */
   async #wanted({ plan, progress }: Rollout): Promise<(site: string) => Json> {
     const { name, version, devices } = plan;
     const bySite = new Map<string, Json>();
@@ -133,11 +133,11 @@ export class RolloutRunner {
     return (site) => bySite.get(site) as Json;
   }
 
-  /** Site by site: one that is away must not keep the devices of the others at what is to be halted. Rejects when one was. */
+  /** Cancels site by site, so that an unreachable site does not block the others. Rejects if any site failed. */
   async #hold(rollout: Rollout, places: readonly number[]): Promise<void> {
     const bySite = Map.groupBy(places, (place) => siteOf(rollout.plan.devices[place] as string));
     const faults: unknown[] = [];
-    // One after the other: each holds the progress while it is decided.
+    // Sequential, since each change locks the progress.
     for (const ofSite of bySite.values()) {
       await this.#tell(rollout, ofSite, () => encodeWanted('keep')).catch((fault: unknown) => faults.push(fault));
     }
@@ -156,7 +156,7 @@ export class RolloutRunner {
     }
   }
 
-  /** In halves, where all that is desired of these devices is too much for one change. */
+  /** Splits a change that is too large in halves. */
   async #tellTogether(rollout: Rollout, changes: readonly DeviceChange[]): Promise<void> {
     try {
       await this.#options.sites.rollOut(changes, rollout.plan.by, [stillSo(rollout)]);

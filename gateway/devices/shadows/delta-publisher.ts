@@ -5,16 +5,15 @@ import { SHADOWS } from './records.ts';
 import type { Shadows } from './shadows.ts';
 import { deltaMessage } from './view.ts';
 
-/** What changes together is told together. */
+/** Debounce interval. */
 const GATHER_MS = 50;
-/** A message may be lost, and a shard change its owner: what a device has not reported is told again. */
+/** Unreported deltas are republished at this interval, in case of a lost message or a shard move. */
 const REMIND_MS = 60_000;
 
 export interface DeltaPublisherOptions {
   site: string;
   shared: Pick<SharedState, 'state' | 'isWhole'>;
   shadows: Pick<Shadows, 'get' | 'records'>;
-  /** Whether this gateway answers the device. */
   isOwner: (site: string, device: string) => boolean;
   isOffline: (site: string, device: string) => boolean;
   /** QoS 1. */
@@ -23,14 +22,14 @@ export interface DeltaPublisherOptions {
 }
 
 /**
- * Tells the devices that this gateway owns what is desired of them and not reported, when either changes and when they come online; and
- * whoever listens each change.
+ * Publishes the shadow deltas of this gateway's devices when they change or the device connects, and each document change for
+ * subscribers.
  */
 export class DeltaPublisher {
   readonly #options: DeltaPublisherOptions;
-  /** Devices to look at, and whether their shadows have changed. */
+  /** Devices to check, and whether their shadows have changed. */
   readonly #due = new Map<string, boolean>();
-  /** What devices were told last, as long as it is not reported. */
+  /** The last delta published to each device, until the device reports it. */
   readonly #told = new Map<string, string>();
   /** The last document of each owned device, which the next change publishes as `previous`. */
   readonly #documents = new Map<string, Omit<ShadowDocument, 'timestamp'>>();
@@ -57,7 +56,7 @@ export class DeltaPublisher {
     for (const timer of this.#timers.splice(0)) timer.cancel();
   }
 
-  /** The device is there, and may know of nothing. */
+  /** Republishes the delta to a device that has just connected. */
   online(site: string, device: string): void {
     if (site !== this.#options.site) return;
     this.#told.delete(`${site}/${device}`);

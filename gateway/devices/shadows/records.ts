@@ -5,11 +5,11 @@ import { type Desired, desiredOf } from '../desired-config/index.ts';
 import type { Waiting } from './view.ts';
 
 /*
- * Where shadows lie in the shared state: a document for each device, by `site/device`.
+ * Layout of a shadow in the shared state, one document per `site/device`:
  *
- *   agreed             what the gateways of its site agree on, told to everybody. Several may tell it: the greatest version counts.
- *   waiting/{setting}  what was desired where there was no majority, a multi-value register.
- *   reported/{setting} what the device reports, last-writer registers that the owner of the device writes.
+ *    agreed             the committed desired state; of concurrent values the highest version wins
+ *    waiting/{setting}  a value desired without a quorum (multi-value register)
+ *    reported/{setting} the reported value, written by the device's owner (last-writer-wins register)
  */
 
 export const SHADOWS = 'shadow';
@@ -26,7 +26,7 @@ export interface Reported {
   changedMs: Record<string, number>;
 }
 
-/** What the shared state holds of shadows, at one gateway. Writes throw STATE_FULL and STATE_VALUE_INVALID. */
+/** Reads and writes shadows in the shared state. Writes throw STATE_FULL and STATE_VALUE_INVALID. */
 export class ShadowRecords {
   readonly #shared: Pick<SharedState, 'doc' | 'state'>;
 
@@ -34,7 +34,7 @@ export class ShadowRecords {
     this.#shared = shared;
   }
 
-  /** Keys of the devices of a site that have one. */
+  /** The keys of a site's devices that have a shadow. */
   *keys(site: string): Generator<string> {
     for (const { key } of this.#shared.state.docs(SHADOWS)) if (key.startsWith(`${site}/`)) yield key;
   }
@@ -47,7 +47,7 @@ export class ShadowRecords {
     return told.reduce((newest, one) => ((one?.version ?? 0) > (newest?.version ?? 0) ? one : newest), undefined);
   }
 
-  /** Tells everybody, unless they know as much. */
+  /** Replicates a committed state, unless that version is already known. */
   noteAgreed(key: string, desired: Desired | undefined): void {
     if (desired === undefined || desired.version <= (this.agreed(key)?.version ?? 0)) return;
     this.#map(key)
@@ -62,7 +62,7 @@ export class ShadowRecords {
     return found;
   }
 
-  /** In place of all that is known here to wait for the setting. */
+  /** Overwrites all locally known pending values of the setting. */
   wait(key: string, setting: string, write: Pick<Waiting, 'value' | 'base' | 'by'>): void {
     this.#map(key)
       .map(WAITING)
@@ -70,7 +70,7 @@ export class ShadowRecords {
       .set({ ...write });
   }
 
-  /** Takes away what waited for a setting, unless something has come that `seen` does not hold. */
+  /** Clears a setting's pending values, unless one has arrived that is not in `seen`. */
   settle(key: string, setting: string, seen: readonly Waiting[] | undefined): void {
     const register = this.#map(key).map(WAITING).multiValue(setting);
     const now = writtenAt(register);
@@ -92,7 +92,7 @@ export class ShadowRecords {
     return { state: Object.fromEntries(state), changedMs: Object.fromEntries(changedMs) };
   }
 
-  /** Writes the settings that have changed. */
+  /** Writes only the settings that have changed. */
   report(key: string, before: ShadowState, after: ShadowState): void {
     const map = this.#map(key).map(REPORTED);
     for (const [setting, value] of Object.entries(after)) {
@@ -106,13 +106,13 @@ export class ShadowRecords {
   }
 }
 
-/** What other gateways write is read with each look at a shadow: what is none of this version must not end the process. */
+/** Validated, since a gateway of another version may have written the value. */
 const writtenSchema = z.object({ value: z.json(), base: z.number(), by: z.string() });
 
 function writtenAt(register: MvRegister): Waiting[] {
   return register.values().flatMap(({ value, replica, stampMs }) => {
     const written = writtenSchema.safeParse(value).data;
-    // A replica's name: site/gateway~life.
+    // A replica is named site/gateway~incarnation.
     return written === undefined ? [] : [{ ...written, gateway: replica.replace(/~.*$/, ''), atMs: stampMs }];
   });
 }

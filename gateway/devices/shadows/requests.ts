@@ -11,10 +11,10 @@ import {
 import type { Clock } from '../../../core/time/index.ts';
 import type { Shadows } from './shadows.ts';
 
-/** Changes of what is desired that are being agreed on; beyond, they are refused, and counted. */
+/** Limit on uncommitted desired-state changes; further ones are refused and counted. */
 const UNDER_WAY_MAX = 64;
 
-/** The numbers that AWS IoT gives its errors. */
+/** AWS IoT's error codes. */
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   SHADOW_INVALID: 400,
   COORDINATION_REJECTED: 400,
@@ -44,7 +44,7 @@ export interface ShadowRequestsOptions {
 type Request = 'shadow/get' | 'shadow/update' | 'shadow/set';
 const REQUESTS: ReadonlySet<ShadowKind> = new Set<Request>(['shadow/get', 'shadow/update', 'shadow/set']);
 
-/** What devices and operators ask over MQTT, answered by the gateway that owns the device. */
+/** Serves MQTT shadow requests for the devices that this gateway owns. */
 export class ShadowRequests {
   readonly #options: ShadowRequestsOptions;
   readonly counters = { answered: 0, refused: 0 };
@@ -55,8 +55,8 @@ export class ShadowRequests {
   }
 
   /**
-   * Resolves when the message may be acknowledged: a report once it is on the disk. What others are to agree on is not waited for, since
-   * other messages stand behind it: `accepted` tells. Never rejects.
+   * Resolves when the message may be acknowledged, which for a report is once it is durable. A `set` does not wait for consensus,
+   * so as not to block later messages; its result goes to `accepted`. Never rejects.
    */
   async take(topic: string, payload: Uint8Array): Promise<void> {
     const { site, isOwner } = this.#options;
@@ -103,7 +103,7 @@ export class ShadowRequests {
       throw new LatticeError('SHADOW_BUSY', `${UNDER_WAY_MAX} shadow requests are already in flight.`);
     this.#underWay++;
     try {
-      // The broker has let it through, which knows who may; it does not tell us who it was.
+      // The broker has authorized the request, but does not pass on the user.
       return partOf(await shadows.desire(site, device, request, 'mqtt'), 'desired', request.state.desired);
     } finally {
       this.#underWay--;
@@ -113,7 +113,7 @@ export class ShadowRequests {
   #publish(device: string, kind: ShadowKind, answer: object, clientToken: string | undefined): void {
     const { site, publish, log } = this.#options;
     const message = JSON.stringify({ ...answer, ...(clientToken === undefined ? {} : { clientToken }) });
-    // Whoever gets no answer asks again.
+    // A client without a response retries.
     publish(meshTopic(site, device, kind), message).catch((error: unknown) =>
       log.debug({ device, kind, reason: messageOf(error) }, 'failed to publish a shadow response'),
     );
@@ -124,7 +124,7 @@ function isRequest(kind: string): kind is Request {
   return (REQUESTS as ReadonlySet<string>).has(kind);
 }
 
-/** What was asked for, with the version and the times that it has now. */
+/** The `accepted` response: the requested state, with its current version and timestamps. */
 function partOf(document: ShadowDocument | undefined, part: 'desired' | 'reported', asked: object | null | undefined) {
   const { metadata, version = 0, timestamp } = document ?? {};
   const names = Object.keys(asked ?? {}).filter((name) => metadata?.[part]?.[name] !== undefined);

@@ -12,26 +12,24 @@ import { Shadows } from './shadows.ts';
 
 export interface ShadowServiceOptions {
   site: string;
-  /** Those that this one shares its state with. */
   otherSites: readonly string[];
   shared: SharedState;
   agreement: Pick<Consensus, 'coordinator' | 'onLeadership'>;
   author: AuditAuthor;
-  /** Whether this gateway answers the device. */
   isOwner: (site: string, device: string) => boolean;
   isOffline: (site: string, device: string) => boolean;
-  /** QoS 1; rejects while the broker is away. */
+  /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
-  /** The time of the mesh. */
+  /** Its wall time is mesh time. */
   clock: Clock;
   random: Random;
   log: Logger;
 }
 
-/** How long a majority is waited for before a change is noted as one that waits. An election takes less. */
+/** How long to wait for a quorum before a change is recorded as pending. Longer than an election. */
 const AGREE_WITHIN_MS = 3_000;
 
-/** The shadows of devices at one gateway, with all that keeps them going. */
+/** Wires and runs one gateway's shadow components. */
 export class ShadowService {
   readonly shadows: Shadows;
   readonly requests: ShadowRequests;
@@ -59,7 +57,7 @@ export class ShadowService {
     this.#reconciler.start();
   }
 
-  /** Before the shared state and the agreement. Safe twice. */
+  /** Idempotent. Call it before the shared state and consensus stop. */
   async stop(): Promise<void> {
     this.#deltaPublisher.stop();
     await this.#reconciler.stop();

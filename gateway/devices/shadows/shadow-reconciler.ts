@@ -17,20 +17,19 @@ export interface ShadowReconcilerOptions {
   records: ShadowRecords;
   fleet: Pick<Fleet, 'change' | 'watchDesired'>;
   author: AuditAuthor;
-  /** See Consensus. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
   clock: Clock;
   log: Logger;
 }
 
 /**
- * What the leader of a site does for its devices' shadows: it tells everybody what is agreed on, and brings what was written without a majority
- * into the agreed store, where nobody has changed the same setting meanwhile. Two leaders at once do no harm: both change by comparison.
+ * On the leader, replicates committed desired state, and commits pending settings that have no conflict. Writes use
+ * compare-and-swap, so two concurrent leaders are safe.
  */
 export class ShadowReconciler {
   readonly #options: ShadowReconcilerOptions;
   readonly #stops: (() => void)[] = [];
-  /** Devices for which something may wait, each with the state in which nothing could be done about it. */
+  /** Devices that may have pending settings, each with the state in which the last attempt failed. */
   readonly #waiting = new Map<string, string>();
   #timer: Timer | undefined;
   #leading: AbortController | undefined;
@@ -53,7 +52,7 @@ export class ShadowReconciler {
     this.#timer = repeat(clock, LOOK_MS, () => this.#look());
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     for (const stop of this.#stops.splice(0)) stop();
     this.#timer?.cancel();
@@ -70,7 +69,7 @@ export class ShadowReconciler {
     this.#following = Promise.all([this.#following, this.#follow(leading.signal)]).then(() => {});
   }
 
-  /** Changes that came by other ways, such as a roll-out of another site, or whose gateway died before it had told them. */
+  /** Replicates changes from other sources, such as another site's rollout, or a gateway that died after committing. */
   async #follow(signal: AbortSignal): Promise<void> {
     const { site, records, fleet, clock, log } = this.#options;
     while (!signal.aborted) {
@@ -95,9 +94,9 @@ export class ShadowReconciler {
       try {
         await this.#settle(key, hopeless);
       } catch (error) {
-        // Without a majority everything waits on, and is looked at again.
+        // Without a quorum, retry everything in the next pass.
         if (isApart(error)) return;
-        // Likewise while a change over several sites holds the device.
+        // Also retry while a multi-site change locks the device.
         if (codeOf(error) === 'TRANSACTION_IN_DOUBT') continue;
         this.#waiting.set(key, this.#stateOf(key));
         log.warn(
@@ -118,7 +117,7 @@ export class ShadowReconciler {
     if (this.#stateOf(key) === hopeless) return;
     const device = key.slice(site.length + 1);
     const by = [...new Set([...waiting.values()].flat().map((one) => one.by))].join(', ');
-    // Decided by what the store holds at that moment: what is known here may be older.
+    // Decides from the KV store's current value, since the local replica may be stale.
     const [agreed] = await fleet.change(
       author,
       [{ device, settings: (desired) => openSettings(waiting, desired), isWhole: true }],
@@ -136,7 +135,7 @@ export class ShadowReconciler {
     log.warn({ device, settings }, 'conflicting desired state after a network partition; resolve it manually');
   }
 
-  /** Where it is the same as before, there is nothing to be done. */
+  /** A fingerprint, to skip devices that have not changed since a failed attempt. */
   #stateOf(key: string): string {
     const { records } = this.#options;
     return JSON.stringify([...records.waiting(key), records.agreed(key)?.version]);

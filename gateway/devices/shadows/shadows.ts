@@ -15,13 +15,12 @@ import { desiredNow, documentOf, fateOf, isNothingKnown, type ShadowParts } from
 
 export interface ShadowsOptions {
   site: string;
-  /** Those that this one shares its state with. */
   otherSites: readonly string[];
   shared: Pick<SharedState, 'doc' | 'state' | 'durable'>;
-  /** What the gateways of the own site agree on; it should give up within seconds. */
+  /** The local site's desired state. Its timeout should be a few seconds. */
   fleet: Pick<Fleet, 'change'>;
   author: AuditAuthor;
-  /** The time of the mesh. */
+  /** Its wall time is mesh time. */
   clock: Clock;
 }
 
@@ -29,23 +28,23 @@ interface DesiredChange {
   site: string;
   device: string;
   settings: ShadowState;
-  /** See Change. */
+  /** Replaces objects instead of merging them. */
   isWhole?: boolean;
   version?: number | undefined;
   by: string;
 }
 
-/** Settings that a device reports at most, and the bytes of all. */
+/** Limits on a device's reported state. */
 const REPORTED_MAX = 128;
 const REPORTED_BYTES_MAX = 32 * 1024;
 const DURABLE_TIMEOUT_MS = 5_000;
-/** The site's gateways may have no majority, or none that can be reached from here. */
+/** Errors that mean that no quorum is reachable. */
 const APART = new Set(['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
 export const isApart = (error: unknown): boolean => APART.has(codeOf(error));
 
 /**
- * The shadows of the fleet's devices, at one gateway. It answers from the shared state, so for every device of every site, and at any time.
- * What is desired is agreed on by the gateways of the device's site; while that cannot be, it waits in the shared state (see shadow-reconciler.ts).
+ * Device shadows. Reads use the shared state, so they work for every site and without a quorum. Desired state is committed at the
+ * device's site, and is pending in the shared state until then (see shadow-reconciler.ts).
  */
 export class Shadows {
   readonly records: ShadowRecords;
@@ -56,15 +55,15 @@ export class Shadows {
     this.records = new ShadowRecords(options.shared);
   }
 
-  /** Undefined when nothing was ever desired of the device or reported by it. */
+  /** Undefined if the device has no desired or reported state. */
   get(site: string, device: string): ShadowDocument | undefined {
     const parts = this.#parts(`${site}/${device}`);
     return isNothingKnown(parts) ? undefined : documentOf(parts);
   }
 
   /**
-   * Changes what is desired of a device. It takes the place of what this gateway knows to wait for the same settings.
-   * Rejects with SHADOW_INVALID, SHADOW_VERSION, TRANSACTION_IN_DOUBT, and as the ledger and the shared state do.
+   * Changes desired state, superseding the known pending values of the same settings. Rejects with SHADOW_INVALID,
+   * SHADOW_VERSION, TRANSACTION_IN_DOUBT, or an audit log or shared state error.
    */
   async desire(site: string, device: string, { state, version }: ShadowRequest, by: string): Promise<ShadowDocument> {
     const { desired } = state;
@@ -77,7 +76,7 @@ export class Shadows {
     return this.#change({ site, device, settings: desired, version, by });
   }
 
-  /** Ends a conflict about a setting with a value, one of those shown or another. Rejects as `desire` does, also when there is none. */
+  /** Resolves a setting's conflict with any value. Rejects as `desire` does, and if there is no conflict. */
   async settle(site: string, device: string, setting: string, value: Json, by: string): Promise<ShadowDocument> {
     const { waiting, agreed } = this.#parts(`${site}/${device}`);
     if (fateOf(setting, waiting.get(setting) ?? [], agreed) !== 'conflict') {
@@ -86,7 +85,7 @@ export class Shadows {
     return this.#change({ site, device, settings: { [setting]: value }, isWhole: true, by });
   }
 
-  /** Notes what a device has reported; resolves once that is on the disk. Rejects with SHADOW_INVALID, SHADOW_VERSION or as the shared state does. */
+  /** Resolves once the report is durable. Rejects with SHADOW_INVALID, SHADOW_VERSION or a shared state error. */
   async report(site: string, device: string, { state, version }: ShadowRequest): Promise<void> {
     const { reported } = state;
     if (reported === undefined || state.desired !== undefined) {
@@ -122,7 +121,7 @@ export class Shadows {
 
   async #agree({ site, device, settings, isWhole = false, version, by }: DesiredChange) {
     const { fleet, author, otherSites } = this.#options;
-    // The gateways of another site agree on it as soon as they hear of it.
+    // The other site commits the pending change once it has replicated there.
     if (otherSites.includes(site)) return 'apart';
     if (site !== this.#options.site) throw new LatticeError('SHADOW_INVALID', `Unknown site ${site}.`);
     const checked = (desired: Desired | undefined): ShadowState => {
@@ -138,7 +137,7 @@ export class Shadows {
     }
   }
 
-  /** Each setting waits with the whole value that it is to have. */
+  /** Stores each pending setting as its full value, not as a patch. */
   async #wait(key: string, { settings, isWhole = false, version, by }: DesiredChange): Promise<void> {
     const { agreed, waiting } = this.#parts(key);
     checkVersion(agreed, version);

@@ -9,11 +9,11 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { Desired, Settings } from '../desired-config/index.ts';
 
-/** A setting that was written where there was no majority. */
+/** A pending setting, written without a quorum. */
 export interface Waiting {
-  /** Null: to be taken away. */
+  /** Null deletes the setting. */
   value: Json;
-  /** The version that had changed the setting last, as far as was known where this was written; 0: none. */
+  /** The setting's last committed version known to the writer; 0 for none. */
   base: number;
   by: string;
   gateway: string;
@@ -21,8 +21,8 @@ export interface Waiting {
 }
 
 /**
- * What becomes of a setting that waits. `done`: the gateways agree on that value already. `open`: nobody has changed it since, so it holds,
- * and is to be agreed on. `conflict`: others have, or several values wait.
+ * The status of a pending setting. `done`: that value is committed. `open`: it is in effect and can be committed. `conflict`: the
+ * setting has changed since, or several values are pending.
  */
 export type Fate = 'done' | 'open' | 'conflict';
 
@@ -35,7 +35,7 @@ export function fateOf(setting: string, written: readonly Waiting[], agreed: Des
   return written.some(({ base }) => base === changedIn) ? 'open' : 'conflict';
 }
 
-/** Of what waits, that which can be agreed on as things stand: with null for what is to be taken away. */
+/** The pending settings that have no conflict; null deletes. */
 export function openSettings(waiting: ReadonlyMap<string, readonly Waiting[]>, agreed: Desired | undefined): Settings {
   const open = [...waiting].filter(([setting, written]) => fateOf(setting, written, agreed) === 'open');
   return Object.fromEntries(open.map(([setting, written]) => [setting, written[0]?.value ?? null]));
@@ -48,7 +48,7 @@ export interface ShadowParts {
   nowMs: number;
 }
 
-/** How a device is to be, as things stand: what is agreed on, and what waits and nobody has contradicted. */
+/** The effective desired state: committed settings, and pending ones without a conflict. */
 export function desiredNow({ agreed, waiting }: Pick<ShadowParts, 'agreed' | 'waiting'>): ShadowState {
   const state = { ...agreed?.settings };
   for (const [setting, value] of Object.entries(openSettings(waiting, agreed))) {
@@ -89,7 +89,7 @@ export function documentOf(parts: ShadowParts): ShadowDocument {
   };
 }
 
-/** The document as it goes to the device: what it has not reported alone. */
+/** The message for the device: only the desired settings that it has not reported. */
 export function deltaMessage({ state, metadata, version, timestamp }: ShadowDocument): object | undefined {
   const { delta } = state;
   if (delta === undefined) return undefined;
@@ -113,7 +113,7 @@ function conflictsOf({ agreed, waiting }: ShadowParts): Record<string, ShadowCon
   );
 }
 
-/** The state with a time in the place of each value, as AWS IoT tells it. */
+/** AWS IoT's metadata format: the state with a timestamp in place of each value. */
 function metadataOf(state: ShadowState, changedMs: (setting: string) => number): ShadowState {
   return Object.fromEntries(
     Object.entries(state).map(([setting, value]) => [setting, stamped(value, seconds(changedMs(setting)))]),

@@ -20,9 +20,9 @@ const PLAIN_FIELD = /^[^\\\r\n]+$/;
 
 /** The first id of a shape, or NONE if it has a name that needs line protocol's own checks. */
 const FIRST_ID = new Column<Shape, number>(Shape);
-/** By id, the store that has its declaration. */
+/** By id, the store that has received the declaration. */
 const declaredTo: (LocalStore | undefined)[] = [];
-/** Ids are used again, so the store keeps no more declarations than there were shapes at one time. */
+/** Ids are reused, which limits the store's declarations to the peak number of shapes. */
 const freeIds: number[] = [];
 const collected = new FinalizationRegistry<number>((id) => {
   declaredTo.fill(undefined, id, id + VARIANT.count);
@@ -91,7 +91,7 @@ function firstIdOf(shape: Shape): number {
   return id;
 }
 
-/** As `ReadingPoint` has it. */
+/** Must match the layout of `ReadingPoint`. */
 function declarationOf({ device, series, kinds }: Shape, first: number, variant: number): RowDeclaration {
   const fields = series.map(
     ({ name }, at): RowField => (kinds[at] === 'string' ? [textField(name), 'string'] : [name, 'float']),

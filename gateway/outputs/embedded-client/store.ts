@@ -25,7 +25,7 @@ import { querySeries, startedMsIn, usageIn, writeVerdict } from '../responses.ts
 import type { FencedStore, FencedWriteOptions, QuerySeries, Rewrites, StoreUsage, WriteResult } from '../types.ts';
 import { rowsOf } from './rows.ts';
 
-/** As many as a request of line protocol has. */
+/** The same limit as for a line protocol request. */
 const ROWS_MAX = 10_000;
 const NOT_SENT = Symbol('not sent');
 
@@ -39,10 +39,10 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   readonly #config: StoreConfig;
   readonly #http: HttpClient;
   readonly #clock: Clock;
-  /** Of a store of a group: to be asked about its own data. */
+  /** Query parameters that restrict a group member to its own data. */
   readonly #own: Record<string, string>;
 
-  /** `member`: its name in a group, when not the group is meant but this store alone. */
+  /** `member` addresses that one store instead of its group. */
   constructor(config: StoreConfig, deps: StoreDeps, member?: string) {
     this.name = `embedded ${member ?? addressOf(config.url)}/${config.database}`;
     this.#own = member === undefined ? {} : { own: 'true' };
@@ -67,7 +67,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
         for (const one of result.rejected) rejected.push({ ...one, index: from + one.index });
       } else if (to - from === 1) rejected.push({ index: from, reason });
       else {
-        // The store does not say which points it refused; see writeInBatches.
+        // The store does not identify the rejected points, so bisect; see writeInBatches.
         const middle = (from + to) >> 1;
         await write(from, middle);
         await write(middle, to);
@@ -102,7 +102,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return startedMsIn(await this.#http.send({ method: 'GET', path: '/health' }, signal));
   }
 
-  /** Has the store compute its own rollups, and waits for it. Undefined if it cannot, as InfluxDB or version 0.2.0. */
+  /** Makes the store compute its own rollups. Undefined if it cannot, as with InfluxDB or version 0.2.0. */
   async rollUp(request: () => RollupRequest, signal?: AbortSignal): Promise<RollupOutcome | undefined> {
     for (;;) {
       const sent = { method: 'POST', path: ROLLUPS_PATH, body: JSON.stringify(request()) } as const;
@@ -119,7 +119,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return this.#tell('complete', {}, signal);
   }
 
-  /** Tells a store of a group which of them, by name, lack readings. */
+  /** Reports to a group member which members lack readings. */
   noteBehind(members: readonly string[]): Promise<void> {
     return this.#tell('behind', { members });
   }

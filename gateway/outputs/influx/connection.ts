@@ -19,8 +19,8 @@ subscribe('http.client.response.finish', (message) => {
 });
 
 /**
- * One connection to the server with a client of its own. The client cannot cancel a write, and waits for ever when an
- * answer breaks off after its header; destroying the lane's connection ends both.
+ * One connection with its own client. The client cannot cancel a write, and hangs if a response breaks off after its header;
+ * destroying the connection handles both.
  */
 export class InfluxConnection {
   readonly client: InfluxDB;
@@ -40,7 +40,7 @@ export class InfluxConnection {
       options: { agent: this.#agent },
       pool: {
         requestTimeout: config.timeoutMs,
-        // Retrying is the gateway's business: it has the points on disk.
+        // The gateway retries from its buffer.
         maxRetries: 0,
         backoff: NO_BACKOFF,
       },
@@ -48,8 +48,8 @@ export class InfluxConnection {
   }
 
   /**
-   * Sends the lines as they are, as the name of the measurement of one point: the client's own encoding makes invalid lines of NaN, undefined and
-   * empty tags, doubles backslashes before quotes and knows no whole numbers.
+   * Passes pre-encoded lines as a measurement name. The client's encoder mishandles NaN, undefined, empty tags, backslashes
+   * before quotes, and integers.
    */
   async write(lines: string): Promise<void> {
     await this.client.writePoints([{ measurement: lines }], { precision: 'n' });
@@ -74,7 +74,7 @@ export class InfluxConnection {
   }
 }
 
-/** The client knows basic authentication alone. InfluxDB 3 takes a token as its password, under any name. */
+/** The client supports only basic authentication. InfluxDB 3 accepts a token as the password of any user. */
 function accountOf({ username, password, token }: StoreConfig): { username?: string; password?: string } {
   if (token !== undefined) return { username: username ?? 'token', password: token };
   return username === undefined ? {} : { username, password: password ?? '' };
@@ -82,5 +82,5 @@ function accountOf({ username, password, token }: StoreConfig): { username?: str
 
 type BackoffStrategy = NonNullable<NonNullable<ISingleHostConfig['pool']>['backoff']>;
 
-/** A host that failed is not put aside: it is the only one, and a back-off would turn it away after it came back. */
+/** There is only one host, and a backoff would keep rejecting requests after it has recovered. */
 const NO_BACKOFF: BackoffStrategy = { getDelay: () => 0, next: () => NO_BACKOFF, reset: () => NO_BACKOFF };

@@ -9,7 +9,7 @@ import { querySeries, writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 import { InfluxConnection } from './connection.ts';
 
-/** The driver of an InfluxDB 1.x, on npm `influx`. */
+/** The InfluxDB 1.x driver, built on npm `influx`. */
 export class InfluxStore implements TimeSeriesStore {
   readonly name: string;
   readonly #config: StoreConfig;
@@ -73,7 +73,7 @@ export class InfluxStore implements TimeSeriesStore {
     return this.#send(lines, signal, true);
   }
 
-  /** Runs one call of the client on a lane of its own. What the server refused comes back as its Answer. */
+  /** Runs a client call on a dedicated connection. A server rejection resolves as its Answer. */
   async #run<T>(call: (connection: InfluxConnection) => Promise<T>, signal?: AbortSignal): Promise<T | Answer> {
     const signals = signal === undefined ? [this.#closed.signal] : [this.#closed.signal, signal];
     if (signals.some((one) => one.aborted)) throw new LatticeError('STORE_UNREACHABLE', 'The request was cancelled.');
@@ -102,7 +102,7 @@ export class InfluxStore implements TimeSeriesStore {
   }
 }
 
-/** The server's answer in an error of the client; undefined when there was none. */
+/** The server's response behind a client error, if there was one. */
 function refusalOf(error: unknown, answer: Answer | undefined): Answer | undefined {
   if (error instanceof Error && error.constructor.name === 'ResultError') {
     const reason = error.message.replace(/^Error from InfluxDB: /, '');

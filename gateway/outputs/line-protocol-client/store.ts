@@ -10,15 +10,13 @@ import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
 import { writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 
-/** VictoriaMetrics shows what it was sent once it has written it out of memory, every second. */
+/** VictoriaMetrics makes writes visible when it flushes, once a second. */
 const SHOWN_MS = 1_500;
 const LOOKS_MAX = 4;
 
 /**
- * The driver of engines that take InfluxDB's line protocol and are asked in a language of their own: VictoriaMetrics, QuestDB, GreptimeDB.
- *
- * What is sent to them twice is theirs to make one of: `probe` finds out whether a VictoriaMetrics does, as it does when it runs with
- * `-dedup.minScrapeInterval=1ms`.
+ * A write-only driver for engines that accept line protocol: VictoriaMetrics, QuestDB, GreptimeDB. Deduplication is left to the
+ * engine; `probe` detects it for VictoriaMetrics, which needs `-dedup.minScrapeInterval=1ms`.
  */
 export class LineProtocolStore implements TimeSeriesStore {
   readonly name: string;
@@ -43,22 +41,18 @@ export class LineProtocolStore implements TimeSeriesStore {
     return writeReadingLines(batch, indexes, (lines) => this.#send(lines, signal));
   }
 
-  /** Rejects with QUERY_UNSUPPORTED. */
   query(): Promise<QuerySeries[]> {
     return Promise.reject(new LatticeError('QUERY_UNSUPPORTED', `${this.name} is a write-only output.`));
   }
 
-  /** By writing nothing, since not each of these engines has /ping. */
+  /** Sends an empty write, since not all of these engines have /ping. */
   async ping(signal?: AbortSignal): Promise<void> {
     const answer = await this.#post(Buffer.alloc(0), signal);
     // InfluxDB 3 rejects an empty write.
     if (answer.status !== 400) writeVerdict(answer, 0);
   }
 
-  /**
-   * VictoriaMetrics is asked what it would export. The parts of its cluster that take points cannot be asked, nor can the other engines,
-   * each of which has a language of its own.
-   */
+  /** Uses VictoriaMetrics' export API. Its cluster's insert nodes and the other engines cannot be probed. */
   async probe(signal?: AbortSignal): Promise<Rewrites> {
     if (this.#driver !== 'victoriametrics') return 'unknown';
     const twice = twicePoint(this.#clock);
@@ -72,13 +66,13 @@ export class LineProtocolStore implements TimeSeriesStore {
       if (answer.status !== 200) return 'unknown';
       kept = stampsIn(answer.body);
       if (kept > 1) return 'keeps-both';
-      // The second may be shown later than the first.
+      // The second write may become visible later than the first.
       if (kept === 1 && before === 1) return 'overwrites';
     }
     return 'unknown';
   }
 
-  /** They make it by themselves. */
+  /** These engines create databases automatically. */
   async ensureDatabase(): Promise<void> {}
 
   async close(): Promise<void> {
@@ -107,7 +101,7 @@ export class LineProtocolStore implements TimeSeriesStore {
 
 const exportedSchema = z.object({ timestamps: z.array(z.number()) });
 
-/** Points in an export: a JSON object in each line. https://docs.victoriametrics.com/#how-to-export-data-in-json-line-format */
+/** Counts the points in an NDJSON export. https://docs.victoriametrics.com/#how-to-export-data-in-json-line-format */
 function stampsIn(text: string): number {
   const lines = text.split('\n').filter((line) => line !== '');
   return lines.reduce((sum, line) => sum + exportedSchema.parse(JSON.parse(line)).timestamps.length, 0);

@@ -5,20 +5,16 @@ import type { PointFault } from './encode.ts';
 import { LineWriter } from './line-writer.ts';
 import type { Lines } from './lines.ts';
 
-/**
- * Sends the lines of points as one request. Returns the store's reason when it refused some of them (it does not say which), undefined
- * when it has them all; rejects when nothing is known to be stored.
- */
+/** Sends one request. Resolves with the store's reason if it rejected some points, else undefined. Rejects if the outcome is unknown. */
 export type SendLines = (lines: Lines) => Promise<string | undefined>;
 
-/** Points and bytes of one request, well below the 25 MB that a store takes. */
+/** Limits per request, well below a store's 25 MB. */
 const BATCH_POINTS_MAX = 10_000;
 const BATCH_BYTES_MAX = 8_000_000;
 
 /**
- * Writes points and finds out which of them a store refuses. It stores the good points of a request that it answers with
- * 400, but does not name the bad ones, so a refused request is halved until they stand alone. Halves that were stored
- * before are stored again, which changes nothing: the identity of a point is its series and its stamp.
+ * Writes points and identifies the rejected ones. On HTTP 400 a store keeps the valid points but does not name the others, so the
+ * request is bisected. Rewriting is idempotent, since a point is keyed by series and timestamp.
  */
 export function writeInBatches(points: readonly Point[], send: SendLines): Promise<WriteResult> {
   return writeLines(points.length, (writer, at) => writer.add(points[at] as Point), send);
@@ -40,7 +36,7 @@ async function writeLines(
 ): Promise<WriteResult> {
   const rejected: RejectedPoint[] = [];
   const writer = new LineWriter();
-  /** Which point each line is of. */
+  /** The point index of each line. */
   let indexes: number[] = [];
   const flush = async (): Promise<void> => {
     const written = indexes;

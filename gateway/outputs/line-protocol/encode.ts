@@ -1,20 +1,19 @@
 import type { Point } from '../../../core/protocol/index.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
 
-/** Why a point cannot be written. */
 export interface PointFault {
   fault: string;
 }
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
-/** The stamps that influxd takes: the ends of int64 are its own marks. */
+/** influxd reserves the extremes of int64. */
 const STAMP_MIN = INT64_MIN + 2n;
 const STAMP_MAX = INT64_MAX - 1n;
 
 /**
- * The line of a point, without a line break. An empty tag is the same as none, and a value that is not finite is none, so both are left out.
- * What line protocol has no form for (a line break or an ending backslash in a name, a point without a field) is a fault.
+ * Encodes a line without its line break, omitting empty tags and non-finite values. Returns a fault for a point without fields,
+ * or a name with a line break or trailing backslash.
  */
 export function encodePoint(point: Point): string | PointFault {
   return encodeLine(encodeSeries(point), point);
@@ -24,9 +23,9 @@ export function encodePoint(point: Point): string | PointFault {
 export function encodeSeries(point: Pick<Point, 'measurement' | 'tags'>): string | PointFault {
   if (point.measurement === '') return { fault: 'the measurement has no name' };
   if (!isWritable(point.measurement)) return { fault: `the measurement ${show(point.measurement)} cannot be written` };
-  // A measurement needs no escape of `=`, but a backslash before one would be taken for it.
+  // `=` needs no escape in a measurement, but a backslash before it would be read as one.
   let line = escapeName(point.measurement);
-  // As the store keeps them, which spares it a sort.
+  // Sorted tags save the store a sort.
   for (const name of inOrder(Object.keys(point.tags))) {
     const value = point.tags[name];
     if (value === undefined || value === null || value === '') continue;
@@ -57,7 +56,7 @@ export function encodeLine(series: string | PointFault, point: Pick<Point, 'fiel
   return `${line} ${point.timeNs}`;
 }
 
-/** Names are mostly in their order. */
+/** Skips the sort if the names are already in order, as they usually are. */
 function inOrder(names: string[]): string[] {
   for (let at = 1; at < names.length; at++) if ((names[at - 1] as string) > (names[at] as string)) return names.sort();
   return names;
@@ -78,10 +77,10 @@ function encodeValue(value: Point['fields'][string] | null | undefined): string 
   }
 }
 
-/** What most names are made of: nothing in them needs a look or an escape. */
+/** Names that need no validation or escaping. */
 const PLAIN = /^[A-Za-z0-9_.-]+$/;
 
-/** The name as it stands in a line; undefined when there is no form for it. */
+/** The escaped name; undefined if line protocol cannot represent it. */
 function writtenName(name: string): string | undefined {
   if (PLAIN.test(name)) return name;
   return name !== '' && isWritable(name) ? escapeName(name) : undefined;

@@ -7,7 +7,7 @@ import { writeReading } from './write-reading.ts';
 
 const LINE_BREAK = 0x0a;
 
-/** Gathers the lines of points, as bytes from the beginning: texts that are joined and encoded later cost twice as much. */
+/** Encodes lines straight to bytes, which is twice as fast as joining strings. */
 export class LineWriter {
   readonly #writer = new ByteWriter();
   #ends: number[] = [];
@@ -20,7 +20,7 @@ export class LineWriter {
     return this.#writer.at;
   }
 
-  /** Nothing is written of a point that has no line. */
+  /** Writes nothing for a point with a fault. */
   add(point: Point): PointFault | undefined {
     const line = encodePoint(point);
     if (typeof line !== 'string') return line;
@@ -40,7 +40,7 @@ export class LineWriter {
     return this.add(new ReadingPoint(batch.reading(index)));
   }
 
-  /** What was gathered, and begins anew. */
+  /** Returns the lines and resets the writer. */
   take(): Lines {
     const lines = new Lines(this.#writer.copy(), this.#ends);
     this.#writer.reset();

@@ -1,7 +1,7 @@
-/** Lines of points as they are sent, each with a line break behind it. */
+/** Encoded lines, each ending in a line break. */
 export class Lines {
   readonly bytes: Buffer;
-  /** Behind each line. */
+  /** The end offset of each line. */
   readonly #ends: readonly number[];
 
   constructor(bytes: Buffer, ends: readonly number[]) {
@@ -13,7 +13,6 @@ export class Lines {
     return this.#ends.length;
   }
 
-  /** Two halves of it. */
   halves(): [Lines, Lines] {
     const middle = this.count >> 1;
     const cut = this.#ends[middle - 1] ?? 0;

@@ -1,9 +1,6 @@
 import { createHash } from 'node:crypto';
 
-/**
- * How many devices have been told after each wave: shares and numbers of all, in growing order, and all of them at last. At least one more with
- * each wave, so that a small fleet has fewer.
- */
+/** Cumulative device counts per wave, strictly increasing and ending with all devices. A small fleet gets fewer waves. */
 export function planWaves(devices: number, wanted: readonly { share?: number; count?: number }[]): number[] {
   const waves: number[] = [];
   for (const { share, count } of [...wanted, { share: 1 }]) {
@@ -14,8 +11,8 @@ export function planWaves(devices: number, wanted: readonly { share?: number; co
 }
 
 /**
- * In an order that depends on nothing that devices have in common, such as their room; `first` in front, and those that are offline at the end,
- * since they would tell nothing.
+ * A seeded shuffle, so that waves do not correlate with location. `first` leads; offline devices come last, since they give no
+ * feedback.
  */
 export function shuffled(
   devices: readonly string[],

@@ -1,8 +1,8 @@
 import type { Outcome, Plan, Progress, Standing } from './types.ts';
 
 /*
- * How a roll-out goes on. Wave after wave is told; the next one only when every device of this one is updated, has failed or was offline
- * when it was told, and at least one is updated. With more failures than are allowed, among all that were told so far, it is halted.
+ * The rollout state machine. The next wave starts when every device of the current one has updated, failed or was offline, and at
+ * least one has updated. The rollout halts if too many of the devices notified so far have failed.
  */
 
 export const FIRST_PROGRESS: Progress = {
@@ -14,18 +14,18 @@ export const FIRST_PROGRESS: Progress = {
   silent: [],
 };
 
-/** Places in the plan of the devices of a wave: from the first on, up to and without the last. */
+/** A wave's half-open range of indexes into the plan's devices. */
 export function waveOf({ waves }: Pick<Plan, 'waves'>, wave: number): { from: number; to: number } {
   return { from: wave === 0 ? 0 : (waves[wave - 1] as number), to: waves[wave] as number };
 }
 
-/** All devices of the wave have been told. `away`: places of those that are offline. */
+/** Marks the wave as notified. `away` has the indexes of the offline devices. */
 export function waveTold(progress: Progress, away: readonly number[], nowMs: number): Progress {
   const all = [...new Set([...progress.away, ...away])].sort((one, other) => one - other);
   return { ...progress, phase: 'watching', toldAtMs: Math.round(nowMs), away: all };
 }
 
-/** How all devices do that were told, in their order. */
+/** The status of every notified device, in plan order. */
 export function standings(
   plan: Plan,
   progress: Progress,
@@ -40,7 +40,7 @@ export function standings(
     const outcome = outcomeOf(place);
     if (outcome.is === 'failed') return { ...outcome, isSilent: false };
     if (outcome.is === 'updated') return { is: 'updated' };
-    // A device that went silent may well be offline when it is told again, and is failing all the same.
+    // A device that timed out still counts as failed if it is offline when notified again.
     if (away.has(place) && !silent.has(place)) return { is: 'away' };
     if (!isLate && !silent.has(place)) return { is: 'waiting' };
     const reason = `The device did not report within ${Math.round(plan.patienceMs / 1_000)} s.`;
@@ -48,7 +48,7 @@ export function standings(
   });
 }
 
-/** What follows from how the devices do; the same progress when it is to be waited for. */
+/** The next progress; the same object while the wave is still pending. */
 export function watched(
   plan: Plan,
   progress: Progress,
@@ -65,7 +65,7 @@ export function watched(
   }
   if (all.some(({ is }) => is === 'waiting')) return progress;
   if (!all.some(({ is }) => is === 'updated')) {
-    // Nobody has tried it yet, so nothing speaks for telling more.
+    // No device has tested the release yet, so do not expand the rollout.
     if (nowMs - progress.toldAtMs < plan.patienceMs) return progress;
     return { ...progress, phase: 'halting', reason: 'All targeted devices were offline.' };
   }
@@ -74,18 +74,18 @@ export function watched(
   return { ...progress, phase: 'telling', wave: progress.wave + 1, toldAtMs: 0, silent };
 }
 
-/** A person halts it; nothing changes when it is over. */
+/** A manual halt; no effect on a finished rollout. */
 export function halted(progress: Progress, reason: string): Progress {
   const isOver = progress.phase === 'done' || progress.phase === 'halted';
   return isOver ? progress : { ...progress, phase: 'halting', reason };
 }
 
-/** Those that have not begun know that they are not to. */
+/** Call once the devices that have not started are told to keep their version. */
 export function allHeld(progress: Progress): Progress {
   return { ...progress, phase: 'halted' };
 }
 
-/** All that were told and are not updated are told again, and what has failed is tried again. */
+/** Starts a new attempt, which notifies every device so far that has not updated. */
 export function resumed({ reason: _, ...progress }: Progress): Progress {
   return { ...progress, phase: 'telling', attempt: progress.attempt + 1, toldAtMs: 0, away: [], silent: [] };
 }
