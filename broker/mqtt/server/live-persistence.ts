@@ -16,8 +16,8 @@ export interface LivePersistenceOptions {
 }
 
 /**
- * The durable persistence as the running broker gives it to Aedes. The broker delivers and routes by itself, so the
- * questions that Aedes asks for that purpose are answered with "nothing", and clean sessions are served from memory.
+ * DurablePersistence for the running broker. The broker routes and delivers by itself, so Aedes's routing queries return nothing,
+ * and clean sessions stay in memory.
  */
 export class LivePersistence extends DurablePersistence {
   readonly #options: LivePersistenceOptions;
@@ -27,14 +27,14 @@ export class LivePersistence extends DurablePersistence {
     this.#options = options;
   }
 
-  /** Aedes would publish the wills of connected clients, which it takes for those of another broker that died. */
+  /** Empty, or Aedes would mistake connected clients' wills for those of a dead broker and publish them. */
   override streamWill(): Readable {
     return Readable.from([]);
   }
 
   override async outgoingUpdate(client: ClientRef, packet: { cmd?: string; messageId?: number }): Promise<void> {
     const session = this.#options.connections.of(client)?.sender?.session;
-    // A PUBREC for a message that was done long ago still gets its PUBREL, or the client would wait for ever.
+    // A PUBREC for a completed message must still get its PUBREL, or the client would wait forever.
     if (packet.messageId !== undefined && session?.queue.isInflight(packet.messageId))
       await this.store.commit({ kind: 'received', clientId: client.id, messageId: packet.messageId });
   }
@@ -56,7 +56,7 @@ export class LivePersistence extends DurablePersistence {
     return { cmd: 'publish', topic, payload, qos: 2, retain: false, messageId: packet.messageId };
   }
 
-  /** The message and its mark are in the journal before Aedes asks for this, unless the connection ended meanwhile. */
+  /** Ingress has already journalled the message, so Aedes calls this only if the connection has closed. */
   override async incomingStorePacket(client: ClientRef): Promise<void> {
     throw new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(client.id)}" is closed.`);
   }
@@ -72,7 +72,7 @@ export class LivePersistence extends DurablePersistence {
     try {
       await super.incomingDelPacket(client, packet);
     } catch (error) {
-      // Aedes would send PUBCOMP all the same, and the client's next message under this packet id would be taken for the old one.
+      // Otherwise Aedes would send PUBCOMP, and the client's next message with this packet id would be mistaken for a duplicate.
       if (sender?.session.incoming.has(messageId)) stream?.destroy(error as Error);
     }
   }
@@ -83,7 +83,7 @@ export class LivePersistence extends DurablePersistence {
       const connection = this.#options.connections.of(client);
       if (connection !== undefined) connection.hasStoredWill = true;
     } catch (error) {
-      // It still fires while this process lives, so a full disk need not keep the client out.
+      // The will still fires while this process runs, so a full disk need not block the login.
       this.#warn(error, client, 'failed to persist the will');
     }
   }
@@ -92,7 +92,7 @@ export class LivePersistence extends DurablePersistence {
     return this.#options.connections.of(client)?.number;
   }
 
-  /** Aedes names the client id and not the connection, which may be a newer one by now; the server deletes wills itself. */
+  /** A no-op: Aedes passes only the client id, which a newer connection may own by now. The server deletes wills itself. */
   override async delWill(): Promise<undefined> {
     return undefined;
   }

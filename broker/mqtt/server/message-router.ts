@@ -19,42 +19,41 @@ import {
 import { AdvertisedShares } from '../shared-subscriptions/index.ts';
 import type { SessionSender } from './session-sender.ts';
 
-/** Who brings a session its messages: the courier of its connected client, or a bridge. */
+/** Delivers a session's messages: a connected client's SessionSender, or a bridge. */
 export interface SessionConsumer {
   readonly session: Session;
-  /** Whether the session outlives the connection. */
+  /** Whether the session is persistent. */
   readonly isKept: boolean;
-  /** There may be something to send. */
+  /** Call when there may be messages to send. */
   wake(): void;
-  /** Takes a message that is in no kept session's queue. Returns how many messages the bound of the queue has cost. */
+  /** Takes a message that the journal did not queue. Returns the number dropped at the queue limit. */
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number;
-  /** The same for a message of a shared subscription; clients alone have them. */
+  /** Like offer(), for a shared subscription. Bridges have none. */
   offerShared?(message: Message, share: string, qos: Qos): number;
-  /** Sends again what came with the session from another broker. */
+  /** Resends in-flight messages that migrated with the session. */
   resume?(deliveries: readonly Delivery[]): void;
   stop(): void;
 }
 
-/** A connected client with a clean session that gets a topic's messages. */
+/** A connected clean-session subscriber of a topic. */
 export interface CleanReceiver {
   sender: SessionSender;
-  /** The highest that it was granted. */
+  /** The highest granted QoS. */
   qos: Qos;
-  /** Under which topic: the message's own, or the one inside its shard's space. */
+  /** The delivery topic, with a shard prefix if `sharded`. */
   topic: string;
   sharded: boolean;
 }
 
-/** Who gets the messages of a topic. */
 export interface Recipients {
   clean: readonly CleanReceiver[];
-  /** Whether a kept session gets them too. */
+  /** Whether a persistent session also subscribes. */
   hasKept: boolean;
 }
 
 /**
- * Routes messages to connected clients. Kept sessions got their messages of QoS 1 and 2 when the record was applied, and
- * only their couriers are woken here; clean sessions, and QoS 0, live in memory alone.
+ * Routes messages to connected clients. Persistent sessions get QoS 1 and 2 messages when the record is applied, so only their
+ * senders are woken here. Clean sessions and QoS 0 exist only in memory.
  */
 export class MessageRouter {
   readonly #store: BrokerStore;
@@ -62,19 +61,16 @@ export class MessageRouter {
   #connects = 0;
   /** Subscriptions of clean sessions. */
   readonly clean: SubscriptionIndex<Session>;
-  /** What the broker tells of itself under `$SYS/`: the last message of each topic. */
+  /** The last message of each `$SYS/` topic. */
   readonly #system = new Map<string, Buffer>();
-  /** Messages dropped at the bound of a session's queue. */
+  /** Messages dropped at session queue limits. */
   dropped = 0;
   /** Connected sessions whose queue may be backed up. `LinkPacer` removes those that are empty. */
   readonly backedUp = new Set<Session>();
-  /** What other brokers are told of the members of shared subscriptions. */
   readonly advertised: AdvertisedShares<Session>;
-  /** Told of a message for a member of a shared subscription who is not here. */
+  /** Called when a message's chosen share member is not connected. */
   onOrphaned: (message: Message, filter: string) => void = () => {};
-  /** Told when a connection has ended, of the session as it is then. */
   onDetached: (session: Session, isKept: boolean) => void = () => {};
-  /** Told of each drop, for the log. */
   onDropped: (session: Session, count: number) => void = () => {};
 
   constructor(store: BrokerStore) {
@@ -90,7 +86,7 @@ export class MessageRouter {
     };
   }
 
-  /** Grows whenever what recipientsOf() says may have changed. */
+  /** Increases whenever the result of recipientsOf() may change. */
   get version(): number {
     return this.#store.state.index.version + this.clean.version + this.#connects;
   }
@@ -147,7 +143,7 @@ export class MessageRouter {
     return { clean, hasKept: index.match(topic).length + inShard(index).length > 0 };
   }
 
-  /** Routes a message that is in no journal. */
+  /** Routes an unjournalled message. */
   routeVolatile(message: Message): void {
     this.routeVolatileToKept(message);
     this.#routeToClean(message);
@@ -162,19 +158,19 @@ export class MessageRouter {
     if (sharded !== undefined) this.#send(message, index.matchShard(sharded.shard, topic), sharded.topic, true);
   }
 
-  /** Sends a QoS 0 message to the member that was chosen, who is connected. */
+  /** Sends a QoS 0 message to the chosen, connected share member. */
   shareVolatile(message: Message, target: ShareTarget): void {
     this.#sendShared(message, target);
   }
 
-  /** Routes a message of the broker about itself, and keeps it for later subscribers, unless it is empty. It never leaves this broker. */
+  /** Routes a `$SYS` message to local clients and retains it in memory. An empty payload clears it. */
   publishSystem(topic: string, payload: Buffer): void {
     if (payload.length > 0) this.#system.set(topic, payload);
     else this.#system.delete(topic);
     this.routeVolatile(volatileMessage(topic, payload));
   }
 
-  /** Sends the retained messages that a new subscription asks for; those that are durable for a kept session it has already. */
+  /** Sends retained messages for a new subscription. A persistent session already has those of QoS 1 and 2 queued. */
   sendRetained(
     sender: SessionConsumer,
     { topic: filter, qos, nl }: StoredSubscription,
@@ -193,13 +189,12 @@ export class MessageRouter {
     }
   }
 
-  /** Hands a message to a courier, and counts what the bound of its queue has cost. */
   offer(sender: SessionConsumer, message: Message, topic: string, qos: Qos, sharded: boolean): void {
     if (!sender.session.mayRead(message.topic)) return;
     this.#countDrops(sender, sender.offer(message, topic, qos, sharded));
   }
 
-  /** Wakes those whose kept sessions got something. */
+  /** Wakes the senders of persistent sessions that received messages. */
   applied({ woken, volatile, resumed, dropped }: Applied): void {
     this.dropped += dropped;
     if (resumed !== undefined) this.#senders.get(resumed.session)?.resume?.(resumed.deliveries);
@@ -238,7 +233,7 @@ export class MessageRouter {
 
   #cleanReceivers(receivers: readonly Receiver<Session>[], topic: string, sharded: boolean): CleanReceiver[] {
     return receivers.flatMap(({ subscriber, qos }) => {
-      // Bridges have kept sessions, so who attends to a clean one is a client's courier.
+      // Bridges have persistent sessions, so a clean session's consumer is a SessionSender.
       const sender = this.#senders.get(subscriber) as SessionSender | undefined;
       return sender === undefined ? [] : [{ sender, qos, topic, sharded }];
     });

@@ -21,13 +21,13 @@ export interface MovedSessionsOptions {
 
 type MoveParts = Pick<BrokerRecord & { kind: 'moveBegin' }, 'subscriptions' | 'incoming' | 'inflight' | 'known'>;
 
-/** What goes into one record of the journal, far below its bound. */
+/** Far below the journal's record size limit. */
 const SUBSCRIPTIONS_PER_RECORD = 100;
 const IDS_PER_RECORD = 2_048;
-/** Of what a session has had while it moved, the latest; what is older may come twice. */
+/** Limit on the deduplication ids passed on with a session. Older messages may be delivered twice. */
 const KNOWN_GIVEN_MAX = 16_384;
 
-/** The kept sessions of this broker, as they go to others and come from them. */
+/** Exports and imports this broker's persistent sessions for migration. */
 export class MovedSessions implements MoveStore {
   readonly #store: BrokerStore;
   readonly #isConnected: (session: Session) => boolean;
@@ -43,7 +43,7 @@ export class MovedSessions implements MoveStore {
     this.#incarnation = incarnation;
   }
 
-  /** In front of the identities of what this broker published, as others know them. */
+  /** The prefix that makes local message ids globally unique. */
   get #origin(): string {
     return `${this.#brokerId}/${this.#incarnation()}/`;
   }
@@ -77,7 +77,7 @@ export class MovedSessions implements MoveStore {
     const { incoming, inflight } = image;
     const subscriptions = image.subscriptions.map(storedSubscription);
     const known = image.known.map((identity) => this.#local(identity));
-    // In several records, since one has a bound.
+    // Split across records because of the record size limit.
     const commit = (parts: Partial<MoveParts>) => {
       const nothing = { subscriptions: [], incoming: [], inflight: [], known: [] };
       return this.#store.commit({ kind: 'moveBegin', clientId, from, ...nothing, ...parts });
@@ -125,7 +125,7 @@ export class MovedSessions implements MoveStore {
     };
   }
 
-  /** What a session that is on its way has had here and holds no more. */
+  /** Ids of the messages that a migrating session has received here and no longer holds. */
   #hadHere({ move, queue }: Session): string[] {
     if (move === undefined) return [];
     const held = new Set([...queue.deliveries()].map(identityOf));

@@ -46,26 +46,25 @@ export interface MqttServerOptions {
   counters: Counters;
   clock: Clock;
   log: Logger;
-  /** Resolves when the other brokers send what the clients of this one have subscribed to by now, or after a while. */
+  /** Resolves when the other brokers route by the current subscriptions, or after a timeout. */
   interestSettled: () => Promise<unknown>;
-  /** Puts a lane in front of Aedes; none when left out. */
+  /** Without it, every packet goes through Aedes. */
   openFastPath?: (connection: Connection, stream: StrictStream) => FastPathHandler;
 }
 
 /**
- * Aedes keeps the table of clients, closes them, and acknowledges what leaves the fast path. What it would do with a message is replaced:
+ * Aedes keeps the client table, closes clients and acknowledges slow-path packets. Its message handling is replaced:
  *
- * - authorizePublish, which it calls before PUBACK, makes the message durable and routes it (ingress.ts).
- * - publish of the broker does nothing more than `$SYS`, so that its emitter, its duplicate filter
- *   and its control topics (`$SYS/+/new/clients`) are out of reach of clients.
- * - packets reach it in order (packet-pump.ts), except CONNECT (handshake.ts), subscriptions and refusals (packet-handlers.ts).
- * - couriers deliver (session-sender.ts), each at the pace of its client.
+ * - authorizePublish, called before PUBACK, persists and routes the message (ingress.ts).
+ * - publish handles only `$SYS`, so clients cannot reach Aedes's emitter, duplicate filter or control topics.
+ * - Packets arrive in order (packet-pump.ts); handshake.ts and packet-handlers.ts intercept some.
+ * - Each session's sender delivers at its client's pace (session-sender.ts).
  */
 export class MqttServer {
   readonly #options: MqttServerOptions;
   readonly #aedes: AedesInside;
   readonly #connections = new Connections();
-  /** These two serve all connections. */
+  /** These two are shared by all connections. */
   readonly #intercept: Intercept;
   readonly #onClose: (this: ClientStream) => void;
   readonly #presence: Presence;
@@ -97,7 +96,7 @@ export class MqttServer {
     }) as unknown as AedesInside;
     // A client id such as `constructor` must not find an inherited property (GHSA-52qw-whmv-87c5).
     this.#aedes.clients = Object.create(null);
-    // The option is capped at 100 for the sake of its own matcher, which is unused. Topics are limited in bytes.
+    // Aedes caps the option at 100 for its own matcher, which is unused. Topics are limited in bytes instead.
     this.#aedes.maxTopicLevels = Number.POSITIVE_INFINITY;
     this.#presence = new Presence({
       ...options,
@@ -148,7 +147,7 @@ export class MqttServer {
     );
   }
 
-  /** The connected clients that have to go when the broker drains. */
+  /** The connected clients that a drain disconnects. */
   leavers(): { close(): void }[] {
     return Object.values(this.#aedes.clients).flatMap((client) => {
       const connection = client && this.#connections.of(client);
@@ -160,7 +159,7 @@ export class MqttServer {
     });
   }
 
-  /** Subscriptions of clean and of kept sessions. */
+  /** Counts both clean and persistent sessions. */
   get subscriptions(): number {
     return this.#options.store.state.index.size + this.#options.messageRouter.clean.size;
   }
@@ -174,12 +173,11 @@ export class MqttServer {
   /** Closes every connection; wills fire. */
   async stop(): Promise<void> {
     this.#keyRotation.stop();
-    // Gathered readings get their PUBACKs, or their publishers would send them again.
+    // Acknowledge batched readings first, or their publishers would resend them.
     await new Promise<void>((resolve) => this.#options.store.after(resolve));
     await new Promise<void>((resolve) => this.#aedes.close(resolve));
   }
 
-  /** Serves MQTT on a stream. */
   serve(stream: StrictStream, address: string, certificate?: ClientCertificate): Connection {
     const connection = this.#connections.open(createClient(this.#aedes, stream), stream, address, certificate);
     throttle(connection, this.#options.intake);
@@ -198,7 +196,7 @@ export class MqttServer {
     await Promise.all(owned.map(({ clientId }) => offline.end(clientId)));
   }
 
-  /** A member that may not read would swallow its share of the group's messages. Closing it reassigns those it holds. */
+  /** A member without read permission would lose its share of the group's messages. Closing it reassigns those that it holds. */
   #leaveForbiddenShares(): void {
     const { store, ingress } = this.#options;
     const { shares, sessions } = store.state;

@@ -25,7 +25,7 @@ const TIMER_MS_MAX = 86_400_000;
 /** How long a session outlives its expiry after another broker last fetched a part of it. */
 const MIGRATION_GRACE_MS = 60_000;
 
-/** The timers of persistent sessions without a connection: session expiry and will delay. */
+/** Session expiry and will delay timers for offline persistent sessions. */
 export class OfflineSessions {
   readonly #options: OfflineSessionsOptions;
   readonly #expiries = new Map<string, Timer>();
@@ -57,7 +57,7 @@ export class OfflineSessions {
     return Math.min(requestedS, Math.floor(this.#options.config.limits.sessionExpiryMs / 1_000));
   }
 
-  /** The session's last connection has ended. */
+  /** Call when the session's last connection ends. */
   disconnected(session: Session): void {
     if (session.awaySinceMs !== undefined) return;
     const { clock, isClockSynced } = this.#options;
@@ -89,7 +89,7 @@ export class OfflineSessions {
     if (store.state.sessions.has(clientId)) await store.commit({ kind: 'end', clientId });
   }
 
-  /** Calls `publish` after the delay, or when the session ends. False, without calling it, when the will is due already. */
+  /** Calls `publish` after the delay or when the session ends. If the will is already due, returns false instead. */
   delayWill(
     { clientId, connection, delayS = 0 }: Pick<Will, 'clientId' | 'connection' | 'delayS'>,
     publish: () => void,
@@ -134,7 +134,7 @@ export class OfflineSessions {
     const { clientId } = session;
     const expire = (): void => {
       this.#expiries.delete(clientId);
-      // It may have moved to another broker.
+      // The session may have migrated to another broker.
       if (store.state.sessions.get(clientId) !== session) return;
       this.#expire(session).catch((error: unknown) => ingress.noteRefusal(error));
     };

@@ -32,7 +32,7 @@ export interface PacketHandlersOptions {
 /** Undefined leaves the packet to Aedes. */
 type Handling = Promise<void> | undefined;
 
-/** The packets and cases that Aedes does not handle as the specification requires. */
+/** Handles the packets that Aedes does not handle according to the specification. */
 export class PacketHandlers {
   readonly #options: PacketHandlersOptions;
 
@@ -88,7 +88,7 @@ export class PacketHandlers {
     );
   }
 
-  /** After the acknowledgements of earlier packets [MQTT-4.6.0-2], which wait for the journal. */
+  /** Waits for earlier packets' acknowledgements [MQTT-4.6.0-2], which wait for the journal. */
   async #replyInOrder(connection: Connection, packet: Reply, error?: LatticeError): Promise<void> {
     if (connection.pendingPublishes > 0) await new Promise<void>((resolve) => this.#options.store.after(resolve));
     await setImmediate();

@@ -7,12 +7,12 @@ import { disconnectFor } from './replies.ts';
 /** Handles a packet instead of Aedes, or returns undefined. Later packets wait for the promise. */
 export type Intercept = (connection: Connection, packet: Packet, bytes: Buffer) => Promise<void> | undefined;
 
-/** Takes packets of a connection before the pump does, and is notified when one of those that it left is finished. */
+/** Notified when a packet that it left to the slow path is finished. */
 export interface FastPathHandler {
   slowDone(): void;
 }
 
-/** After so many bytes, reading stops until their packets are finished. */
+/** Reading pauses at this many bytes of unfinished packets. */
 const UNFINISHED_BYTES_MAX = 64 * 1_024;
 
 /**
@@ -58,7 +58,7 @@ export class PacketPump {
     };
     handling.then(
       () => {
-        // A client that does not read its acknowledgements is not read either.
+        // Stop reading from a client that does not read its acknowledgements.
         if (connection.stream.writableNeedDrain && this.#intercepted === 1) connection.stream.once('drain', finish);
         else finish();
       },
@@ -81,7 +81,7 @@ export class PacketPump {
       const chunk = stream.read() as Buffer | null;
       if (chunk === null) break;
       const at = this.#feed(chunk);
-      // Back in the stream, the rest exerts backpressure and delays the end of the connection.
+      // Unshifting the remainder applies backpressure and delays the stream's end.
       if (at < chunk.length && !stream.destroyed) stream.unshift(chunk.subarray(at));
     }
     this.#isPumping = false;
@@ -127,7 +127,7 @@ export class PacketPump {
   }
 }
 
-/** All that a parser remembers of CONNECT. */
+/** The parser's only state from CONNECT. */
 interface ParserSettings {
   protocolVersion: number;
   bridgeMode: boolean;

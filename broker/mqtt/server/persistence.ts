@@ -13,7 +13,7 @@ import type {
   WillPacket,
 } from '../../persistence/state/index.ts';
 
-/** A packet as Aedes passes it about. */
+/** Aedes's packet type. */
 export interface StoredPacket {
   cmd: string;
   topic: string;
@@ -29,10 +29,7 @@ export interface StoredPacket {
 type ClientRef = { id: string };
 type WillOut = WillPacket & { clientId: string; brokerId: string; payload: Buffer };
 
-/**
- * The persistence port of Aedes (aedes-persistence 11) over the broker's store: every promise that stands for a change
- * resolves once the change is synced.
- */
+/** Implements aedes-persistence 11 on the broker's store. Every write resolves once it is synced. */
 export class DurablePersistence {
   protected readonly store: BrokerStore;
   broker: { id: string } | undefined;
@@ -140,7 +137,7 @@ export class DurablePersistence {
     await this.store.commit({ kind: 'enqueue', clientIds, topic, payload, isText, qos, brokerId, brokerCounter });
   }
 
-  /** A PUBLISH got its packet id, or (cmd `pubrel`) PUBREC came for a packet id. */
+  /** Records a PUBLISH's packet id or, for cmd `pubrel`, that PUBREC arrived. */
   async outgoingUpdate(client: ClientRef, packet: Partial<StoredPacket> & { messageId?: number }): Promise<void> {
     const { messageId } = packet;
     const found = [...(this.#session(client)?.queue.deliveries() ?? [])].find(({ message, messageId: present }) =>
@@ -153,7 +150,7 @@ export class DurablePersistence {
     else await this.store.commit({ kind: 'sent', clientId: client.id, id: found.id, messageId });
   }
 
-  /** PUBACK or PUBCOMP came; resolves with what it was for, undefined when that is not known. */
+  /** Handles PUBACK or PUBCOMP. Resolves with the acknowledged packet, if known. */
   async outgoingClearMessageId(client: ClientRef, packet: { messageId?: number }): Promise<StoredPacket | undefined> {
     const session = this.#session(client);
     if (session === undefined || packet.messageId === undefined) return undefined;
@@ -200,7 +197,7 @@ export class DurablePersistence {
 
   async putWill(client: ClientRef, packet: WillPacket & { payload?: Buffer | string }): Promise<void> {
     const brokerId = this.broker?.id ?? this.store.state.brokerId;
-    // Part of the port: the caller's packet is given its owner.
+    // The persistence interface requires mutating the caller's packet.
     Object.assign(packet, { brokerId, clientId: client.id });
     const { topic, qos, retain, properties, delayS } = packet;
     const payload = Buffer.from((packet.payload ?? '') as string);
@@ -209,7 +206,7 @@ export class DurablePersistence {
     await this.store.commit({ kind: 'will', clientId: client.id, brokerId, connection, will, payload });
   }
 
-  /** Number of the connection to which a will belongs; undefined when that is not known. */
+  /** The number of the connection that owns a will, if known. */
   protected connectionOf(_client: ClientRef): number | undefined {
     return undefined;
   }

@@ -25,25 +25,25 @@ export interface PresenceOptions {
   log: Logger;
   throttled: ThrottledLog;
   offline: OfflineSessions;
-  /** The connected client with a session key. */
+  /** Looks up a connected client by session key. */
   clientOf: (clientId: string) => AedesClient | undefined;
-  /** Makes Aedes forget a client. */
+  /** Removes a client from Aedes's table. */
   unregister: (client: AedesClient) => void;
 }
 
-/** Clients that come and go: their claims at the other brokers, their sessions, their couriers and their wills. */
+/** Handles client connects and disconnects: client id claims, sessions, senders and wills. */
 export class Presence {
   readonly #options: PresenceOptions;
-  /** By number, the authenticated connections, including those that still wait for CONNACK. */
+  /** Authenticated connections by number, including those awaiting CONNACK. */
   readonly #claimed = new Map<number, AedesClient>();
-  /** How many of them there are for each session key. */
+  /** The number of those connections per session key. */
   readonly #claims = new Map<string, number>();
 
   constructor(options: PresenceOptions) {
     this.#options = options;
   }
 
-  /** Asks the other brokers for the client id; then the client is nowhere else. */
+  /** Claims the client id across the mesh, which closes its other connections. */
   async claim(connection: Connection, username: string): Promise<void> {
     const { roaming, connections, clientOf } = this.#options;
     const { client, number, isIdMadeUp } = connection;
@@ -58,7 +58,7 @@ export class Presence {
     if (previous !== undefined) disconnect(connections.get(previous), REASON.sessionTakenOver);
   }
 
-  /** The client has connected to another broker, which is none of its doing here: its will stays unsaid, unless configured. */
+  /** The client has connected to another broker. Its will is discarded unless `sessions.moveFiresWill` is set. */
   takeOver(clientId: string, number: number, error: LatticeError): void {
     const { connections, log, config } = this.#options;
     const client = this.#claimed.get(number);
@@ -79,7 +79,7 @@ export class Presence {
     store.commit({ kind: 'willGone', clientId: client.id, connection: connection.number }).catch(() => {});
   }
 
-  /** A client is let in. */
+  /** Call when a client is accepted. */
   attach(client: AedesClient): void {
     const { connections, store, messageRouter, config, counters, clock, log, unregister } = this.#options;
     const connection = connections.get(client);
@@ -116,16 +116,17 @@ export class Presence {
     if (kept !== undefined && connection.holders.length > 0) {
       connection.transfer = this.#options.roaming.take(client.id, connection.holders);
     }
-    // One that has ended its part may not have been heard: until it has said so, all that the session gets is remembered.
+    // A source broker's end-of-migration message may have been lost. Ask again, because deduplication ids accumulate until it
+    // arrives.
     for (const from of kept?.move?.from ?? []) {
       if (!connection.holders.includes(from)) this.#options.roaming.fetch(client.id, from);
     }
     messageRouter.attach(sender);
-    // It may have gone while its will was being stored. Aedes has closed it by then, and would keep it for ever.
+    // The client may have disconnected while its will was being stored, and Aedes would keep it registered forever.
     if (client.closed) unregister(client);
   }
 
-  /** Its connection has ended. Safe twice, and for one that was never let in. */
+  /** Call when a connection ends. Idempotent, and safe for a client that was never accepted. */
   detach(client: AedesClient): void {
     const { connections, store, messageRouter, roaming } = this.#options;
     const connection = connections.of(client);
@@ -149,7 +150,7 @@ export class Presence {
   }
 }
 
-/** Begins to deliver, once what the client's session holds elsewhere is here. */
+/** Starts delivery once any session migration has finished. */
 export function startSender(connection: Connection): void {
   const { sender, transfer } = connection;
   if (transfer === undefined) {

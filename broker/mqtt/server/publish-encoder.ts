@@ -10,7 +10,7 @@ export interface PublishEncoderOptions {
   outbox: Outbox;
   session: Session;
   clock: Clock;
-  /** What the client accepts; undefined for MQTT 3. */
+  /** The client's limits; undefined for MQTT 3. */
   mqtt5: { packetBytesMax: number | undefined; aliasesMax: number } | undefined;
 }
 
@@ -23,14 +23,14 @@ const block = new ByteWriter();
 /** Writes one client's PUBLISH packets according to its version, its limits and its subscription options. */
 export class PublishEncoder {
   readonly #options: PublishEncoderOptions;
-  /** The first topics of the connection get the aliases, and keep them. */
+  /** Aliases go to the connection's first topics and are never reassigned. */
   #aliases: Map<string, number> | undefined;
 
   constructor(options: PublishEncoderOptions) {
     this.#options = options;
   }
 
-  /** Whether a packet of the fast path can be copied to this client as it is. */
+  /** Whether a fast-path packet can be copied to this client unchanged. */
   acceptsCopy(firstByte: number, packetBytes: number): boolean {
     const { mqtt5, session } = this.#options;
     if ((firstByte & MQTT5_MARK) === 0) return mqtt5 === undefined;

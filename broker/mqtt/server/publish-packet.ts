@@ -14,7 +14,7 @@ export interface PublishPacket {
   qos: Qos;
   retain: boolean;
   dup: boolean;
-  /** Above QoS 0. */
+  /** Only for QoS 1 and 2. */
   packetId: number | undefined;
   /** The encoded properties, for MQTT 5 only. */
   properties?: Buffer;
@@ -30,7 +30,7 @@ function remainingBytes(contentBytes: number, qos: Qos, properties: Buffer | und
   return 2 + contentBytes + (qos > 0 ? 2 : 0) + propertyBytes;
 }
 
-/** Puts a PUBLISH packet into an outbox, section 3.3. Throws TOPIC_INVALID or PACKET_TOO_LARGE for what MQTT cannot carry. */
+/** Encodes a PUBLISH (section 3.3). Throws TOPIC_INVALID or PACKET_TOO_LARGE beyond MQTT's limits. */
 export function writePublish(outbox: Outbox, packet: PublishPacket): void {
   const { topic, qos, packetId, properties } = packet;
   const payload = typeof packet.payload === 'string' ? Buffer.from(packet.payload) : packet.payload;

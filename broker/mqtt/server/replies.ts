@@ -45,7 +45,7 @@ export function disconnectFor(connection: Connection, error: unknown): void {
   disconnect(connection, reasonCodeOf(error), error instanceof LatticeError ? error.code : undefined);
 }
 
-/** The CONNACK with a return code of MQTT 3, or a reason code of MQTT 5. */
+/** `code` is an MQTT 3 return code or an MQTT 5 reason code. */
 export function connackOf(
   connection: Connection,
   code: number,

@@ -10,7 +10,6 @@ import type { OfflineSessions } from './offline-sessions.ts';
 
 export interface RoamingOptions {
   cluster: Cluster;
-  /** Which life of its data folder this broker is in. */
   incarnation: () => string;
   store: BrokerStore;
   messageRouter: MessageRouter;
@@ -21,14 +20,14 @@ export interface RoamingOptions {
   transferTimeoutMs: number;
 }
 
-/** How long a transfer waits until the other brokers send here what the session wants. */
+/** How long a transfer waits for the other brokers to apply the session's subscriptions. */
 const SETTLE_TIMEOUT_MS = 2_000;
 
-/** Clients that come from other brokers and go to them: one connection for each client id, and its session with it. */
+/** Keeps one connection per client id across the mesh, and migrates the session to it. */
 export class Roaming {
   readonly #claims: Claims;
   readonly #mover: Mover;
-  /** Told to end the connection of a client that has won elsewhere. */
+  /** Called to close a connection whose client id was claimed at another broker. */
   onTakenOver: (clientId: string, connection: number, error: LatticeError) => void = () => {};
 
   constructor(options: RoamingOptions) {
@@ -61,7 +60,7 @@ export class Roaming {
       timeoutMs: claimTimeoutMs,
       sessionOf: (clientId) => {
         const session = store.state.sessions.get(clientId);
-        // With an expiry of 0 it ends with its connection.
+        // With an expiry of 0, the session ends with its connection.
         return session?.expiry?.intervalS === 0 ? undefined : session;
       },
       close: (clientId, connection, error) => {
@@ -86,28 +85,28 @@ export class Roaming {
   }
 
   /**
-   * Resolves, once the client may come in, with the other brokers that keep a session for it.
-   * Throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER.
+   * Resolves, once the client may connect, with the other brokers that hold a session for it. Throws CLIENT_ID_TAKEN or
+   * SESSION_TAKEN_OVER.
    */
   claim(request: ClaimRequest): Promise<string[]> {
-    // A transfer for an older connection would go on under a claim that counts no more.
+    // An older connection's transfer would continue under an obsolete claim.
     this.#mover.abort(request.clientId);
     return this.#claims.claim(request);
   }
 
-  /** Resolves once the client may get messages. */
+  /** Resolves once delivery may start. */
   async take(clientId: string, holders: readonly string[]): Promise<void> {
     const stampMs = this.#claims.stampOf(clientId);
     if (stampMs !== undefined) await this.#mover.take(clientId, stampMs, holders);
   }
 
-  /** Takes what another broker may still keep for a client that is in, which does not wait for it. */
+  /** Fetches any remaining session state from `from` in the background. */
   fetch(clientId: string, from: string): void {
     const stampMs = this.#claims.stampOf(clientId);
     if (stampMs !== undefined) this.#mover.fetch(clientId, stampMs, from);
   }
 
-  /** The connection has ended. Safe twice, and for one that never claimed. */
+  /** Call when a connection ends. Idempotent, and safe without a claim. */
   gone(clientId: string, connection: number): void {
     this.#claims.gone(clientId, connection);
   }

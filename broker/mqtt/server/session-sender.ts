@@ -20,42 +20,41 @@ import { type Outgoing, PublishEncoder, type PublishEncoderOptions } from './pub
 
 export interface SessionSenderOptions extends PublishEncoderOptions {
   stream: Duplex;
-  /** Whether the session outlives the connection, so that what happens to it goes into the journal. */
+  /** Whether the session is persistent, so that its changes are journalled. */
   isKept: boolean;
   store: BrokerStore;
   inflightMessagesMax: number;
   drainTimeoutMs: number;
-  /** Told of each message written. */
   onDelivered: () => void;
-  /** Told when a message could not be put into a packet, and was dropped. */
+  /** Called when a message cannot be encoded and is dropped. */
   onUnsendable: (error: unknown) => void;
-  /** Told when the client left its socket full for too long. */
+  /** Called when the client has not read for `drainTimeoutMs`. */
   onSlow: (error: LatticeError) => void;
 }
 
-/** Shared, and never added to. */
+/** Shared; never add to it. */
 const NO_DELIVERIES = new Set<Delivery>();
 const PUBLISH_QOS_0 = 0x30;
 const PUBLISH_QOS_1 = 0x32;
 
 /**
- * Brings one session's messages to its connected client, in order: first what was in flight when the last connection ended,
- * then the queue. It stops while the socket is full or too much is unacknowledged; nobody else waits for it.
+ * Sends a session's messages to its client in order: first those in flight at the last disconnect, then the queue. Pauses while
+ * the socket or the in-flight window is full, without blocking other clients.
  *
- * A message for a session that is not kept is written at once if nothing is in its way, and takes no more than a packet id then.
+ * With an empty queue, a clean session's message is written immediately and only its packet id is tracked.
  */
 export class SessionSender {
   readonly session: Session;
   readonly isKept: boolean;
   readonly #options: SessionSenderOptions;
   readonly #onDrain = (): void => this.#drained();
-  /** In flight from the last connection, to be sent again (MQTT 3.1.1, 4.4). */
+  /** In flight at the last disconnect, to be resent (MQTT 3.1.1, 4.4). */
   #again = NO_DELIVERIES;
   readonly #encoder: PublishEncoder;
   #pauses = 0;
   #isRunning = false;
   #drainTimer: Timer | undefined;
-  /** Acknowledgements that came. */
+  /** The number of acknowledgements received. */
   #landed = 0;
 
   constructor(options: SessionSenderOptions) {
@@ -65,7 +64,7 @@ export class SessionSender {
     this.#encoder = new PublishEncoder(options);
   }
 
-  /** Begins, once CONNACK is out. */
+  /** Call after CONNACK is sent. */
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -73,7 +72,7 @@ export class SessionSender {
     this.wake();
   }
 
-  /** Sends again what came with the session from another broker, and was in flight there. */
+  /** Resends in-flight messages that migrated with the session. */
   resume(deliveries: readonly Delivery[]): void {
     if (this.#isRunning) this.#again = new Set([...this.#again, ...deliveries]);
   }
@@ -87,7 +86,7 @@ export class SessionSender {
     };
   }
 
-  /** Ends with the connection. What is in flight and queued stays in the session. */
+  /** Call on disconnect. In-flight and queued messages stay in the session. */
   stop(): void {
     this.#isRunning = false;
     this.#drainTimer?.cancel();
@@ -96,10 +95,7 @@ export class SessionSender {
     this.session.queue.dropVolatile();
   }
 
-  /**
-   * Takes a message that is in no kept session's queue: writes it, or queues it behind what waits. Returns how many messages the
-   * bound of the queue has cost.
-   */
+  /** Sends or queues a message that the journal did not queue. Returns the number dropped at the queue limit. */
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number {
     if (this.#isExpired(message)) return 0;
     if (qos < 2 && this.#maySendAtOnce(qos)) {
@@ -114,7 +110,7 @@ export class SessionSender {
     return dropped;
   }
 
-  /** The same for a message of a shared subscription, which is held until it is acknowledged: it may have to go to another member. */
+  /** Like offer(), but keeps the message until acknowledged, because it may have to be reassigned to another member. */
   offerShared(message: Message, share: string, qos: Qos): number {
     const delivery = createDelivery(shareIdOf(sequenceOf(message), share), ownMessage(message), message.topic, qos);
     delivery.share = share;
@@ -124,8 +120,8 @@ export class SessionSender {
   }
 
   /**
-   * Writes the PUBLISH packet of QoS 0 or 1 at [start, end) as it stands, with a packet id of its own at idAt (0 for QoS 0). False
-   * when something is in its way: then it is to be offered as a message.
+   * Copies the QoS 0 or 1 PUBLISH at [start, end), with a new packet id at `idAt` (0 for QoS 0). If this returns false, the
+   * caller must use offer().
    */
   sendPacket(bytes: Buffer, start: number, end: number, idAt: number): boolean {
     if (!this.#encoder.acceptsCopy(bytes[start] as number, end - start)) return false;
@@ -145,7 +141,6 @@ export class SessionSender {
     return true;
   }
 
-  /** Sends as much as may be sent now. */
   wake(): void {
     const { queue } = this.session;
     while (this.#isRunning && this.#pauses === 0 && !this.isBlocked()) {
@@ -178,14 +173,14 @@ export class SessionSender {
     }
   }
 
-  /** PUBACK or PUBCOMP came for a packet id. */
+  /** Handles PUBACK or PUBCOMP. */
   acknowledge(messageId: number): void {
     this.#landed += 1;
     this.#land(messageId);
     if (this.session.queue.waiting > 0 || this.#again.size > 0) this.wake();
   }
 
-  /** Whether the client leaves its socket full; if so, a time runs for it, and what waits goes on when it reads again. */
+  /** Whether the socket is full. If so, starts the drain timeout and resumes sending when it drains. */
   isBlocked(): boolean {
     const { stream, outbox } = this.#options;
     if (stream.destroyed || stream.writableEnded) return true;
@@ -197,7 +192,7 @@ export class SessionSender {
     return true;
   }
 
-  /** Who reads on is waited for, however slowly: cut off, a client on a thin line would get the same messages again, and never those behind. */
+  /** Any progress restarts the timeout. Disconnecting a client on a slow link would only resend the same messages forever. */
   #watchDrain(): void {
     const { stream, outbox, clock, drainTimeoutMs, onSlow } = this.#options;
     const { sentBytes } = outbox;
@@ -231,17 +226,17 @@ export class SessionSender {
     return packetId;
   }
 
-  /** Exactly once, even if the broker dies right after the write: the packet id is durable before it goes out. */
+  /** Persists the packet id before sending, so that QoS 2 holds even if the broker crashes right after the write. */
   #sendOnce(delivery: Delivery, messageId: number): void {
     const { clientId } = this.session;
     this.#options.store.commitWith(
       { kind: 'sent', clientId, id: delivery.id, messageId },
       () => {
         if (this.#isRunning && delivery.messageId === messageId) this.#send(delivery, messageId, false);
-        // A message that was dropped frees its place in the window.
+        // A dropped message frees its slot in the window.
         if (!this.session.queue.isInflight(messageId)) this.wake();
       },
-      // The disk is full: the client gets it after its next CONNECT, and its socket is closed to bring that about.
+      // The journal write failed. Close the socket, so that the client reconnects and gets the message then.
       (error) => this.#options.stream.destroy(error as Error),
     );
   }
@@ -270,7 +265,7 @@ export class SessionSender {
   #send(delivery: Delivery, packetId: number | undefined, dup: boolean): void {
     // The ACL may have changed since the message was queued.
     const isSent = this.session.mayRead(delivery.message.topic) && this.#write(delivery, packetId, dup);
-    // What cannot be sent is done with, so that the client gets the others.
+    // Discard an unsendable message, so that it does not block the rest.
     if (!isSent && packetId !== undefined) this.#land(packetId);
   }
 
@@ -287,7 +282,7 @@ export class SessionSender {
     return true;
   }
 
-  /** Ends what is in flight under a packet id. */
+  /** Completes the in-flight message with this packet id. */
   #land(packetId: number): void {
     const { queue, clientId } = this.session;
     if (queue.landBare(packetId)) return;

@@ -21,10 +21,7 @@ export interface ShareDispatchOptions {
   log: Logger;
 }
 
-/**
- * Finds another member for what its member cannot take any more. The message is published once more, for that member alone:
- * nobody who has it already gets it again, and it is as durable as when it came.
- */
+/** Reassigns shared-subscription messages whose member is gone. Each is republished durably, to the new member only. */
 export class ShareDispatch {
   readonly #options: ShareDispatchOptions;
 
@@ -32,7 +29,7 @@ export class ShareDispatch {
     this.#options = options;
   }
 
-  /** A message whose member was gone when it arrived. */
+  /** Handles a message whose member had left before it arrived. */
   orphaned(message: Message, filter: string): void {
     if (message.qos === 0) {
       this.#options.counters.dropped += 1;
@@ -41,7 +38,7 @@ export class ShareDispatch {
     this.#publish([{ message, filter }], {}, () => {});
   }
 
-  /** A member's connection has ended: others get what it had not acknowledged. A kept session keeps it if nobody else is connected. */
+  /** Reassigns a disconnected member's unacknowledged messages. A persistent session keeps them if no other member is connected. */
   memberGone(session: Session, isKept: boolean): void {
     const { store, router } = this.#options;
     const except = { subscriber: session };
@@ -49,7 +46,7 @@ export class ShareDispatch {
     const going: { message: Message; filter: string; delivery: Delivery }[] = [];
     for (const delivery of session.queue.deliveries()) {
       const { share: filter, message } = delivery;
-      // A QoS 2 message that may have arrived is for nobody else (MQTT 5, 4.8.2).
+      // A QoS 2 message that may have arrived must not be reassigned (MQTT 5, 4.8.2).
       if (filter === undefined || (delivery.qos === 2 && delivery.phase !== 'queued')) continue;
       let isOther = hasOther.get(filter);
       if (isOther === undefined) {

@@ -1,12 +1,12 @@
 import net from 'node:net';
 
-/** What a turn of the event loop reads at most from one connection; one buffer for all of them. */
+/** The size of the read buffer shared by all connections. */
 const READ_BYTES = 64 * 1_024;
 
-/** A socket that is read without a buffer of its own, and without the machinery of streams. */
+/** A socket read into the shared buffer, bypassing the stream API. */
 export interface SharedRead {
   socket: net.Socket;
-  /** Told of each chunk; it is gone when the callback returns. */
+  /** A chunk is valid only during the callback. */
   onChunk: (callback: (chunk: Buffer) => void) => void;
 }
 
@@ -16,11 +16,11 @@ interface Handover extends net.Socket {
 }
 
 /**
- * Reads the sockets of a server into one buffer. Node makes 64 KiB for each chunk otherwise, cuts them down to what came, and
- * leaves them to the garbage collector: with one small message in each, that costs more than the message.
+ * Reads a server's sockets into one buffer. Otherwise Node allocates 64 KiB per chunk, which costs more than handling a small
+ * message.
  *
- * `onread` is an option of Node's sockets, but not of those that a server makes. So the server's socket hands its handle over
- * to one that is made with it, as the cluster module does. The server has to be made with `pauseOnConnect`.
+ * Accepted sockets lack the `onread` option, so each handle is moved to a new socket that has it, as the cluster module does. The
+ * server must use `pauseOnConnect`.
  */
 export function sharedReader(): (accepted: net.Socket) => SharedRead {
   const buffer = Buffer.allocUnsafeSlow(READ_BYTES);
@@ -39,7 +39,7 @@ export function sharedReader(): (accepted: net.Socket) => SharedRead {
       },
     };
     const socket = new net.Socket(options as net.SocketConstructorOpts);
-    // The server counts its connections, and is closed when the last one is.
+    // The server counts its connections to know when it has closed.
     (socket as Handover)._server = from._server;
     from._server = null;
     from._handle = null;

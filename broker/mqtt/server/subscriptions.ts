@@ -77,16 +77,16 @@ export class Subscriptions {
       return requested.qos;
     });
     this.#report(connection, refusals);
-    // The journal queues a persistent session's retained messages, and clients expect SUBACK first.
+    // Pause, because the journal queues a persistent session's retained messages and clients expect SUBACK first.
     const resume = sender.isKept ? sender.pause() : undefined;
-    // A topic that is first retained while SUBACK waits is only delivered live. One that is replaced meanwhile is still owed.
+    // A topic first retained while SUBACK waits is only delivered live. One that is replaced meanwhile is still sent as retained.
     const existing = new Set<string>();
     const settle = (): Promise<unknown> => {
       for (const filter of withRetained.keys()) {
         for (const { retained } of store.state.retainedFor(sender.session.indexedFilter(filter)))
           existing.add(retained.topic);
       }
-      // SUBACK waits for the links, so that a message published anywhere after it arrives.
+      // SUBACK waits for the other brokers, so that any message published after it is delivered.
       return interestSettled();
     };
     const added = accepted.size === 0 ? undefined : this.#add(connection, sender, [...accepted.values()]).then(settle);

@@ -4,14 +4,14 @@ import { clientIdOf } from '../../session-migration/index.ts';
 import type { Connection } from './connection.ts';
 
 const PINGRESP = Uint8Array.of(0xd0, 0);
-/** Of Aedes's timeout: half the keep-alive. */
+/** A third of Aedes's timeout is half the keep-alive. */
 const SILENCE_PART = 1 / 3;
 
 /** Reads a connection only within its share of the intake. The caller closes the share. */
 export function throttle(connection: Connection, intake: FairIntake): void {
   const share = intake.open(new ThrottledConnection(connection, intake.clock));
   connection.share = share;
-  // A gateway's fetches, which drain the backlog, arrive on its connection.
+  // Never throttle a gateway: its fetches drain the backlog.
   connection.stream.allowedBytes = () =>
     connection.identity?.role === 'gateway' ? Number.POSITIVE_INFINITY : share.allowedBytes();
 }

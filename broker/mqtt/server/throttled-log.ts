@@ -12,8 +12,8 @@ interface Window {
 }
 
 /**
- * Warnings that strangers can cause at will: ten lines in ten seconds for each code and address. The others are counted,
- * and the first line of the next window says how many there were.
+ * Rate-limits warnings that unauthenticated clients can trigger: ten lines per ten seconds for each code and address. The next
+ * window's first line reports the number suppressed.
  */
 export class ThrottledLog {
   readonly #log: Logger;

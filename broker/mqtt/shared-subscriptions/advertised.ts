@@ -1,13 +1,13 @@
 import type { ShareGroups } from '../../persistence/state/index.ts';
 
 /**
- * How brokers tell each other of members: `$share/{group}/{filter}` when one is connected, and with a mark before the group
- * when all of them have kept sessions and are away. A group of a client cannot begin with the mark.
+ * Brokers advertise `$share/{group}/{filter}` while a member is connected, and put `~` before the group when all members are
+ * offline persistent sessions. Clients' groups cannot begin with `~`.
  */
 const PREFIX = '$share/';
 const AWAY_PREFIX = '$share/~';
 
-/** Whether a share filter is in use between brokers, and no client may have it. */
+/** Whether the filter has the offline marker, which clients may not use. */
 export function isAwayFilter(filter: string): boolean {
   return filter.startsWith(AWAY_PREFIX);
 }
@@ -16,18 +16,17 @@ export function awayFilterOf(filter: string): string {
   return AWAY_PREFIX + filter.slice(PREFIX.length);
 }
 
-/** The share filter whose members are away. */
+/** Removes the offline marker. */
 export function filterOfAway(filter: string): string {
   return PREFIX + filter.slice(AWAY_PREFIX.length);
 }
 
-/** What this broker tells the others of its members. */
+/** The share filters that this broker advertises to others. */
 export class AdvertisedShares<S> {
   readonly #groups: ShareGroups<S>;
   readonly #isConnected: (subscriber: S) => boolean;
-  /** By share filter. */
+  /** The advertised form of each share filter. */
   readonly #advertised = new Map<string, string>();
-  /** Called with each filter that is advertised from now on, or no more. */
   onChanged: (filter: string, isAdvertised: boolean) => void = () => {};
 
   constructor(groups: ShareGroups<S>, isConnected: (subscriber: S) => boolean) {
@@ -41,7 +40,7 @@ export class AdvertisedShares<S> {
     return this.#advertised.values();
   }
 
-  /** To be called when the members of a group, or the connections of one, have changed. */
+  /** Call when a group's members or their connection states change. */
   refresh(filter: string): void {
     const members = this.#groups.get(filter)?.members ?? [];
     const isConnected = members.some(({ subscriber }) => this.#isConnected(subscriber));

@@ -4,34 +4,33 @@ import { awayFilterOf, filterOfAway, isAwayFilter } from './advertised.ts';
 
 export interface ShareRouterOptions<S> {
   brokerId: string;
-  /** The members here. */
+  /** Local members. */
   groups: ShareGroups<S>;
   clientIdOf: (subscriber: S) => string;
   isConnected: (subscriber: S) => boolean;
-  /** What a member has still to do: messages that wait for it or are in flight. */
+  /** A member's queued and in-flight messages. */
   loadOf: (subscriber: S) => number;
   /** For each advertised share filter that matches the topic, the other brokers that advertise it, sorted. */
   shareNodes: (topic: string) => ReadonlyMap<string, readonly string[]>;
 }
 
-/** Whom to leave out, since it has just gone. */
+/** A member to exclude because it has just left. */
 export interface Except<S> {
   subscriber?: S;
 }
 
 const NONE: readonly ShareTarget[] = [];
 /**
- * Groups that may get one message, and what their filters may take together. All stand in the message's record, and in the frame that brings
- * it to another broker, which have bounds: one message beyond would hold up all that follow it.
+ * Limits on the groups per message and on their total filter length. They must fit in a journal record and a link frame, or the
+ * message would block all later ones.
  */
 const TARGETS_MAX = 256;
 const TARGETS_CHARS_MAX = 64 * 1_024;
 
 /**
- * Chooses one member of each share group that matches a topic. In this order: one who is connected here (in turn, by load);
- * a broker where one is connected; one here who is away; a broker where one is. Among brokers by rendezvous hashing over
- * the group and a number that each choice gets, so that brokers get about equal shares. Which member of another broker
- * it is, that broker chooses.
+ * Chooses one member of each matching share group, preferring: a connected local member (round robin, by load), a broker with a
+ * connected member, an offline local member, a broker with an offline member. Rendezvous hashing of the group and a counter
+ * spreads messages evenly across brokers. A remote broker picks its own member.
  */
 export class ShareRouter<S> {
   readonly #options: ShareRouterOptions<S>;
@@ -41,7 +40,7 @@ export class ShareRouter<S> {
     this.#options = options;
   }
 
-  /** One target for each group that matches the topic; none for most topics, at the cost of a few look-ups. */
+  /** One target per matching group. Cheap for topics without any. */
   targetsOf(topic: string): readonly ShareTarget[] {
     const { groups, shareNodes } = this.#options;
     const remote = shareNodes(topic);
@@ -60,23 +59,23 @@ export class ShareRouter<S> {
     return targets;
   }
 
-  /** Whether a group that matches the topic has a member anywhere; for the hot path. */
+  /** Whether any group matches the topic; for the hot path. */
   isShared(topic: string): boolean {
     const { groups, shareNodes } = this.#options;
     return shareNodes(topic).size > 0 || groups.match(topic).length > 0;
   }
 
-  /** A target for one group. Undefined when it has no member anywhere, but for the one to be left out. */
+  /** Undefined if the group has no eligible member. */
   targetOf(filter: string, topic: string, except: Except<S> = {}): ShareTarget | undefined {
     return this.#targetOf(filter, this.#options.shareNodes(topic), except);
   }
 
-  /** A member here for what another broker has sent to this one: connected if possible. */
+  /** Picks a local member for a message from another broker, preferring a connected one. */
   localTarget(filter: string, except: Except<S> = {}): ShareTarget | undefined {
     return this.#here(filter, true, except) ?? this.#here(filter, false, except);
   }
 
-  /** Whether a group has a connected member, here or elsewhere, beside the one to be left out. */
+  /** Whether the group has another connected member, at any broker. */
   hasConnected(filter: string, topic: string, { subscriber }: Except<S>): boolean {
     const { groups, isConnected, shareNodes } = this.#options;
     const members = groups.get(filter)?.members ?? [];

@@ -19,7 +19,7 @@ const FLAG_WILL_RETAIN = 0x20;
 const FLAG_PASSWORD = 0x40;
 const FLAG_USER_NAME = 0x80;
 
-/** What a valid CONNECT says of the client; nothing secret. */
+/** The non-secret fields of a valid CONNECT. */
 export interface ConnectSummary {
   clientId: string;
   protocolLevel: number;
@@ -86,7 +86,7 @@ export function checkConnect(bytes: Uint8Array, start: number, end: number): Vio
   const clientIdFault = textFault(bytes, fieldStart, at, 'client id');
   if (clientIdFault !== undefined) return clientIdFault;
   const clientId = Buffer.from(bytes.buffer, bytes.byteOffset + fieldStart, at - fieldStart).toString('utf8');
-  // MQTT 3.1 has no empty client ids at all; 3.1.1 makes one up, but a session that outlives the connection needs a name.
+  // MQTT 3.1 forbids an empty client id; 3.1.1 allows one only with a clean session.
   const rejected = !isMqtt5 && clientId === '' && ((flags & FLAG_CLEAN) === 0 || protocolLevel === LEVEL_31);
 
   if (hasWill && isMqtt5) {
