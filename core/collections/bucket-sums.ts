@@ -1,17 +1,15 @@
 const FANOUT = 64;
 
-/** A two-level hash tree for anti-entropy: 64 groups of 64 buckets, each with a sum of hashes in two 32-bit lanes. */
+/** A two-level hash tree for anti-entropy: 64 groups of 64 buckets, each with a sum of hashes as two 32-bit halves. */
 export class BucketSums {
   static readonly FANOUT = FANOUT;
   readonly #sums = new Uint32Array(2 * FANOUT * FANOUT);
   readonly #groupSums = new Uint32Array(2 * FANOUT);
 
-  /** The sums of the groups, in bytes. */
   groups(): Buffer {
     return bytesOf(this.#groupSums);
   }
 
-  /** The sums of a group's buckets, in bytes. */
   bucketsOf(group: number): Buffer {
     return bytesOf(this.#sums.subarray(2 * FANOUT * group, 2 * FANOUT * (group + 1)));
   }

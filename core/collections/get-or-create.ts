@@ -1,4 +1,3 @@
-/** The value of a key; a missing one is created and stored first. */
 export function getOrCreate<K, V>(
   map: { get(key: K): V | undefined; set(key: K, value: V): unknown },
   key: NoInfer<K>,

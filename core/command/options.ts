@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 
-/* What the commands of lattice.ts have in common. Loads nothing but commander, so that every command starts fast. */
+/* Shared command options. Imports only commander, so that every command starts fast. */
 
-/** A parser of whole numbers. */
+/** An option parser for integers. */
 export const whole =
   (min: number, max: number) =>
   (text: string): number => {
@@ -31,7 +31,7 @@ export const encryptionOption = (): Option =>
   );
 export const configOption = (): Option => new Option('--config <file>', 'YAML configuration').makeOptionMandatory();
 
-/** Options of the commands that are a client of one broker. */
+/** Options for commands that connect to one broker. */
 export function connectionOptions(command: Command): Command {
   return command
     .addOption(dataOption())
@@ -40,7 +40,7 @@ export function connectionOptions(command: Command): Command {
     .option('--password <word>', "password (default: the operator's, for this mesh only)");
 }
 
-/** Makes an action of a function that resolves with an exit code. */
+/** Wraps a function that resolves with an exit code as a commander action. */
 // biome-ignore lint/suspicious/noExplicitAny: commander hands over options and arguments untyped; each is checked by its parser.
 export function run(command: (options: any, ...args: any[]) => Promise<number>) {
   // biome-ignore lint/suspicious/noExplicitAny: see above.
@@ -50,7 +50,7 @@ export function run(command: (options: any, ...args: any[]) => Promise<number>) 
   };
 }
 
-/** Faults of the command line are thrown, by the sub-commands too. */
+/** Makes the command and its subcommands throw usage errors instead of exiting. */
 export function overrideExits(command: Command): void {
   command.exitOverride();
   for (const each of command.commands) overrideExits(each);

@@ -1,13 +1,13 @@
 import { escapeField } from './terminal.ts';
 
-/** Whole numbers with thin groups of three, as people read them. */
+/** Rounds, and groups digits in threes: 1 234 567. */
 export function count(value: number): string {
   return Math.round(value)
     .toString()
     .replace(/\B(?=(\d{3})+$)/g, ' ');
 }
 
-/** Columns under their headings, each as wide as its widest cell. Control characters in cells are escaped. */
+/** Formats aligned columns. Control characters in cells are escaped. */
 export function table(headings: readonly string[], rawRows: readonly (readonly string[])[]): string {
   const rows = rawRows.map((row) => row.map(escapeField));
   const widths = headings.map((heading, column) =>
@@ -21,7 +21,7 @@ export function table(headings: readonly string[], rawRows: readonly (readonly s
   return [line(headings), ...rows.map(line)].join('\n');
 }
 
-/** Bytes in the largest unit that they fill: 512 B, 1.5 MiB. */
+/** For example 512 B, 1.5 MiB. */
 export function bytes(value: number): string {
   if (value < 1_024) return `${Math.round(value)} B`;
   const units = ['KiB', 'MiB', 'GiB', 'TiB'];
@@ -29,7 +29,7 @@ export function bytes(value: number): string {
   return `${(value / 1_024 ** power).toFixed(1)} ${units[power - 1]}`;
 }
 
-/** A time in one unit: 0.4 ms, 12 ms, 4.2 s, 3 min, 5 h, 2 d. */
+/** For example 0.4 ms, 12 ms, 4.2 s, 3 min, 5 h, 2 d. */
 export function duration(ms: number): string {
   if (ms < 10) return `${ms.toFixed(1)} ms`;
   if (ms < 1_000) return `${Math.round(ms)} ms`;
@@ -38,13 +38,13 @@ export function duration(ms: number): string {
   return ms < 172_800_000 ? `${Math.round(ms / 3_600_000)} h` : `${Math.round(ms / 86_400_000)} d`;
 }
 
-/** A short time, to three digits or so: 12 µs, 1.25 ms, 34 ms, and as `duration` from there. */
+/** Like `duration`, but more precise below 10 ms: 12 µs, 1.25 ms. */
 export function shortDuration(ms: number): string {
   if (ms < 0.9995) return `${Math.round(ms * 1_000)} µs`;
   return ms < 10 ? `${ms.toFixed(2)} ms` : duration(ms);
 }
 
-/** With its sign, also when that is a plus: +12 µs, -1.25 ms. */
+/** Always shows the sign: +12 µs, -1.25 ms. */
 export function signed(value: number, text: (magnitude: number) => string): string {
   return `${value < 0 ? '-' : '+'}${text(Math.abs(value))}`;
 }

@@ -1,7 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, join, relative, resolve } from 'node:path';
 
-/** How this process was started. */
 interface Invocation {
   argv: readonly string[];
   env: NodeJS.ProcessEnv;

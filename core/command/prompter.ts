@@ -4,16 +4,15 @@ import { text } from 'node:stream/consumers';
 import { LatticeError } from '../errors/index.ts';
 import { writeRaw } from './terminal.ts';
 
-/** Where answers come from. */
 export interface Prompter {
-  /** Throws USAGE when nobody answers. */
+  /** Throws USAGE if the input ends without an answer. */
   ask(question: string): Promise<string>;
-  /** The same without showing what is typed. */
+  /** Like `ask`, without echo. */
   secret(question: string, options?: { verbatim: boolean }): Promise<string>;
   close(): void;
 }
 
-/** Asks on the standard error output, so that the standard output stays for what is reported. Answers may come through a pipe. */
+/** Prompts on stderr, to keep stdout for results. Answers may be piped in. */
 export class TerminalPrompter implements Prompter {
   #lines: Interface | undefined;
   #answers: AsyncIterator<string> | undefined;

@@ -6,8 +6,8 @@ import { type MirrorOptions, readMirrored } from '../files/index.ts';
 const TOO_DEEP = `It is nested more than ${NESTING_MAX} levels deep, or an alias contains itself.`;
 
 /**
- * Reads a YAML file and checks it against the schema of one process. Every fault is reported at once, each with its
- * path. Throws CONFIG_UNREADABLE or CONFIG_INVALID (or the code given).
+ * Reads and validates a YAML file, reporting all errors at once with their paths. Throws CONFIG_UNREADABLE, or `code` (default
+ * CONFIG_INVALID).
  */
 export function loadConfig<Schema extends z.ZodType>(
   file: string,
@@ -25,7 +25,7 @@ export function loadConfig<Schema extends z.ZodType>(
   return parseConfig(text, schema, file, code);
 }
 
-/** The same for a text; `source` is what the messages call it. */
+/** Like loadConfig, for text. `source` names it in error messages. */
 export function parseConfig<Schema extends z.ZodType>(
   text: string,
   schema: Schema,
@@ -40,7 +40,7 @@ export function parseConfig<Schema extends z.ZodType>(
   try {
     value = document.toJS() ?? {};
   } catch (error) {
-    // Aliases are resolved only here: an unknown one, or too many.
+    // YAML aliases are resolved here, so unknown or excessive ones throw.
     throw invalid([error instanceof RangeError ? TOO_DEEP : messageOf(error)]);
   }
   if (isNestedDeeper(value)) throw invalid([TOO_DEEP]);

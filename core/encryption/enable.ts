@@ -57,7 +57,7 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
 
   const unlocks: (() => Promise<void>)[] = [];
   try {
-    // A running process holds its logs.
+    // Locking fails if a process is running in the folder.
     for (const log of logs) unlocks.push(await nodeLogFs.lock(log));
     await makePrivateDirectory(dataDir);
     const keyId = key.id.toString('hex');
@@ -76,7 +76,7 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
 
 const isTemporary = (path: string): boolean => path.endsWith('.tmp');
 
-/** A service gets as a credential the key file that only root can read. */
+/** Falls back to the systemd credential, since a service cannot read a root-only key file. */
 function chosenKey(named: string | undefined): EncryptionKey | undefined {
   const credential = credentialFile();
   if (named === undefined) return credential === undefined ? undefined : readKeyFile(credential);

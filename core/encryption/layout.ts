@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/* What is encrypted in the data folder of a mesh or of one process. Any other file may be the user's, and is left alone. */
+/* Lists the files to encrypt in a data folder. Any other file may be the user's, and is left alone. */
 const PART_FOLDER = /^((broker|gateway|store)(-\d+)?|console|shim)$/;
 
 const LOGS = [
@@ -28,7 +28,7 @@ const MESH_FILES: Record<string, RegExp> = {
 const LEFTOVER = /(\.[0-9a-f-]{36})?(\.mirror)?((\.\d+-\d+)?\.tmp)?$/;
 
 export interface FolderContents {
-  /** The folder itself, and those of a mesh's processes. */
+  /** The folder itself, and the folders of a mesh's processes. */
   parts: string[];
   logs: string[];
   /** Files that are written whole. */

@@ -1,9 +1,4 @@
-/**
- * Every coded error of Lattice, with what a person can do about it.
- *
- * Codes are part of the public contract: they stand in log lines and in dead letters, and they
- * are never renamed. `what` is for the reader of a log; `remedy` says what to do next.
- */
+/** All error codes. They appear in logs and dead letters and are part of the public contract, so never rename one. */
 export const ERROR_CODES = {
   // configuration and the command line
   CONFIG_INVALID: { what: 'The configuration is invalid.', remedy: 'Fix each listed key.' },

@@ -1,9 +1,7 @@
 import { codeOf, LatticeError, messageOf } from './lattice-error.ts';
 
-/** Exit codes of every command. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, unreachable: 3, refused: 4, lockLost: 5, unfinished: 5 } as const;
 
-/** The exit code that an error ends a command with. */
 export function exitCodeOf(error: unknown): number {
   if (!(error instanceof LatticeError)) return EXIT.failed;
   if (error.exitCode !== undefined) return error.exitCode;
@@ -55,10 +53,10 @@ export function exitCodeOf(error: unknown): number {
   }
 }
 
-/** One line for a person: code, what happened, what to do. */
+/** Formats an error as one line: code, message, remedy. */
 export function errorLine(error: unknown): string {
   const cause = error instanceof LatticeError ? error.cause : error;
-  // Also if it was reported as something else, such as an unusable folder.
+  // Report a full disk even if it was wrapped in another error.
   if (!(cause instanceof LatticeError) && codeOf(cause) === 'DISK_FULL') {
     return `DISK_FULL: ${messageOf(error).replace(/\.?$/, '.')} Free disk space, then repeat the command.`;
   }

@@ -1,6 +1,6 @@
 import { ERROR_CODES, type ErrorCode } from './codes.ts';
 
-/** An error with a code from the one table, what happened in this case, and (through the table) what to do. */
+/** An error with a code from ERROR_CODES, which also supplies the default remedy. */
 export class LatticeError extends Error {
   readonly code: ErrorCode;
   /** Overrides the code's usual exit code, where a released command has another. */
@@ -15,41 +15,38 @@ export class LatticeError extends Error {
     if (options?.exitCode !== undefined) this.exitCode = options.exitCode;
   }
 
-  /** What a person can do about it. */
   get remedy(): string {
     return this.#remedy ?? ERROR_CODES[this.code].remedy;
   }
 
-  /** One line for a terminal: code, what happened here, what to do. */
   toLine(): string {
     return `${this.code}: ${this.message} ${this.remedy}`;
   }
 }
 
-/** The code of an error of ours, or of the system's where it has one of ours; else INTERNAL. */
+/** A LatticeError's code, DISK_FULL for a full disk or quota, otherwise INTERNAL. */
 export function codeOf(error: unknown): ErrorCode {
   if (error instanceof LatticeError) return error.code;
   return ['ENOSPC', 'EDQUOT'].includes(errnoOf(error) ?? '') ? 'DISK_FULL' : 'INTERNAL';
 }
 
-/** The system's errno of an error of Node (ENOSPC, EADDRINUSE and so on), if it has one. */
+/** A Node.js error's code, such as ENOSPC. */
 export function errnoOf(error: unknown): string | undefined {
   if (typeof error !== 'object' || error === null || !('code' in error)) return undefined;
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
-/** The text of anything that was thrown. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** Why a fetch failed: its own message says no more than "fetch failed"; why is in the cause. */
+/** fetch's own message is just "fetch failed"; the reason is in its cause. */
 export function fetchFaultOf(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   return cause === undefined ? messageOf(error) : messageOf(cause) || (errnoOf(cause) ?? messageOf(error));
 }
 
-/** `where`: a file, or a record of one. `unknown`: what was found there, such as "version 2". */
+/** `where`: a file or record. `unknown`: the unsupported feature, such as "version 2". */
 export function unsupportedFormat(where: string, unknown: string): LatticeError {
   return new LatticeError('FORMAT_UNSUPPORTED', `${where} has ${unknown}.`);
 }

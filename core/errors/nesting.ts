@@ -1,7 +1,10 @@
 import type { ErrorCode } from './codes.ts';
 import { LatticeError } from './lattice-error.ts';
 
-/** Levels of objects and arrays in outside JSON or YAML. Schemas and `JSON.stringify` recurse, and overflow the stack at a few thousand. */
+/**
+ * The nesting limit for untrusted JSON and YAML. Schemas and `JSON.stringify` recurse, and overflow the stack at a few thousand
+ * levels.
+ */
 export const NESTING_MAX = 64;
 
 /** Whether objects and arrays nest more than `levelsMax` deep. It looks no deeper, so it is safe on any value, even a cyclic one. */

@@ -2,15 +2,14 @@ import { mkdir, open, readdir, rename, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errnoOf } from '../errors/index.ts';
 
-/** Names of temporary files: two writes of one file at a time, also from two processes, must not share one. */
+/** Makes temporary names unique, so that concurrent writes of one file do not collide. */
 let writes = 0;
-/** Files whose leftovers of earlier processes were looked for. */
+/** Paths already checked for stale temporary files. */
 const swept = new Set<string>();
 
 /**
- * Replaces a file so that a reader, or a start after a power cut, finds the old content or the new one, never a mixture:
- * a temporary file beside it, synced, renamed over it, and the folder synced (rename alone is not durable).
- * Of writes at the same time the one that ends last stays. On failure the old content stays and the temporary file goes.
+ * Replaces a file atomically and durably: write a temporary file, fsync, rename, fsync the folder. The last of concurrent writes
+ * wins. On failure the old content stays and the temporary file is removed.
  */
 export async function writeFileAtomic(
   path: string,
@@ -38,12 +37,10 @@ export async function writeFileAtomic(
   await syncDirectory(dirname(path));
 }
 
-/** Makes a folder, with its parents, readable by the owner alone. */
 export async function makePrivateDirectory(path: string): Promise<void> {
   await mkdir(path, { recursive: true, mode: 0o700 });
 }
 
-/** Removes a file. Nothing happens when there is none. */
 export async function removeIfThere(path: string): Promise<void> {
   try {
     await unlink(path);
@@ -52,7 +49,7 @@ export async function removeIfThere(path: string): Promise<void> {
   }
 }
 
-/** What processes that were killed in the middle of a write have left; those of processes that run are theirs. */
+/** Removes temporary files left by processes that are no longer running. */
 async function removeLeftovers(path: string): Promise<void> {
   const prefix = `${basename(path)}.`;
   for (const name of await readdir(dirname(path))) {
@@ -70,7 +67,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-/** Makes what was created, renamed or removed in a folder durable. */
+/** Makes file creations, renames and removals in a folder durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r');
   try {

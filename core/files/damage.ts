@@ -12,9 +12,8 @@ import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
 export interface Damage {
   code: ErrorCode;
-  /** The damaged file. */
   file: string;
-  /** What is gone, as a sentence. */
+  /** A sentence that describes the loss. */
   lost: string;
 }
 
@@ -27,18 +26,18 @@ type Notice = z.infer<typeof noticeSchema>;
 
 const UNREADABLE: Notice = { code: 'DATA_DAMAGED', file: FILE, lost: 'The record of an earlier loss is unreadable.' };
 
-/** Notices that are not on disk yet, as on a full one, by folder. */
+/** Notices not yet saved (the disk may be full), by folder. */
 const unsaved = new Map<string, Notice[]>();
 let saving: Promise<void> = Promise.resolve();
 
-/** Notes a loss that could not be healed. Await it before removing the evidence. Never rejects; a repeat changes nothing. */
+/** Records an unrecoverable loss. Await it before removing the damaged file. Idempotent; never rejects. */
 export function recordDamage(dataDir: string, damage: Damage): Promise<void> {
   const folder = resolve(dataDir);
   unsaved.set(folder, distinct([...(unsaved.get(folder) ?? []), damage]));
   return save(folder);
 }
 
-/** The unacknowledged losses of a part, in the form of its status. */
+/** A part's unacknowledged losses, as status problems. */
 export function damageProblems(dataDir: string): { code: string; reason: string }[] {
   const folder = resolve(dataDir);
   if (unsaved.has(folder)) void save(folder);

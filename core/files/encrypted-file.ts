@@ -4,7 +4,7 @@ import { LatticeError, unsupportedFormat } from '../errors/index.ts';
 import { CIPHER_OVERHEAD_BYTES, type EncryptionKey, KEY_ID_BYTES, requireKey } from './encryption-key.ts';
 
 /*
- * A file that is written whole: a header, then one message for each 64 KiB. The last one is shorter, if need be empty.
+ * An encrypted file is a header, then one AES-GCM message per 64 KiB block. The last block is shorter, possibly empty.
  *
  *   header   0 magic (8)   8 version u32   12 key id (8)   20 random file id (16)   36 CRC of 0..35 u32
  *
@@ -46,14 +46,14 @@ export async function* encryptStream(key: EncryptionKey, plain: Bytes): AsyncGen
   yield blocks.end();
 }
 
-/** Returns a file that is not encrypted as it is. Throws as checkEncryptedHeader does. */
+/** Returns an unencrypted file unchanged. Throws as checkEncryptedHeader does. */
 export function decryptBytes(file: Buffer, keyOf: KeySource, path: string): Buffer {
   if (!isEncrypted(file)) return file;
   const blocks = decrypter(file, keyOf(), path);
   return Buffer.concat([...blocks.add(file.subarray(ENCRYPTED_HEADER_BYTES)), blocks.end()]);
 }
 
-/** Like decryptBytes. Only the end of the iteration shows that the file is complete. */
+/** Like decryptBytes. Truncation is detected only at the end of the iteration. */
 export async function* decryptStream(file: Bytes, keyOf: KeySource, path: string): AsyncGenerator<Uint8Array> {
   let start: Buffer | undefined = Buffer.alloc(0);
   let blocks: Blocks | undefined;

@@ -15,7 +15,7 @@ const TAG_BYTES = 16;
 export const CIPHER_OVERHEAD_BYTES = PREFIX_BYTES + TAG_BYTES;
 
 const ALGORITHM = 'aes-256-gcm';
-/** A new salt follows, far below the limits of GCM. It also bounds the counter, since a message counts with its overhead. */
+/** A new salt is drawn after this many bytes, far below GCM's limits. This also limits the counter, since overhead is counted. */
 const SUBKEY_BYTES_MAX = 2 ** 30;
 const CACHED_SUBKEYS_MAX = 256;
 
@@ -28,7 +28,6 @@ interface Subkey {
 export class EncryptionKey {
   /** Stored with the data, to tell a wrong key from damage. It reveals nothing about the key. */
   readonly id: Buffer;
-  /** Where the key was read from. */
   readonly file: string;
   readonly #secret: Uint8Array;
   readonly #subkeys = new Map<string, Subkey>();
@@ -96,7 +95,7 @@ export class EncryptionKey {
   }
 }
 
-/** Returns the key if `id`, or the shorter prefix of an id, is its own. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
+/** Returns the key if its id starts with `id`. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
 export function requireKey(key: EncryptionKey | undefined, id: Uint8Array, path: string): EncryptionKey {
   if (key === undefined) throw missingKey(path);
   if (key.id.subarray(0, id.length).equals(id)) return key;

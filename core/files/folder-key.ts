@@ -8,8 +8,8 @@ import { EncryptionKey, requireKey } from './encryption-key.ts';
 import { decodeMirror, isDamagedVersion, MIRROR_SUFFIX } from './mirror.ts';
 
 /*
- * Encryption is a property of a folder: a key note in it names the key of everything below. So whoever has a path has its key, in
- * every process, thread and command, and no caller can forget to pass one on.
+ * A key note in a folder names the key for everything below it. Any code can thus find the key from a path, and callers need not
+ * pass it on.
  */
 export const KEY_NOTE = 'lattice-encryption.json';
 export const KEY_CREDENTIAL = 'lattice-encryption-key';
@@ -106,7 +106,7 @@ function readKeyNote(folder: string): KeyNote {
   return { folder, keyId, ...(typeof keyFile === 'string' && { keyFile }) };
 }
 
-/** Not readMirrored(), which needs the note to find a key. */
+/** Cannot use readMirrored(), which needs the note to find a key. */
 function mirrorOf(path: string): Buffer | undefined {
   try {
     return decodeMirror(readFileSync(path + MIRROR_SUFFIX));

@@ -4,18 +4,16 @@ import { errnoOf, LatticeError } from '../errors/index.ts';
 import { removeIfThere } from './atomic-write.ts';
 
 /*
- * Node has no flock, so a process that holds a folder says so by a file whose name is the process: pid, start time and
- * boot. Each contender first creates its own file and then looks for others. Of two that come at once at least one sees
- * the other, so never do both go on (they may both give up; a supervisor starts them again).
+ * Node has no flock, so each holder creates a file named after its pid, start time and boot id, then looks for other such files.
+ * Of two simultaneous contenders at least one sees the other, so both never proceed (both may fail; a supervisor restarts them).
  *
- * A name never comes back: a process that reuses the pid has another start time. So the file of a dead process can be
- * removed by anybody at any time without ever removing the lock of a live one, which is the race of a single lock file.
+ * Names are never reused, so any process can remove a dead process's file without the race that a single lock file has.
  *
- * Limits: processes in another container or on another host that share the folder are not seen.
+ * Processes in another container or on another host are not detected.
  */
 const LOCK_NAME = /^lock-(\d+)-(\d+)-([0-9a-f]+)$/;
 
-/** Takes the folder for this process. Rejects with DATA_LOCKED. Resolves with the call that gives it back. */
+/** Resolves with the unlock function. Rejects with DATA_LOCKED. */
 export async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   const boot = (await machineBoot()) || '0';
   const name = `lock-${process.pid}-${(await startOf(process.pid)) ?? 0}-${boot}`;
@@ -58,8 +56,8 @@ async function isAlive(pid: number, start: number): Promise<boolean> {
 }
 
 /**
- * When the process started, in clock ticks since boot; undefined when there is none, or only its zombie.
- * proc(5): field 22 of stat; the name in field 2 may hold spaces and brackets, so count from the last bracket.
+ * A process's start time in clock ticks since boot; undefined if it is gone or a zombie. See field 22 of stat in proc(5); field 2
+ * may contain spaces and brackets, so count from the last bracket.
  */
 async function startOf(pid: number): Promise<number | undefined> {
   let stat: string;
@@ -72,7 +70,7 @@ async function startOf(pid: number): Promise<number | undefined> {
   return fields[0] === 'Z' || fields[0] === 'X' ? undefined : Number(fields[19]);
 }
 
-/** Which boot of the machine this is, 16 hexadecimal digits; empty where the system does not tell (it is Linux that does). */
+/** The boot id as 16 hex digits; empty except on Linux. */
 export async function machineBoot(): Promise<string> {
   try {
     return (await readFile('/proc/sys/kernel/random/boot_id', 'latin1')).replace(/[^0-9a-f]/g, '').slice(0, 16);

@@ -28,7 +28,7 @@ export function decodeMirror(mirror: Buffer): Buffer | undefined {
 
 /** One changed byte, or a truncation. */
 export interface SmallChange {
-  /** The text ahead of it. */
+  /** The text before the change. */
   before: string;
   from: string;
   /** Empty for a truncation. */
@@ -37,7 +37,7 @@ export interface SmallChange {
 }
 
 export interface EditRules {
-  /** For a file that users edit: whether a change that looks like damage is theirs. */
+  /** For a user-edited file: whether a change that looks like damage is an edit. */
   isEdit?: ((change: SmallChange) => boolean) | undefined;
   /** Users write the whole file, so a syntax error that changes its length is theirs to fix. */
   isHandWritten?: boolean | undefined;

@@ -16,7 +16,7 @@ export interface MirrorOptions extends EditRules {
   isPlain?: boolean;
   /** Users are told to delete the file, so a missing one is not restored. */
   isDeletable?: boolean;
-  /** Told of repairs. */
+  /** Receives a warning for each repair. */
   log?: { warn(fields: object, message: string): void } | undefined;
 }
 
@@ -60,7 +60,7 @@ export async function loadMirrored<T>(
       const message = `${path} was damaged or missing; restoring it from its mirror. To force an edit, delete ${path}${MIRROR_SUFFIX} first.`;
       options.log?.warn({ code: 'DATA_DAMAGED', file: path }, message);
       await writerOf(options)(path, found.content);
-      // Or the file would seem to have been edited since.
+      // Rewrite the mirror too, or the newer file would look edited.
       if (options.isEdit !== undefined) await writeMirror(path, found.content, options);
     }
   } catch (error) {
@@ -74,7 +74,7 @@ export function existsMirrored(path: string): boolean {
   return existsSync(path) || readMirror(path + MIRROR_SUFFIX) !== undefined;
 }
 
-/** The mirror goes first, so that a crash cannot bring the file back. */
+/** Removes the mirror first, so that a crash cannot bring the file back. */
 export async function removeMirrored(path: string): Promise<void> {
   await removeIfThere(path + MIRROR_SUFFIX);
   await removeIfThere(path);
@@ -86,13 +86,13 @@ interface Inspection {
 }
 
 function inspect(path: string, { isDeletable, isEdit, isHandWritten }: MirrorOptions): Inspection {
-  // In the reverse order of the writes, so that the file is never the older of the two.
+  // Read in the reverse order of the writes, so that the file is never the older of the two.
   const mirrored = readMirror(path + MIRROR_SUFFIX);
   try {
     const content = readProtectedFileSync(path);
     if (mirrored?.equals(content)) return { content };
     if (mirrored === undefined) return { content, repair: 'mirror' };
-    // Nobody has edited a file that is older than its mirror.
+    // A file that is older than its mirror has not been edited.
     const wasWritten = isEdit !== undefined && statSync(path).mtimeMs >= statSync(path + MIRROR_SUFFIX).mtimeMs;
     const isIntact = !isDamagedVersion(content, mirrored, { isHandWritten, isEdit: wasWritten ? isEdit : undefined });
     return isIntact ? { content, repair: 'mirror' } : { content: mirrored, repair: 'file' };

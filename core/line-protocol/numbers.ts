@@ -1,4 +1,4 @@
-/** Numbers out of ASCII bytes, without a string where a double holds them exactly. */
+/** Parses numbers from ASCII bytes, without creating a string where a double is exact. */
 const DOT = 0x2e;
 const MINUS = 0x2d;
 const PLUS = 0x2b;
@@ -21,8 +21,8 @@ const FLOAT = /^-?(\d+\.?\d*|\.\d+)([eE][+-]?\d*)?$/;
 export type FloatFault = 'syntax' | 'value';
 
 /**
- * A float as influxd takes it: `syntax` when it has not the form of one, `value` when no double fits it. Up to 15 digits, mantissa and power of ten are both exact, so
- * one division rounds correctly (Clinger 1990); the rest goes through the engine's own parser.
+ * Parses a float as influxd does; the fault is `syntax` if malformed, `value` if not representable. Up to 15 digits, the mantissa
+ * and the power of ten are exact, so one division rounds correctly (Clinger 1990); other input uses the JavaScript parser.
  */
 export function parseFloat64(bytes: Buffer, start: number, end: number): number | FloatFault {
   let at = start;
@@ -55,7 +55,7 @@ export function parseFloat64(bytes: Buffer, start: number, end: number): number 
 
 export type IntegerFault = 'syntax' | 'range';
 
-/** A whole number of 64 bits; number where it is safe, else bigint. */
+/** Returns a number for safe integers, otherwise a bigint. */
 export function parseInt64(bytes: Buffer, start: number, end: number): number | bigint | IntegerFault {
   let at = start;
   const negative = bytes[at] === MINUS;
@@ -73,7 +73,7 @@ export function parseInt64(bytes: Buffer, start: number, end: number): number | 
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
 }
 
-/** A stamp, always bigint; nine digits at a time, since BigInt(string) costs more than the rest of the line. */
+/** Parses a timestamp in two numeric parts, because BigInt(string) costs more than the rest of the line. */
 export function parseStamp(bytes: Buffer, start: number, end: number): bigint | IntegerFault {
   const negative = bytes[start] === MINUS;
   const first = negative ? start + 1 : start;

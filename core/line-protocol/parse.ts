@@ -5,9 +5,9 @@ import { parseSeriesKey } from './series-key.ts';
 import type { FieldType, FieldValue } from './types.ts';
 import { INVALID_UTF8, printableLine } from './utf8.ts';
 
-/** What the parser makes of a line. One object serves all lines of a body, so a sink must take out what it keeps. */
+/** Reused for every line of a body, so a sink must copy what it keeps. */
 export interface ParsedLine {
-  /** Measurement and tags as they stand in the line; not checked, since most lines repeat a key that is known. */
+  /** The raw measurement and tags. Not validated here, since most lines repeat a known key. */
   key: string;
   names: string[];
   types: FieldType[];
@@ -17,7 +17,7 @@ export interface ParsedLine {
 }
 
 export interface LineSink {
-  /** Returns what is wrong with the key, in influxd's words, if something is. */
+  /** Returns influxd's error message if the key is invalid. */
   line(line: ParsedLine): string | undefined;
   malformed(message: string): void;
   /** Whether a line that is not UTF-8 is malformed. Otherwise invalid bytes become U+FFFD, which can make two names equal. */
@@ -44,7 +44,7 @@ const BOOLEANS = new Map<string, boolean>([
 ]);
 
 /**
- * Parses InfluxDB line protocol on the bytes, line by line; a bad line does not touch the others.
+ * Parses InfluxDB line protocol; a bad line does not affect the others.
  * https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/
  */
 export function parseLines(bytes: Buffer, sink: LineSink): void {
@@ -57,7 +57,7 @@ export function newLine(): ParsedLine {
   return { key: '', names: [], types: [], values: [], stamp: undefined };
 }
 
-/** Parses the line that begins at the offset, into `line`; returns where the next one begins. */
+/** Parses one line into `line`, and returns the offset of the next. */
 export function parseLineAt(bytes: Buffer, start: number, line: ParsedLine, sink: LineSink): number {
   const from = skipBlanks(bytes, start, bytes.length);
   // Quotes in a comment mean nothing, and must not swallow the next line.
@@ -72,7 +72,7 @@ export function parseLineAt(bytes: Buffer, start: number, line: ParsedLine, sink
   return end + 1;
 }
 
-/** Where the line ends: a line break belongs to it inside the quotes of a string field, and behind a backslash. */
+/** A line break does not end the line inside a quoted string field or after a backslash. */
 function lineEnd(bytes: Buffer, start: number): number {
   const end = plainLineEnd(bytes, start);
   const isPlain = !bytes.subarray(start, end).includes(QUOTE) && bytes[end - 1] !== BACKSLASH;
@@ -100,7 +100,7 @@ function plainLineEnd(bytes: Buffer, start: number): number {
   return found < 0 ? bytes.length : found;
 }
 
-/** Returns what is wrong with a line. Of several faults the key's is named, as influxd does, though it is looked at last. */
+/** Returns the error message, if any. An error in the key takes precedence, as in influxd. */
 function parseLine(bytes: Buffer, start: number, end: number, line: ParsedLine): string | undefined {
   const fault = parseParts(bytes, start, end, line);
   if (fault === undefined) return undefined;
@@ -132,7 +132,7 @@ function parseParts(bytes: Buffer, start: number, end: number, line: ParsedLine)
   return parseTail(bytes, skipBlanks(bytes, at, end), end, line);
 }
 
-/** Parses `name=value` and returns where it ends, or what is wrong. */
+/** Parses `name=value`, and returns its end offset or an error message. */
 function parseField(bytes: Buffer, start: number, end: number, line: ParsedLine): number | string {
   const nameEnd = fieldNameEnd(bytes, start, end);
   if (nameEnd === start) return bytes[start] === EQUALS ? 'missing field key' : 'invalid field format';
@@ -203,7 +203,7 @@ function parseTail(bytes: Buffer, start: number, end: number, line: ParsedLine):
   const stampEnd = unescaped(bytes, SPACE, start, end);
   const stamp = parseStamp(bytes, start, stampEnd);
   if (stamp === 'syntax') return 'bad timestamp';
-  // Behind a stamp, unlike in front of it, only spaces may stand.
+  // Only spaces may follow a timestamp; tabs are not allowed here.
   for (let at = stampEnd; at < end; at++) if (bytes[at] !== SPACE) return 'point is invalid';
   if (stamp === 'range') {
     return `strconv.ParseInt: parsing "${bytes.toString('latin1', start, stampEnd)}": value out of range`;
@@ -212,7 +212,7 @@ function parseTail(bytes: Buffer, start: number, end: number, line: ParsedLine):
   return undefined;
 }
 
-/** The next byte that no backslash stands before; influxd does not ask whether that one is escaped itself. */
+/** Finds the next `wanted` not preceded by a backslash. Like influxd, it ignores whether that backslash is itself escaped. */
 function unescaped(bytes: Buffer, wanted: number, start: number, end: number): number {
   let at = start;
   while (at < end && (bytes[at] !== wanted || bytes[at - 1] === BACKSLASH)) at++;

@@ -7,8 +7,8 @@ export interface SeriesKey {
 }
 
 /**
- * Takes a series key of line protocol (`cpu,host=a,room=b`) apart. Returns influxd's words where it is none.
- * In a key, quotes have no meaning and a backslash only escapes a comma, a space or an equals sign.
+ * Parses a series key (`cpu,host=a,room=b`), or returns influxd's error message. Quotes have no meaning in a key, and a backslash
+ * escapes only a comma, a space or an equals sign.
  */
 export function parseSeriesKey(text: string): SeriesKey | string {
   const parts = splitUnescaped(text, ',');
@@ -20,7 +20,7 @@ export function parseSeriesKey(text: string): SeriesKey | string {
     const equals = indexOfUnescaped(part, '=', 1);
     if (equals < 0 || equals === part.length - 1) return 'missing tag value';
     const value = part.slice(equals + 1);
-    // A value may start with an equals sign, and have none after that.
+    // An unescaped equals sign is allowed only as the value's first character.
     if (indexOfUnescaped(value, '=', 1) >= 0) return 'invalid tag format';
     tags.push([unescapeName(part.slice(0, equals)), unescapeName(value)]);
   }
@@ -31,13 +31,13 @@ export function parseSeriesKey(text: string): SeriesKey | string {
 
 export interface CanonicalKey {
   measurement: string;
-  /** As formatSeriesKey has it. */
+  /** In formatSeriesKey's format. */
   text: string;
-  /** Whether it has a tag called time, which no series may have. */
+  /** Whether there is a tag named `time`, which is forbidden. */
   hasTime: boolean;
 }
 
-/** The one text of a series; influxd's words where the key is none. Most senders spell it that way, and then no tag is made. */
+/** Returns the canonical key, or influxd's error message. Most keys are already canonical, and skip tag parsing. */
 export function canonicalKey(text: string): CanonicalKey | string {
   const measurement = measurementIfCanonical(text);
   if (measurement !== undefined) return { measurement, text, hasTime: text.includes(',time=') };
@@ -46,7 +46,7 @@ export function canonicalKey(text: string): CanonicalKey | string {
   return { measurement: key.measurement, text: formatSeriesKey(key), hasTime: key.tags.has('time') };
 }
 
-/** Undefined when the key has escapes, faults, or tags that are not in order. */
+/** Undefined if the key has escapes, errors or unsorted tags. */
 function measurementIfCanonical(text: string): string | undefined {
   if (text.includes('\\')) return undefined;
   let end = text.indexOf(',');
@@ -67,7 +67,7 @@ function measurementIfCanonical(text: string): string | undefined {
   return measurement;
 }
 
-/** The one text of a series, whatever the order and the needless escapes of the line it came from. */
+/** The canonical text of a series key: sorted tags and minimal escapes. */
 export function formatSeriesKey(key: SeriesKey): string {
   let text = escapeMeasurement(key.measurement);
   for (const [name, value] of key.tags) text += `,${escapeName(name)}=${escapeName(value)}`;
@@ -100,7 +100,7 @@ function splitUnescaped(text: string, separator: string): string[] {
   return parts;
 }
 
-/** What a backslash stands before is escaped, though that backslash be escaped itself: so has influxd it. */
+/** As in influxd, a preceding backslash always escapes, even if it is itself escaped. */
 function indexOfUnescaped(text: string, wanted: string, start: number): number {
   let at = text.indexOf(wanted, start);
   while (at > 0 && text[at - 1] === '\\') at = text.indexOf(wanted, at + 1);

@@ -1,4 +1,4 @@
 export type FieldType = 'float' | 'integer' | 'string' | 'boolean';
 
-/** Whole numbers beyond 2^53 are bigint, the others number. */
+/** Integers beyond 2^53 are bigint. */
 export type FieldValue = number | bigint | string | boolean;

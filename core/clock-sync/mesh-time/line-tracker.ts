@@ -2,24 +2,21 @@ import { type Line, PPM } from './line.ts';
 import { type Point, weightedSlope } from './weighted-slope.ts';
 
 /*
- * What another clock shows, as a line over our monotonic clock, learnt from messages there and back.
+ * Estimates a remote clock as a linear function of the local monotonic clock, from request/response exchanges.
  *
- * A message that left at t1 of our clock and was stamped t2 on arrival says that the other clock showed less than t2 at t1, since it
- * took time: an upper bound of its offset. The answer says the converse: a lower bound. The bounds of the two directions are kept
- * apart, the tightest of each slot of time, and carried to the present with the rate that a regression over the best exchange of each slot
- * gives, loosened by what is not known of that rate: every line that passes between all upper and all lower bounds is possible, and the
- * steepest and the flattest of them limit it (as Moon, Skelly and Towsley, 1999). The truth lies between the tightest upper and the
- * tightest lower bound; the middle is the estimate, half the width its uncertainty. That is the minimum filter of NTP (RFC 5905,
- * section 10) for each direction by itself, with Marzullo's intervals (1984): it makes no assumption on how delays are
- * distributed, and an asymmetric path shows as width.
+ * Each request gives an upper bound on the offset, and each response a lower bound. The tightest bounds per time slot are
+ * extrapolated to the present with the rate from a regression over each slot's best exchange, and widened by the rate's
+ * uncertainty: the range of slopes that satisfy all bounds (Moon, Skelly and Towsley, 1999). The estimate is the midpoint of the
+ * resulting interval, and the uncertainty half its width. This is NTP's minimum filter (RFC 5905, section 10) per direction, with
+ * Marzullo's intervals (1984). It assumes no delay distribution, and path asymmetry shows as width.
  */
 
 export interface TrackerOptions {
-  /** Bounds are gathered in slots of so long; the tightest of each is kept. */
+  /** The tightest bounds of each slot are kept. */
   slotMs: number;
-  /** How many slots are remembered. */
+  /** Window length, in slots. */
   slots: number;
-  /** How far the rates of two clocks may be apart before anything is known: twice what one crystal may be off. */
+  /** The largest rate difference between two clocks: twice one crystal's tolerance. */
   skewPpmMax: number;
   /** How far a rate may wander within the window. */
   wanderPpm: number;
@@ -27,7 +24,7 @@ export interface TrackerOptions {
 
 export const TRACKER_DEFAULTS: TrackerOptions = { slotMs: 1_000, slots: 64, skewPpmMax: 400, wanderPpm: 0.5 };
 
-/** One message there and back. t1, t4 by our monotonic clock; t2, t3 by the clock that is asked; in ms. */
+/** One request and response. t1 and t4 are local monotonic time; t2 and t3 are the remote clock's. */
 export interface Exchange {
   t1Ms: number;
   t2Ms: number;
@@ -37,15 +34,13 @@ export interface Exchange {
 
 export interface Estimate {
   line: Line;
-  /** At line.atMs; the truth lies within. At least half the smallest round trip. */
+  /** The error bound at line.atMs; at least half the smallest round trip. */
   uncertaintyMs: number;
-  /** By how much it grows with each ms that passes, in ppm. */
+  /** How fast uncertaintyMs grows. */
   rateUncertaintyPpm: number;
-  /** The smallest round trip of the window. */
   roundTripMsMin: number;
-  /** When the newest sample was taken. */
   sampledAtMs: number;
-  /** Samples in the window, and the slots of time that they lie in. */
+  /** Samples in the window, and the slots they occupy. */
   samples: number;
   slots: number;
 }
@@ -58,7 +53,7 @@ interface Slot {
   best: Point & { roundTripMs: number };
 }
 
-/** Below this a sample's own noise (stamping) rules. */
+/** Timestamping noise dominates below this. */
 const NOISE_MS = 0.005;
 
 export class LineTracker {
@@ -66,13 +61,13 @@ export class LineTracker {
   /** Oldest first. */
   #slots: Slot[] = [];
   #sampledAtMs = 0;
-  /** Offsets are kept relative to the first, which may be a whole epoch away, so that no digits are lost. */
+  /** Offsets are stored relative to the first, which may be decades, to preserve precision. */
   #base: number | undefined;
-  /** The rate that the last regression gave, and what is not known of it. */
+  /** From the last regression. */
   #rate: { skew: number; uncertainty: number };
-  /** Samples that could not be: an answer before the question, a negative round trip. */
+  /** Counts invalid samples, such as a negative round trip. */
   impossible = 0;
-  /** Times that the bounds contradicted each other: the other clock was set, or a clock changed its rate at once. */
+  /** Counts contradictory bounds: the remote clock was set, or a clock's rate changed abruptly. */
   contradictions = 0;
 
   constructor(options: TrackerOptions = TRACKER_DEFAULTS) {
@@ -80,7 +75,7 @@ export class LineTracker {
     this.#rate = this.#unknownRate();
   }
 
-  /** Takes an exchange; `uncertaintyMs` is what the other end does not know of the clock that it stamps by. */
+  /** `uncertaintyMs` is the remote clock's own error bound. */
   addExchange({ t1Ms, t2Ms, t3Ms, t4Ms }: Exchange, uncertaintyMs = 0): void {
     const roundTripMs = t4Ms - t1Ms - (t3Ms - t2Ms);
     if (!(t4Ms >= t1Ms && t3Ms >= t2Ms && roundTripMs >= -NOISE_MS)) {
@@ -94,7 +89,7 @@ export class LineTracker {
     );
   }
 
-  /** Takes what a source says by itself: at atMs the other clock shows shownMs, give or take. */
+  /** Adds a direct reading: at atMs the remote clock shows shownMs ± uncertaintyMs. */
   addReading(atMs: number, shownMs: number, uncertaintyMs: number): void {
     this.#base ??= shownMs - atMs;
     const offsetMs = shownMs - atMs - this.#base;
@@ -107,7 +102,7 @@ export class LineTracker {
     this.#rate = this.#unknownRate();
   }
 
-  /** The line as it looks from nowMs; undefined before the first sample. */
+  /** Undefined before the first sample. */
   estimate(nowMs: number): Estimate | undefined {
     if (this.#base === undefined || this.#slots.length === 0) return undefined;
     const { skew, uncertainty } = this.#rate;
@@ -154,7 +149,7 @@ export class LineTracker {
       return;
     }
     last.samples += 1;
-    // Within a slot the rate as it is known is good enough to compare bounds by.
+    // The current rate estimate is accurate enough to compare bounds within a slot.
     const { skew } = this.#rate;
     if (carried(upper, lower.atMs, skew, 0) < carried(last.upper, lower.atMs, skew, 0)) last.upper = upper;
     if (carried(lower, lower.atMs, skew, 0) > carried(last.lower, lower.atMs, skew, 0)) last.lower = lower;
@@ -171,7 +166,7 @@ export class LineTracker {
     const limit = skewPpmMax * PPM;
     const possible = possibleSkews(this.#slots, limit);
     const least = Math.min(...this.#slots.map(({ best }) => best.roundTripMs));
-    // Half of what a round trip takes beyond the least may lie in one direction alone.
+    // Delay beyond the smallest round trip may all be in one direction, shifting the offset by half of it.
     const points = this.#slots.map(({ best }) => ({ ...best, sigma: NOISE_MS + (best.roundTripMs - least) / 2 }));
     const slope = weightedSlope(points);
     if (slope === undefined || possible === undefined) {
@@ -183,13 +178,13 @@ export class LineTracker {
     this.#rate = { skew, uncertainty };
   }
 
-  /** Forgets the older half, so that what holds now is followed soon; in the end only the newest slot is left. */
+  /** Drops the older half of the window, to converge quickly on the new state. */
   #contradicted(): void {
     this.contradictions += 1;
     const newest = this.#slots.at(-1);
     this.#slots = this.#slots.slice(Math.ceil(this.#slots.length / 2));
     if (this.#slots.length === 0 && newest !== undefined) {
-      // Even within a slot: keep its best exchange alone.
+      // The contradiction is within one slot: keep only its best exchange.
       const { best } = newest;
       const bound = { atMs: best.atMs, offsetMs: best.value };
       const half = best.roundTripMs / 2;
@@ -210,13 +205,13 @@ export class LineTracker {
   }
 }
 
-/** A bound at another moment: moved by the skew, loosened by what is not known of it. */
+/** Extrapolates a bound to atMs by the skew, widened by the skew's uncertainty. */
 function carried(bound: { atMs: number; offsetMs: number }, atMs: number, skew: number, loosening: number): number {
   const passedMs = atMs - bound.atMs;
   return bound.offsetMs + passedMs * skew + Math.abs(passedMs) * loosening;
 }
 
-/** The rates of the lines that keep to all bounds; undefined when there is none within the limit. */
+/** The range of skews that satisfy all bounds; undefined if none is within the limit. */
 function possibleSkews(slots: readonly Slot[], limit: number): { least: number; most: number } | undefined {
   let least = -limit;
   let most = limit;

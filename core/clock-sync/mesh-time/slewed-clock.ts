@@ -1,51 +1,51 @@
 import { type Line, PPM, reanchored, shownAt } from './line.ts';
 
 /**
- * What the time of the mesh is told against: nothing yet (`none`: the machine's own wall clock, for want of better), the other
- * gateways alone (`relative`), or UTC by a reference outside (`absolute`).
+ * The reference of mesh time: `none` (the local system clock, as a fallback), `relative` (the other gateways only), or `absolute`
+ * (UTC from an external source).
  */
 export type TimeKind = 'none' | 'relative' | 'absolute';
 
-/** A reading of the mesh's time. The truth lies within ms ± uncertaintyMs. */
+/** The true time is within ms ± uncertaintyMs. */
 export interface MeshTime {
-  /** Milliseconds since 1970-01-01 UTC, with fractions. */
+  /** Fractional Unix ms. */
   ms: number;
   uncertaintyMs: number;
 }
 
-/** How well a target line is known: uncertaintyMs at the line's atMs, and how that grows. */
+/** A target line's error bound at its atMs, and how the bound grows. */
 export interface Quality {
   kind: TimeKind;
   uncertaintyMs: number;
-  /** By the ms for each ms, in ppm: what is not known of the rate. */
+  /** The rate's uncertainty. */
   growthPpm: number;
-  /** How fast the rate itself may change, in ppm for each second: crystals warm up. */
+  /** How fast the rate may change, as with temperature. */
   wanderPpmPerS: number;
 }
 
 export interface SlewOptions {
-  /** The clock's rate, all corrections included, stays within 1 ± this. */
+  /** The limit on the clock's deviation from rate 1, including all corrections. */
   ratePpmMax: number;
-  /** An error is made up for within about so long, if the rate allows. */
+  /** An offset is corrected within about this time, if the rate limit allows. */
   horizonMs: number;
 }
 
 export const SLEW_DEFAULTS: SlewOptions = { ratePpmMax: 500, horizonMs: 4_000 };
 
-/** A part of the rate is kept free for making up for errors, however fast or slow the crystal is. */
+/** Part of the rate limit is reserved for slewing, however far off the crystal is. */
 const SLEW_PPM_MIN = 50;
-/** Nothing is known of a clock that was never set by others. */
+/** The uncertainty of a clock that was never synchronised. */
 const UNKNOWN_MS = Number.POSITIVE_INFINITY;
 
-/** One stretch of the clock: until slewUntilMs it goes by rate + slew, then by rate. */
+/** One segment of the clock: it runs at rate + slew until slewUntilMs, then at rate. */
 export interface Stretch extends Line {
   slew: number;
   slewUntilMs: number;
 }
 
 /**
- * What a stretch shows at a moment. What passed since its start is summed up first: added to a date one by one, the two parts are
- * rounded apart, to a quarter of a microsecond each, and readings less than that apart could go backwards.
+ * The elapsed terms are summed first. Added to the epoch time separately, each would be rounded to a quarter of a microsecond,
+ * and close readings could go backwards.
  */
 export function stretchAt({ atMs, shownMs, rate, slew, slewUntilMs }: Stretch, monotonicMs: number): number {
   const slewedMs = Math.min(monotonicMs, slewUntilMs) - atMs;
@@ -53,19 +53,17 @@ export function stretchAt({ atMs, shownMs, rate, slew, slewUntilMs }: Stretch, m
 }
 
 /**
- * The virtual clock of a node: mesh time = base + rate x monotonic. It follows a target line by its rate alone, so it never goes
- * backwards and never jumps (Cristian 1989; RFC 5905 calls it slewing); only `step` sets it. Pure: every moment is passed in, by
- * the monotonic clock, and never goes backwards.
+ * A node's virtual clock: mesh time = base + rate x monotonic. It slews towards a target line (Cristian 1989; RFC 5905), so it
+ * never jumps or goes backwards except in `step`. Callers pass in the monotonic time, which must not decrease.
  */
 export class SlewedClock {
   readonly #options: SlewOptions;
   #stretch: Stretch;
   #target: Line;
   #quality: Quality;
-  /** Times that it was set. */
   steps = 0;
 
-  /** Starts by the wall clock, of which nothing is known. */
+  /** Starts at the wall clock, with infinite uncertainty. */
   constructor(start: { monotonicMs: number; wallMs: number; rate?: number }, options: SlewOptions = SLEW_DEFAULTS) {
     this.#options = options;
     this.#target = { atMs: start.monotonicMs, shownMs: start.wallMs, rate: this.#bounded(start.rate ?? 1) };
@@ -81,7 +79,7 @@ export class SlewedClock {
     };
   }
 
-  /** Of the line that it follows, without what the clock itself is still behind. */
+  /** The target's error bound, excluding the offset still to be slewed. */
   targetUncertaintyMs(monotonicMs: number): number {
     const { uncertaintyMs, growthPpm, wanderPpmPerS } = this.#quality;
     const ageMs = Math.max(0, monotonicMs - this.#target.atMs);
@@ -100,22 +98,21 @@ export class SlewedClock {
     return this.#target;
   }
 
-  /** As it goes now, for whoever wants to know what it shows at other moments. */
   get stretch(): Stretch {
     return this.#stretch;
   }
 
-  /** How much faster than the monotonic clock the mesh's time goes, in ppm, without what makes up for errors. */
+  /** Mesh time's rate relative to the monotonic clock, excluding slew. */
   get frequencyPpm(): number {
     return (this.#target.rate - 1) / PPM;
   }
 
-  /** What it is behind its target, in ms; it is being made up for. */
+  /** The offset still to be slewed. */
   behindMs(monotonicMs: number): number {
     return shownAt(this.#target, monotonicMs) - stretchAt(this.#stretch, monotonicMs);
   }
 
-  /** Goes towards the line from now on. */
+  /** Starts slewing towards the target. */
   follow(target: Line, quality: Quality, monotonicMs: number): void {
     this.#setTarget(target, quality, monotonicMs);
     const shownMs = stretchAt(this.#stretch, monotonicMs);
@@ -128,14 +125,14 @@ export class SlewedClock {
     this.#stretch = { atMs: monotonicMs, shownMs, rate, slew, slewUntilMs };
   }
 
-  /** Sets the clock to the line, backwards if need be: at a start, or because a person says so. */
+  /** Sets the clock to the target, even backwards: at startup, or on an operator's request. */
   step(target: Line, quality: Quality, monotonicMs: number): void {
     this.steps += 1;
     this.#setTarget(target, quality, monotonicMs);
     this.#stretch = { ...this.#target, slew: 0, slewUntilMs: monotonicMs };
   }
 
-  /** Moves a clock that follows nothing yet along with the wall clock that it started from. */
+  /** Moves an unsynchronised clock along with the wall clock that it started from. */
   shift(byMs: number): void {
     this.#target = { ...this.#target, shownMs: this.#target.shownMs + byMs };
     this.#stretch = { ...this.#stretch, shownMs: this.#stretch.shownMs + byMs };

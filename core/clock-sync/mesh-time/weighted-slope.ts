@@ -1,11 +1,11 @@
 export interface Point {
   atMs: number;
   value: number;
-  /** Standard deviation that the point is taken to have. */
+  /** Assumed standard deviation. */
   sigma: number;
 }
 
-/** The slope of a straight line through points, by weighted least squares; undefined when they lie at one moment. */
+/** The weighted least-squares slope; undefined if all points have the same time. */
 export function weightedSlope(points: readonly Point[]): number | undefined {
   let sum = 0;
   let sumAt = 0;

@@ -5,9 +5,9 @@ import { LatticeError, messageOf } from '../../errors/index.ts';
 import { isMeshName } from '../../protocol/index.ts';
 import { treeRoot } from './tree.ts';
 
-/** Bytes of every chunk but the last: what is lost when a connection breaks off, and what a gateway holds in memory for one reader. */
+/** The size of every chunk but the last. It limits the loss from a dropped connection, and a gateway's memory per download. */
 export const CHUNK_BYTES = 256 * 1024;
-/** The hashes of its chunks have to fit one value of the coordinator. */
+/** The chunk hashes must fit in one value of the cluster's KV store. */
 export const ARTIFACT_BYTES_MAX = 512 * 1024 * 1024;
 export const ARTIFACT_VERSION_MAX = 9_999_999_999;
 
@@ -17,12 +17,12 @@ export const artifactNameSchema = z
   .refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 export const artifactVersionSchema = z.int().min(1).max(ARTIFACT_VERSION_MAX);
 
-/** What is signed of an artifact. */
+/** The signed description of an artifact. */
 export const manifestSchema = z.object({
   name: artifactNameSchema,
-  /** Grows from release to release: devices take none that is older than what they have run. */
+  /** Increases with each release; devices refuse downgrades. */
   version: artifactVersionSchema,
-  /** What people call the version. */
+  /** A human-readable version. */
   label: z.string().max(64).exactOptional(),
   sizeBytes: z.int().min(1).max(ARTIFACT_BYTES_MAX),
   chunkBytes: z.literal(CHUNK_BYTES),
@@ -31,7 +31,7 @@ export const manifestSchema = z.object({
 });
 export type Manifest = z.infer<typeof manifestSchema>;
 
-/** An artifact but for its contents: the manifest as the text that was signed, and the hashes of the chunks, which follow from its root. */
+/** An artifact's metadata: the manifest's signed text, and the chunk hashes, which are verified against its root. */
 export const releaseSchema = z.strictObject({
   manifest: z.string().max(1_024),
   signature: z.string().max(256),
@@ -43,7 +43,7 @@ export const releaseSchema = z.strictObject({
 });
 export type Release = z.infer<typeof releaseSchema>;
 
-/** So that no signature of something else can be one of a manifest. */
+/** Domain separation: a signature over anything else is not valid for a manifest. */
 const CONTEXT = 'lattice artifact\n';
 
 export function signRelease(
@@ -62,10 +62,7 @@ export function resignRelease(release: Release, key: SigningKey): Release {
   return { ...release, signature: key.sign(CONTEXT + release.manifest), publicKey: key.publicKey };
 }
 
-/**
- * The manifest of a release that one of these keys has signed, or, without keys, the key that it names. Throws ARTIFACT_UNTRUSTED and
- * ARTIFACT_INVALID.
- */
+/** Verifies a release against trustedKeys or, without them, against its own public key. Throws ARTIFACT_UNTRUSTED, ARTIFACT_INVALID. */
 export function checkedManifest(release: Release, trustedKeys?: readonly string[]): Manifest {
   const { manifest: text, signature, publicKey, chunks } = release;
   if (trustedKeys !== undefined && !trustedKeys.includes(publicKey)) {
@@ -89,7 +86,7 @@ function parsed(text: string): Manifest {
   }
 }
 
-/** The key by which a site signs artifacts when there is no other: it follows from the site key. */
+/** The default artifact signing key, derived from the site key. */
 export function siteArtifactKey(siteKey: string): SigningKey {
   return signingKeyOfSeed(Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice artifacts', 32)));
 }

@@ -1,19 +1,19 @@
 import { createHash } from 'node:crypto';
 
 /*
- * The contents of an artifact as a SHA-256 tree, hashed as RFC 6962, section 2.1, has it: a leaf is a chunk behind the byte 0, a node its
- * two children behind the byte 1, so that neither can be taken for the other. Whoever trusts the root can check each chunk by itself.
+ * A SHA-256 Merkle tree over an artifact's chunks (RFC 6962, section 2.1). Leaves are prefixed with 0 and inner nodes with 1, so
+ * they cannot be confused. A trusted root lets each chunk be verified separately.
  */
 
 const LEAF = Buffer.from([0]);
 const NODE = Buffer.from([1]);
 
-/** The leaf of a chunk, in hexadecimal; it is also the chunk's name wherever it is kept. */
+/** A chunk's leaf hash in hex, also used as its storage name. */
 export function chunkHash(bytes: Uint8Array): string {
   return createHash('sha256').update(LEAF).update(bytes).digest('hex');
 }
 
-/** The root over the leaves, in order; at least one. A node without a sibling goes up as it is. */
+/** Needs at least one leaf. A node without a sibling is promoted unchanged. */
 export function treeRoot(leaves: readonly string[]): string {
   let level: Buffer[] = leaves.map((leaf) => Buffer.from(leaf, 'hex'));
   while (level.length > 1) {

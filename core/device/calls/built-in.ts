@@ -2,17 +2,15 @@ import { z } from 'zod';
 import type { Values } from '../../protocol/index.ts';
 import { type Method, method } from './method.ts';
 
-/** What a device has to offer; it answers the methods for which it has something. */
+/** A device's capabilities. Each one that is present enables a method. */
 export interface Machine {
-  /** What it is. */
   identify: () => Promise<Record<string, unknown>> | Record<string, unknown>;
-  /** Its values now, null for a sensor that has none. */
+  /** Current values; null for a sensor without one. */
   read?: () => Promise<Values> | Values;
-  /** Its last lines of log, the newest last. */
+  /** The last log lines, oldest first. */
   logs?: (linesMax: number) => readonly string[];
-  /** Sets an output by its name, and, with pulseMs, back after so long. */
+  /** Sets the named output, and reverts it after pulseMs if given. */
   setGpio?: (output: string, value: boolean, pulseMs: number | undefined) => Promise<void>;
-  /** Starts the machine anew. */
   reboot?: () => Promise<void>;
 }
 
@@ -26,7 +24,7 @@ const gpioSchema = z.strictObject({
   pulseMs: z.int().min(1).max(PULSE_MS_MAX).optional(),
 });
 
-/** The methods that all devices of ours answer alike. */
+/** The methods common to all Lattice devices. */
 export function builtInMethods({ identify, read, logs, setGpio, reboot }: Machine): Record<string, Method> {
   const methods: Record<string, Method> = {
     ping: method(nothing, () => 'pong'),

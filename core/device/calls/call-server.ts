@@ -6,26 +6,25 @@ import type { Method } from './method.ts';
 import type { CallRecords } from './records.ts';
 
 /*
- * A device's side of calls. Messages may be lost, so whoever asks asks again, with the same id; and each id is carried out once:
+ * The device side of RPC. Callers retry with the same id, and each id is executed at most once:
  *
- * - Its answer is noted before it is sent, and a repeated call gets that.
- * - A method with an effect is noted before it is begun. If the device stops in the middle of it, nobody can tell how far it came, so a
- *   repeated call gets that as an answer instead of a second effect.
- * - A call that comes after its deadline, held back by a link that was down, is not begun.
+ * - The reply is recorded before it is sent, and retries get the recorded reply.
+ * - A method with side effects is recorded before it starts. If the device stops midway, retries get an error.
+ * - A call that arrives after its deadline is not started.
  */
 
 export interface CallServerOptions {
   methods: Readonly<Record<string, Method>>;
   records: CallRecords;
   clock: Clock;
-  /** What time it is for whoever asks, epoch ms; undefined while that is not known here, and then no call is too late. */
+  /** Mesh time in Unix ms. While it is undefined, deadlines are not checked. */
   nowMs: () => number | undefined;
-  /** Resolves when the answer has arrived, or was lost. */
+  /** Resolves when the reply has been delivered or lost. */
   answer: (reply: DeviceReply) => Promise<void>;
 }
 
 const UNDER_WAY_MAX = 16;
-/** For an answer that nobody acknowledges. */
+/** How long to wait for a reply's acknowledgement. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
 export class CallServer {
@@ -36,10 +35,10 @@ export class CallServer {
     this.#options = options;
   }
 
-  /** Takes what came in under `cmd`. What is no call is left alone, since nobody could tell whose answer it is. Never rejects. */
+  /** Handles a `cmd` message. An invalid one is ignored, since it has no id to reply to. Never rejects. */
   async take(payload: Uint8Array): Promise<void> {
     const call = tryParseJson(payload, deviceCommandSchema);
-    // Who asks again while it is being done hears the one answer.
+    // A retry of a call in flight shares the original's reply.
     if (call === undefined || this.#underWay.has(call.id)) return;
     if (this.#underWay.size >= UNDER_WAY_MAX) {
       const busy = new LatticeError('DEVICE_BUSY', `${UNDER_WAY_MAX} calls are already in flight.`);
@@ -51,7 +50,7 @@ export class CallServer {
     await done;
   }
 
-  /** Resolves when nothing is being done any more. */
+  /** Waits for the calls in flight. */
   async stop(): Promise<void> {
     await Promise.all(this.#underWay.values());
   }
@@ -63,7 +62,7 @@ export class CallServer {
       afterwards: undefined,
     }));
     await waitAtMost(clock, ANSWER_TIMEOUT_MS, answer(reply));
-    // Whoever asked has its answer: there is nobody left to tell.
+    // The reply is already sent, so a failure cannot be reported.
     await afterwards?.().catch(() => {});
   }
 

@@ -3,7 +3,7 @@ import { assertNesting, ERROR_CODES, type ErrorCode, LatticeError } from '../../
 import { type DeviceCommand, type DeviceReply, deviceReplySchema, type TopicKind } from '../../protocol/index.ts';
 import { type Clock, delay, repeat } from '../../time/index.ts';
 
-/** What of a device's topics a caller has to hear, the retained messages too. */
+/** The device topics that a caller must subscribe to, including retained messages. */
 export const CALLER_HEARS: readonly TopicKind[] = ['availability', 'reply'];
 
 export interface DeviceCallerOptions {
@@ -12,12 +12,12 @@ export interface DeviceCallerOptions {
   publish: (payload: string) => Promise<void>;
 }
 
-/** A retained message comes right behind the answer to the subscription. */
+/** A retained message arrives right after the SUBACK. */
 const AVAILABILITY_TIMEOUT_MS = 2_000;
-/** The device hears at QoS 0, and may be moving to another broker. */
+/** The request is repeated, because the device subscribes at QoS 0 and may be switching brokers. */
 const REPEAT_MS = 1_000;
 
-/** Asks one device over a connection that hears its topics; for one call. */
+/** Makes one call to one device. The owner subscribes to the device's topics and forwards their messages. */
 export class DeviceCaller {
   readonly #options: DeviceCallerOptions;
   readonly #available = Promise.withResolvers<boolean>();
@@ -36,8 +36,8 @@ export class DeviceCaller {
   }
 
   /**
-   * Resolves with what the device answers. Throws DEVICE_UNKNOWN and DEVICE_OFFLINE, and then it was not asked; DEVICE_CALL_LATE after the
-   * deadline; and the code that the device gives.
+   * Resolves with the device's result. Throws DEVICE_UNKNOWN or DEVICE_OFFLINE without sending the call, DEVICE_CALL_LATE after
+   * the deadline, or the device's error code.
    */
   async call(request: Pick<DeviceCommand, 'id' | 'method' | 'params'>, timeoutMs: number): Promise<unknown> {
     const { clock, publish } = this.#options;
@@ -72,7 +72,7 @@ export class DeviceCaller {
   }
 }
 
-/** A device that is not of ours may have codes of its own. */
+/** Third-party devices may use their own error codes. */
 function errorOf({ code, reason }: Extract<DeviceReply, { code: string }>): LatticeError {
   if (Object.hasOwn(ERROR_CODES, code)) return new LatticeError(code as ErrorCode, reason);
   return new LatticeError('DEVICE_CALL_FAILED', `${code}: ${reason}`);

@@ -1,17 +1,16 @@
 import type { z } from 'zod';
 import { LatticeError } from '../../errors/index.ts';
 
-/** Something that a device can be asked to do. */
+/** A remotely callable device method. */
 export interface Method {
-  /** Whether it changes something. Then it is noted before it is begun, and never begun twice. */
+  /** A method with side effects is recorded before it starts, and never starts twice. */
   hasEffect: boolean;
-  /** What is to be done with these arguments; it resolves with JSON. Throws DEVICE_ARGUMENTS_INVALID. */
+  /** Validates the arguments and returns the action, which resolves with JSON. Throws DEVICE_ARGUMENTS_INVALID. */
   prepare(params: Record<string, unknown>): () => Promise<unknown>;
-  /** Done when the answer is out, since it ends the device. */
+  /** Runs after the reply is sent, for actions such as a reboot. */
   afterwards?: () => Promise<void>;
 }
 
-/** A method that takes what fits the schema. */
 export function method<Params extends z.ZodType>(
   params: Params,
   run: (params: z.output<Params>) => unknown,

@@ -1,18 +1,17 @@
 import type { DeviceReply } from '../../protocol/index.ts';
 
-/** What a device remembers of the calls that it had, by their ids. */
+/** A device's record of recent calls, by id. */
 export interface CallRecords {
-  /** The answer; `begun` when there is none since the device stopped meanwhile. Undefined: never heard of. */
+  /** Resolves with the reply, `begun` if the device stopped before replying, or undefined for a new id. */
   find(id: string): Promise<DeviceReply | 'begun' | undefined>;
-  /** Resolves once it outlasts the device. */
+  /** Both writes resolve once they are durable. */
   noteBegun(id: string): Promise<void>;
-  /** The same. */
   noteAnswer(reply: DeviceReply): Promise<void>;
 }
 
 const ANSWERS_MAX = 32;
 
-/** For devices that are gone with their process; keeps the newest answers. */
+/** For simulated devices; keeps only the newest replies. */
 export class MemoryCallRecords implements CallRecords {
   readonly #answers = new Map<string, DeviceReply>();
 

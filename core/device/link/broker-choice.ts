@@ -4,14 +4,13 @@ import type { Random } from '../../random/index.ts';
 import { seenFrom } from './broker-routes.ts';
 
 export interface BrokerChoiceOptions {
-  /** The addresses in the client's configuration. */
   configured: readonly string[];
-  /** Which of them is the client's own broker. Left out: none is, and the first try is at any. */
+  /** The index of the client's preferred broker. Default: none; start at a random one. */
   own?: number | undefined;
   random: Random;
 }
 
-/** draining: its broker sends its clients away. ownIsBack: the one that it prefers is there again, and well. */
+/** `draining`: the current broker is draining. `ownIsBack`: the preferred broker is healthy again. */
 export type LeaveReason = 'draining' | 'ownIsBack';
 
 interface Candidate {
@@ -20,25 +19,24 @@ interface Candidate {
   isDraining: boolean;
 }
 
-/** A configured broker that the list does not have is dead, or none of ours: it has its turn, seldom before the others. */
+/** A configured broker that is missing from the broker list is down or third-party, so it is rarely tried first. */
 const UNLISTED_WEIGHT = 0.05;
-/** The client's own broker is taken as long as it has at least this share of the room of the emptiest. */
+/** The preferred broker is chosen while its weight is at least this fraction of the highest. */
 const OWN_SHARE_MIN = 0.5;
 
 /**
- * Which broker a client tries next, among those of its configuration and those of the list that brokers serve.
+ * Chooses the next broker to try, from the configuration and the list that brokers publish.
  *
- * - No broker twice before every other one has had its turn, from the one that was lost on.
- * - While nobody has told the client of any broker, those of the configuration in turn, its own one first.
- * - With a list: its own one, if it has one that is well and about as empty as the others; else at random by weight, so that
- *   many clients spread by the room that there is without knowing of each other.
- * - Brokers that drain come last.
+ * - Every broker is tried once before any is retried; the one just lost comes last.
+ * - Without a list: the configured brokers in turn, the preferred one first.
+ * - With a list: the preferred broker if it is healthy and not much busier than the others; otherwise at random, weighted by
+ * spare capacity.
+ * - Draining brokers come last.
  *
- * A client that has an own broker and had to go elsewhere goes back when that one is well again: after a restart of one
- * broker after the other, each has its clients again.
+ * A client returns to its preferred broker once that is healthy, so clients rebalance after a rolling restart.
  *
- * Of the addresses in the list only those are used whose scheme stands in the configuration too: a client that was told to
- * use TLS is not talked out of it, and uses TLS on the plaintext ports of the list. Of several such addresses of one broker, each failed round tries the next.
+ * Only listed URLs with a configured scheme are used, so a TLS client is never downgraded; it uses TLS on the listed plaintext
+ * ports too. If a broker has several URLs, each failed round tries the next.
  */
 export class BrokerChoice {
   readonly #configured: readonly string[];
@@ -46,13 +44,13 @@ export class BrokerChoice {
   readonly #random: Random;
   readonly #schemes: ReadonlySet<string>;
   #list: BrokerList = [];
-  /** Which broker answers at an address of the configuration; it may advertise itself under another. */
+  /** Broker ids by configured URL; a broker may advertise a different URL. */
   readonly #idAt = new Map<string, string>();
   readonly #tried = new Set<string>();
   #last: string | undefined;
   #failedRounds = 0;
 
-  /** Throws no errors; `configured` must not be empty. */
+  /** `configured` must not be empty. */
   constructor({ configured, own, random }: BrokerChoiceOptions) {
     const start = own ?? random.below(configured.length);
     this.#configured = configured.map((_, index) => configured[(start + index) % configured.length] as string);
@@ -61,12 +59,11 @@ export class BrokerChoice {
     this.#schemes = new Set(configured.map(schemeOf));
   }
 
-  /** How many brokers there are to try. */
   get size(): number {
     return this.#candidates().length;
   }
 
-  /** Takes the list that the broker at an address serves. */
+  /** Records the list published by the broker at `url`. */
   learn(url: string, list: BrokerList): void {
     const isTlsOnly = this.#configured.every(isTlsUrl);
     const secured = (entry: BrokerEntry): BrokerEntry => ({
@@ -78,11 +75,11 @@ export class BrokerChoice {
     if (self !== undefined && this.#configured.includes(url)) this.#idAt.set(url, self.id);
   }
 
-  /** Why a client that is connected at this address should go elsewhere; undefined when it should stay. */
+  /** Why a client connected to `url` should switch brokers; undefined if it should stay. */
   leaveReason(url: string): LeaveReason | undefined {
     const others = this.#candidates().filter((candidate) => candidate.url !== url);
     if (this.#entryAt(url)?.isDraining === true) return others.some((it) => !it.isDraining) ? 'draining' : undefined;
-    // In a list that does not have it, it may be dead.
+    // A preferred broker that is not listed may be down.
     const own = this.#own !== undefined && this.#entryAt(this.#own) !== undefined ? this.#own : undefined;
     return others.some((other) => other.url === own && this.#isWell(other)) ? 'ownIsBack' : undefined;
   }
@@ -102,7 +99,7 @@ export class BrokerChoice {
     return url;
   }
 
-  /** The client is connected: should the connection be lost, the others come first. */
+  /** If this connection is lost, the other brokers are tried first. */
   connected(url: string): void {
     this.#failedRounds = 0;
     this.#tried.clear();
@@ -122,7 +119,7 @@ export class BrokerChoice {
     return !isDraining && weight >= OWN_SHARE_MIN * emptiest;
   }
 
-  /** The first behind the one that was tried last. */
+  /** Round robin, continuing after the last one tried. */
   #pickInTurn(choices: readonly Candidate[], all: readonly Candidate[]): Candidate {
     const last = all.findIndex(({ url }) => url === this.#last);
     const turn = (choice: Candidate): number => (all.indexOf(choice) - last - 1 + all.length) % all.length;
@@ -136,7 +133,7 @@ export class BrokerChoice {
       left -= choice.weight;
       if (left < 0) return choice;
     }
-    // All weights are 0, or rounding left a rest.
+    // All weights are 0, or rounding left a remainder.
     return choices.at(-1) as Candidate;
   }
 

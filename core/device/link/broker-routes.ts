@@ -2,15 +2,14 @@ import { hostOf, portOf, withHost } from '../../net/index.ts';
 import type { BrokerList } from '../../protocol/index.ts';
 
 /**
- * The broker list for a client that is connected at `url`. A client may reach a machine by another host than the advertised
- * one: a second interface, loopback, the inside of a NAT. That host is then the likeliest way to the machine's other brokers
- * too, so it goes before their advertised URLs.
+ * Adapts the broker list for a client connected to `url`. If the client reached the machine by another host than the advertised
+ * one (a second interface, loopback, NAT), that host is tried first for the machine's other brokers too.
  */
 export function seenFrom(url: string, list: BrokerList): BrokerList {
   const self = list.find(({ isSelf }) => isSelf);
   if (self === undefined || self.urls[0] === url) return list;
   const host = hostOf(url);
-  // Through a proxy or a translated port, nothing follows about the other ports.
+  // A proxy or port mapping says nothing about the other ports.
   const advertised = self.urls.find((each) => portOf(each) === portOf(url));
   if (advertised === undefined) return list;
   return list.map((entry) => {

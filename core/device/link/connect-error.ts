@@ -9,12 +9,12 @@ const SERVER_UNAVAILABLE = 3;
 const BAD_CREDENTIALS = 4;
 const NOT_AUTHORIZED = 5;
 
-/** Whether the broker is there and takes no clients: it drains, or has as many as it may have. */
+/** Whether the broker is up but refusing clients: it is draining or at its connection limit. */
 export function isTurnedAway(error: Error): boolean {
   return codeOf(error) === SERVER_UNAVAILABLE;
 }
 
-/** Why there is no connection: AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE. `cert` is the client's certificate. */
+/** Maps a connect failure to AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE. `cert` is the client's certificate. */
 export function connectError(
   error: Error,
   broker: string,
@@ -27,7 +27,7 @@ export function connectError(
   }
   const invalid = certificateError(error, broker, nowMs);
   if (invalid !== undefined) return invalid;
-  // Node gives an AggregateError without a text when every address of a host refused.
+  // Node gives an AggregateError with no message when all of a host's addresses refuse.
   return new LatticeError('UNREACHABLE', `${broker}: ${messageOf(error) || String(code ?? 'no response')}.`, {
     cause: error,
   });

@@ -1,7 +1,4 @@
-/**
- * Lets at most concurrencyMax connects be under way at once, first come first served. A thousand TCP and CONNECT
- * handshakes in one moment overflow listen queues and time out; a fleet shares one gate.
- */
+/** Limits concurrent connects (FIFO) across a fleet: a thousand simultaneous handshakes would overflow listen queues and time out. */
 export class ConnectGate {
   readonly #concurrencyMax: number;
   #underWay = 0;
@@ -12,7 +9,7 @@ export class ConnectGate {
     this.#concurrencyMax = concurrencyMax;
   }
 
-  /** Resolves when it is the caller's turn, with the function that ends the turn (safe twice). */
+  /** Waits for a slot, and resolves with an idempotent function that releases it. */
   async enter(): Promise<() => void> {
     if (this.#underWay >= this.#concurrencyMax) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#underWay++;
@@ -21,7 +18,7 @@ export class ConnectGate {
       if (left) return;
       left = true;
       const next = this.#waiting.shift();
-      // The turn is handed over as it is, so that nobody can slip in between.
+      // Pass the slot directly to the next waiter, so a newcomer cannot take it.
       if (next === undefined) this.#underWay--;
       else next();
     };

@@ -10,29 +10,25 @@ import type { DeviceLogin } from './device-login.ts';
 import { type ConnectionEnd, Roaming } from './roaming.ts';
 
 /**
- * The connection of one device to the mesh: it comes up at one of several brokers, says `online` and what the device is,
- * and when it is lost moves on to another broker after a short jittered wait. The last will says `offline`. Which broker
- * comes next: see BrokerChoice.
+ * A device's connection to the mesh. It connects to a broker (see BrokerChoice), publishes `online` and its metadata, and fails
+ * over after a jittered delay. The last will is `offline`.
  *
- * When its broker drains, or the one that it prefers is back, it moves: it takes nothing more from the caller, awaits the
- * PUBACKs that are outstanding, says DISCONNECT, and connects elsewhere. The caller sees a `down` and an `up`, as with any
- * other connection that ends.
+ * When its broker drains or its preferred broker returns, it stops accepting messages, waits for outstanding PUBACKs, disconnects
+ * and reconnects elsewhere. The caller sees an ordinary `down` and `up`.
  *
- * What has not been acknowledged belongs to the caller. mqtt.js can resend from a store of its own after a reconnect, but
- * then nobody knows what is in flight, and callbacks of lost messages never come. So each connection is a fresh client
- * with a clean session, a message counts when its PUBACK has come on the present connection, and after `down` no more
- * acknowledgement of that connection is reported: whatever is left the caller publishes again on the next one.
+ * The caller must republish unacknowledged messages after `down`. mqtt.js could resend them, but it hides what is in flight and
+ * never calls back for lost messages. So each connection is a new client with a clean session, and no acknowledgement is reported
+ * after `down`.
  */
 export interface Link {
-  /** Whether there is a connection that takes messages. */
   readonly isUp: boolean;
   /**
-   * Publishes on the present connection. onAcknowledged is called once, on PUBACK at QoS 1 or when written at QoS 0, and
-   * never after `down`. False when the link is not up; then nothing was sent.
+   * Calls onAcknowledged once, on PUBACK at QoS 1 or on write at QoS 0, and never after `down`. Returns false without sending if
+   * the link is down.
    */
   publish(kind: TopicKind, payload: string, options: PublishOptions, onAcknowledged?: () => void): boolean;
   start(): void;
-  /** Says `offline`, disconnects. Takes at most about a second. Safe twice. */
+  /** Publishes `offline` and disconnects, within about a second. Idempotent. */
   stop(): Promise<void>;
 }
 
@@ -42,32 +38,32 @@ export interface PublishOptions {
 }
 
 export interface DeviceLinkEvents {
-  /** The connection is up; `meta` and `availability` are already on their way. */
+  /** Connected; `meta` and `availability` have already been sent. */
   up(broker: string): void;
-  /** The connection that was up is over; what was not acknowledged has to be published again. */
+  /** The connection ended; unacknowledged messages must be republished. */
   down(error: LatticeError): void;
-  /** An attempt did not lead to a connection: AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE. */
+  /** A connect attempt failed: AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE. */
   refused(error: LatticeError): void;
-  /** A message came in on a topic of this device's own, of one of the kinds that it `hears`. */
+  /** A message arrived on one of the topics in `hears`. */
   heard?(kind: TopicKind, payload: Uint8Array): void;
 }
 
-/** Another firmware's topics, and its payloads for availability. */
+/** The topics and availability payloads of third-party firmware. */
 export type ForeignTopics = Record<'state' | 'availability' | 'online' | 'offline', string>;
 
 export interface DeviceLinkOptions extends BrokerTransport {
   site: string;
   device: string;
   meta: DeviceMeta;
-  /** Those to begin with; our brokers tell of others. */
+  /** Initial broker URLs; Lattice brokers advertise the others. */
   brokers: readonly string[];
-  /** Which of them the device prefers; see BrokerChoice. Left out: none. */
+  /** The index of the preferred broker, if any; see BrokerChoice. */
   ownBroker?: number;
   username?: string | undefined;
   password?: string | undefined;
   /** Replaces `username` and `password`, and follows a rotation of the site key. */
   login?: DeviceLogin | undefined;
-  /** Kinds of its own topics that it subscribes to, at QoS 0. */
+  /** The device topics to subscribe to, at QoS 0. */
   hears?: readonly TopicKind[];
   clock: Clock;
   random: Random;
@@ -80,9 +76,9 @@ export interface DeviceLinkOptions extends BrokerTransport {
 const CONNECT_TIMEOUT_MS = 10_000;
 const KEEPALIVE_S = 30;
 const OFFLINE_TIMEOUT_MS = 500;
-/** How long PUBACKs are awaited before it leaves its broker; what is late is sent again elsewhere. */
+/** How long to wait for PUBACKs before switching brokers; the rest is resent. */
 const LEAVE_TIMEOUT_MS = 2_000;
-/** Two holders of one device id must not answer each other's `offline` without end. */
+/** Keeps two clients with the same device id from contradicting each other's `offline` in a tight loop. */
 const REASSERT_DELAY_MS = 500;
 
 export class DeviceLink implements Link {
@@ -112,7 +108,7 @@ export class DeviceLink implements Link {
     const client = this.#client;
     if (client === undefined || this.#isLeaving) return false;
     client.publish(this.#topicOf(kind), payload, { qos: options.qos, retain: options.retain ?? false }, (error) => {
-      // mqtt.js also calls back with an error when it throws its queue away.
+      // mqtt.js also calls back, with an error, when it discards its queue.
       if (!error && this.#client === client) onAcknowledged?.();
     });
     return true;
@@ -146,7 +142,7 @@ export class DeviceLink implements Link {
     }
   }
 
-  /** One connection from its attempt to its end. */
+  /** Runs one connection, from the attempt until it closes. */
   #connection(broker: string, leaveGate: () => void): Promise<ConnectionEnd> {
     const { events, tls, clock } = this.#options;
     const { signal } = this.#stopping;
@@ -155,7 +151,7 @@ export class DeviceLink implements Link {
       try {
         client = brokerClient(broker, this.#clientOptions(), this.#options);
       } catch (error) {
-        // An address or a certificate that cannot be: the next broker's may.
+        // An invalid URL or certificate; the next broker may still work.
         events.refused(new LatticeError('UNREACHABLE', `${broker}: ${messageOf(error)}.`, { cause: error }));
         resolve('failed');
         return;
@@ -179,7 +175,7 @@ export class DeviceLink implements Link {
       const onStop = (): void => {
         this.#client = undefined;
         const stopped = new LatticeError('UNREACHABLE', 'stopped.');
-        // While it leaves it cannot say `offline` any more: the will does.
+        // While switching brokers the link cannot publish `offline`; drop the socket so that the will does.
         if (this.#isLeaving) client.stream.destroy();
         if (wasUp && !this.#isLeaving) this.#disconnect(client, OFFLINE_TIMEOUT_MS, () => end(stopped, 'failed'));
         else end(stopped, 'failed');
@@ -213,7 +209,7 @@ export class DeviceLink implements Link {
     this.#disconnect(client, LEAVE_TIMEOUT_MS, () => {});
   }
 
-  /** Says DISCONNECT, which keeps the broker from publishing the will; mqtt.js sends it once nothing is outstanding. */
+  /** Sends DISCONNECT, which suppresses the will. mqtt.js first waits for outstanding messages. */
   #disconnect(client: MqttClient, timeoutMs: number, onEnded: () => void): void {
     const timer = this.#options.clock.setTimer(timeoutMs, () => client.stream.destroy());
     client.on('close', () => timer.cancel());
@@ -228,7 +224,7 @@ export class DeviceLink implements Link {
     const own = this.#topicOf('availability');
     const filters = [BROKERS_TOPIC, ...heard.keys()];
     if (login?.username === device) filters.push(KEY_OFFER_TOPIC);
-    // The broker that was lost may publish the will after this `online`, and the later one would stand.
+    // The previous broker may publish the will after this `online` and overwrite it.
     if (this.#lastBroker !== undefined && this.#lastBroker !== broker) filters.push(own);
     client.on('message', (topic, payload) => {
       const kind = heard.get(topic);
@@ -274,7 +270,7 @@ export class DeviceLink implements Link {
       queueQoSZero: false,
       // The cache is 65,536 buffers, one for each packet id: 10 MB.
       writeCache: false,
-      // Its own way of telling what it does costs a kilobyte for each client, and nobody listens.
+      // The default debug logger costs a kilobyte per client.
       log: () => {},
       ...(username === undefined ? {} : { username }),
       ...(password === undefined ? {} : { password }),

@@ -5,11 +5,11 @@ import { tryParseJson } from '../../bytes/index.ts';
 import { keyOfferSchema, releaseKeyStatement } from '../../protocol/index.ts';
 
 export const savedLoginSchema = z.object({
-  /** The hash of the configured password that they replace. Another password in the configuration takes precedence. */
+  /** The hash of the configured password that `passwords` replace. A changed configured password takes precedence. */
   replaces: z.string(),
   /** The newest first. */
   passwords: z.array(z.string()),
-  /** By configured release key, its successor. */
+  /** Maps each configured release key to its successor. */
   releaseKeys: z.record(z.string(), z.string()),
 });
 export type SavedLogin = z.infer<typeof savedLoginSchema>;
@@ -19,7 +19,7 @@ export interface DeviceLoginOptions {
   password?: string | undefined;
   releaseKeys: readonly string[];
   saved?: SavedLogin | undefined;
-  /** Must be atomic and durable. Default: nothing outlasts the process. */
+  /** Must be atomic and durable. Default: kept in memory only. */
   save?: (login: SavedLogin) => Promise<void>;
 }
 
@@ -57,7 +57,7 @@ export class DeviceLogin {
     this.#refusals += 1;
   }
 
-  /** Takes a message on KEY_OFFER_TOPIC. Resolves with whether the password changed. Never rejects: the offer comes again. */
+  /** Handles a message on KEY_OFFER_TOPIC, and resolves with whether the password changed. Never rejects: the offer is repeated. */
   take(payload: Uint8Array): Promise<boolean> {
     const taken = this.#taking.then(() => this.#take(payload)).catch(() => false);
     this.#taking = taken;

@@ -4,46 +4,44 @@ import { backoffMs, type Clock, delay, type Timer } from '../../time/index.ts';
 import { BrokerChoice, type LeaveReason } from './broker-choice.ts';
 
 export interface RoamingOptions {
-  /** The addresses in the client's configuration. */
   brokers: readonly string[];
-  /** Which of them is the client's own broker. Left out: none is, and the first try is at any. */
+  /** The index of the client's preferred broker. Default: none; start at a random one. */
   ownBroker?: number | undefined;
   /**
-   * How long a broker that is lost is tried alone, ms. For clients whose unread messages wait there: a broker that is
-   * started again is back sooner than its sessions could follow them. Default 0.
+   * How long to retry only the lost broker. For clients with messages queued there: a restart is quicker than moving the session.
+   * Default 0.
    */
   failoverDelayMs?: number;
   clock: Clock;
   random: Random;
-  /** It is this client's turn to leave its broker: that one drains, or the client's own is back. */
+  /** Called when the client should switch: its broker is draining, or its preferred one is back. */
   onLeave: () => void;
 }
 
-/** How a try to connect, or a connection, came to its end. */
 export type ConnectionEnd =
-  /** There was no connection, or there was one and it broke. */
+  /** The connect failed or the connection broke. */
   | 'failed'
-  /** The broker is there and takes no clients (CONNACK 3). */
+  /** The broker is refusing clients (CONNACK 3). */
   | 'turnedAway'
   /** The client left for another broker. */
   | 'left';
 
-/** A connection that lasted this long was a good one, and the wait before the next attempt is short again. */
+/** A connection that lasts this long resets the backoff. */
 const STABLE_MS = 5_000;
 /**
- * How long after the reason came up the first clients leave, and over what time they are spread. A broker that drains gives
- * them longer; one that is back should have shown for a while that it stays.
+ * The delay before clients start to switch, and the period over which they spread. Draining outlasts that period; a returned
+ * broker must first prove stable.
  */
 const LEAVE: Record<LeaveReason, { firstMs: number; spreadMs: number }> = {
   draining: { firstMs: 0, spreadMs: 2_000 },
   ownIsBack: { firstMs: 10_000, spreadMs: 30_000 },
 };
 
-/** Where a client connects next, and when: for clients that keep one connection to one of several brokers. */
+/** Decides where and when a client with one connection reconnects. */
 export class Roaming {
   readonly #options: RoamingOptions;
   readonly #choice: BrokerChoice;
-  /** The broker that is tried alone for a while. */
+  /** The only broker tried during failoverDelayMs. */
   #home: string | undefined;
   #awaySinceMs: number;
   #upSinceMs: number | undefined;
@@ -66,14 +64,12 @@ export class Roaming {
     return this.#waitMs > 0 ? delay(this.#options.clock, this.#waitMs, signal) : Promise.resolve();
   }
 
-  /** The address of the next attempt. */
   next(): string {
     const { clock, failoverDelayMs = 0 } = this.#options;
     if (this.#home !== undefined && clock.monotonicMs() - this.#awaySinceMs < failoverDelayMs) return this.#home;
     return this.#choice.next();
   }
 
-  /** The attempt at this address led to a connection. */
   connected(url: string): void {
     this.#choice.connected(url);
     this.#present = url;
@@ -81,7 +77,7 @@ export class Roaming {
     this.#upSinceMs = this.#options.clock.monotonicMs();
   }
 
-  /** A message came under BROKERS_TOPIC. What is no list is left alone: another maker's broker may have its own ideas. */
+  /** Handles a message on BROKERS_TOPIC. Invalid ones are ignored: a third-party broker may use the topic differently. */
   takeList(payload: Uint8Array): void {
     const list = parseBrokerList(payload);
     if (list === undefined || this.#present === undefined) return;
@@ -96,7 +92,7 @@ export class Roaming {
     this.#leaveTimer = clock.setTimer(firstMs + random.next() * spreadMs, onLeave);
   }
 
-  /** The attempt, or the connection that it led to, is over. */
+  /** Call when an attempt fails or a connection ends. */
   ended(end: ConnectionEnd): void {
     const { clock, random } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -107,12 +103,12 @@ export class Roaming {
     this.#present = undefined;
     if (end !== 'failed') this.#home = undefined;
     if (wasGood || end === 'left') this.#failures = 0;
-    // All brokers get their turn before the wait grows. A client that has left waits too: what it published there crosses
-    // the links meanwhile, and is not overtaken by what it publishes elsewhere.
+    // Back off only after trying every broker. Wait after a voluntary switch too, so that messages sent to the old broker are
+    // forwarded before new ones.
     this.#waitMs = backoffMs(Math.floor(this.#failures++ / this.#choice.size), random);
   }
 
-  /** Ends the wait for its turn to leave. Safe twice. */
+  /** Cancels a pending switch. Idempotent. */
   stop(): void {
     this.#leaveTimer?.cancel();
     this.#leaveTimer = undefined;

@@ -2,28 +2,31 @@ import { assertNesting, NESTING_MAX } from '../../errors/index.ts';
 import { type ShadowState, shadowDeltaSchema, shadowDocumentSchema, type TopicKind } from '../../protocol/index.ts';
 import type { Link } from './device-link.ts';
 
-/** What a device that follows its shadow `hears`. */
+/** The topics that a shadow client subscribes to. */
 export const SHADOW_HEARD: readonly TopicKind[] = ['shadow/update/delta', 'shadow/get/accepted', 'shadow/get/rejected'];
 
-/** A setting that a device cannot have. */
+/** A setting that the device rejected. */
 export type Refusal = { setting: string; reason: string };
 
 export interface ShadowClientOptions {
-  /** How the device is. */
+  /** The device's current state. */
   state: () => ShadowState;
-  /** Does what it can of what is desired. Resolves with the rest, once what it did will outlast the process. */
+  /** Applies the desired settings durably, and resolves with those it rejected. */
   apply: (desired: ShadowState) => Promise<Refusal[]> | Refusal[];
   publish: Link['publish'];
-  /** Something that it heard could not be read or done. */
+  /** A message could not be parsed or applied. */
   onFault: (error: unknown) => void;
 }
 
-/** A device's side of its shadow: it asks for it when it is connected, does what is desired, and reports how it is and, as `refused`, what it cannot do. */
+/**
+ * The device side of the shadow: fetches it on connect, applies the desired state, and reports the actual state and `refused`
+ * settings.
+ */
 export class ShadowClient {
   readonly #options: ShadowClientOptions;
-  /** Of the newest that was heard on this connection. */
+  /** The newest version received on this connection. */
   #version = 0;
-  /** One after the other. */
+  /** Serialises message handling. */
   #working: Promise<void> = Promise.resolve();
 
   constructor(options: ShadowClientOptions) {
@@ -35,20 +38,20 @@ export class ShadowClient {
     this.#options.publish('shadow/get', '', { qos: 1 });
   }
 
-  /** Whether the message was about the shadow. */
+  /** Returns whether the message was a shadow message. */
   heard(kind: TopicKind, payload: Uint8Array): boolean {
     if (!SHADOW_HEARD.includes(kind)) return false;
     this.#working = this.#working.then(() => this.#take(kind, payload)).catch(this.#options.onFault);
     return true;
   }
 
-  /** Says how the device is, when that has changed by itself. */
+  /** Call when the device's state changes locally. */
   report(): void {
     const reported = this.#options.state();
     this.#options.publish('shadow/update', JSON.stringify({ state: { reported } }), { qos: 1 });
   }
 
-  /** Resolves when nothing is being done any more. */
+  /** Waits for pending messages. */
   async stop(): Promise<void> {
     await this.#working;
   }
@@ -56,7 +59,7 @@ export class ShadowClient {
   async #take(kind: TopicKind, payload: Uint8Array): Promise<void> {
     const { apply, state, publish } = this.#options;
     const { version, desired } = desiredIn(kind, payload);
-    // It was overtaken on its way.
+    // Ignore a stale message that arrived out of order.
     if (version < this.#version) return;
     this.#version = version;
     const refused = await apply(desired);
@@ -66,10 +69,10 @@ export class ShadowClient {
 }
 
 function desiredIn(kind: TopicKind, payload: Uint8Array): { version: number; desired: ShadowState } {
-  // There is no shadow yet: the first report makes it.
+  // No shadow exists yet; the first report creates it.
   if (kind === 'shadow/get/rejected') return { version: 0, desired: {} };
   const json: unknown = JSON.parse(Buffer.from(payload).toString('utf8'));
-  // A document wraps values that were themselves up to the limit.
+  // The document adds levels around values that may already be at the limit.
   assertNesting(json, 'SHADOW_INVALID', 'The shadow', 2 * NESTING_MAX);
   if (kind === 'shadow/get/accepted') {
     const { version, state } = shadowDocumentSchema.parse(json);

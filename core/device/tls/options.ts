@@ -31,9 +31,8 @@ export function downloadTlsOptions({ ca }: DeviceTls): ConnectionOptions {
 }
 
 /**
- * OpenSSL verifies the chain, the dates and the serverAuth usage, which device certificates lack. A site CA signs only the
- * site's own servers, so their address, which DHCP or NAT may change, is not checked. Any other CA also signs for strangers,
- * so the host name must match.
+ * OpenSSL verifies the chain, the dates and the serverAuth usage, which device certificates lack. A site CA signs only the site's
+ * own servers, so their address, which DHCP or NAT may change, is not checked. With any other CA, the host name must match.
  */
 function verifying(tls: DeviceTls, siteCas: readonly X509Certificate[]): ConnectionOptions {
   return {

@@ -9,9 +9,9 @@ import type { WantedRelease } from './wanted-release.ts';
 
 export interface FetchReleaseOptions {
   wanted: WantedRelease;
-  /** Public keys; one has to have signed the release. */
+  /** Public keys; one of them must have signed the release. */
   trustedKeys: readonly string[];
-  /** The value of `authorization` for the gateways. */
+  /** The Authorization header for the gateways. */
   authorization?: string | undefined;
   /** With a site's CA, the device downloads with HTTPS, also from the ports of http:// URLs. */
   tls?: DeviceTls | undefined;
@@ -25,12 +25,12 @@ const ANSWER_TIMEOUT_MS = 30_000;
 const NEAREST_TIMEOUT_MS = 3_000;
 
 /**
- * Fetches a release from the gateway that answers first, and from the others what that one does not have, and checks each chunk by itself.
- * Rejects with UNREACHABLE, CERTIFICATE_INVALID and ARTIFACT_UNKNOWN, which may pass, ARTIFACT_INVALID when all have damaged parts, and ARTIFACT_UNTRUSTED.
+ * Downloads a release from the fastest gateway, falling back to the others, and verifies each chunk. Rejects with UNREACHABLE,
+ * CERTIFICATE_INVALID or ARTIFACT_UNKNOWN (possibly transient), ARTIFACT_INVALID if every copy is damaged, or ARTIFACT_UNTRUSTED.
  */
 export async function fetchRelease(options: FetchReleaseOptions): Promise<Manifest> {
   const { wanted, tls } = options;
-  // Without it, the device may be behind a TLS proxy for MQTT alone, and could not verify a gateway.
+  // Without a site CA, TLS may come from an MQTT-only proxy, and the device could not verify a gateway.
   if (tls?.ca === undefined || siteCasIn(tls.ca).length === 0)
     return download({ ...options, request: gatewayRequest }, wanted.from);
   const client = httpsClient(tls);
@@ -85,8 +85,8 @@ async function get({ authorization, signal, request }: Download, url: string): P
 }
 
 /**
- * Tries each gateway in turn. If one is unreachable, that is the fault: it may have what the others lack. An untrusted signature
- * comes first, because it is the same everywhere and the list may hold addresses on networks that this device never reaches.
+ * Tries each gateway in turn. If all fail, an untrusted signature is reported first: it is the same everywhere, and some
+ * addresses may never be reachable. Next comes an unreachable gateway, which may have what the others lack.
  */
 async function fromAny<T>(gateways: readonly string[], ask: (gateway: string) => Promise<T>): Promise<T> {
   const faults: LatticeError[] = [];
@@ -110,7 +110,7 @@ async function fromAny<T>(gateways: readonly string[], ask: (gateway: string) =>
   );
 }
 
-/** In the order in which they answer the question that costs them least; those that do not, behind. */
+/** Moves the gateway that answers /health first to the front. */
 async function nearestFirst(gateways: readonly string[], { request, signal }: Download): Promise<string[]> {
   if (gateways.length < 2) return [...gateways];
   const answered: string[] = [];

@@ -1,7 +1,7 @@
 export interface GateLimits {
-  /** How long a new release has to stay connected, with readings acknowledged, until it counts as well. */
+  /** How long a new release must stay connected, with readings acknowledged, to count as healthy. */
   stayMs: number;
-  /** From its start; beyond that it is unwell. */
+  /** The deadline for becoming healthy, from the release's start. */
   withinMs: number;
 }
 
@@ -9,11 +9,11 @@ export const GATE_LIMITS: GateLimits = { stayMs: 30_000, withinMs: 600_000 };
 
 export type Verdict = { verdict: 'well' } | { verdict: 'waiting' } | { verdict: 'unwell'; reason: string };
 
-/** Decides whether a release on trial is well. Times are monotonic, in ms. */
+/** Decides whether a release on trial is healthy. Times are monotonic. */
 export class HealthGate {
   readonly #limits: GateLimits;
   readonly #startedMs: number;
-  /** The present connection: since when, and what brokers had taken by then. */
+  /** The current connection's start time, and the count of acknowledged readings then. */
   #up: { sinceMs: number; acknowledged: number } | undefined;
   #wasUp = false;
 
@@ -22,7 +22,7 @@ export class HealthGate {
     this.#startedMs = startedMs;
   }
 
-  /** `acknowledged`: readings that brokers have taken since the start. */
+  /** `acknowledged`: the readings that brokers have acknowledged since startup. */
   linkUp(nowMs: number, acknowledged: number): void {
     this.#up = { sinceMs: nowMs, acknowledged };
     this.#wasUp = true;

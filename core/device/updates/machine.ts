@@ -1,32 +1,31 @@
 /*
- * Which release a device runs. It has two slots: one runs, and the next release is put into the other. Each step is a new state, which is
- * on the disk before anything follows from it; so wherever the power is cut, the device finds a state that it can go on from, and always one
- * whose slot holds a whole release.
+ * The A/B update state machine: one slot runs while the next release is written to the other. Each state is saved before its
+ * effects run, so after a power cut the device can resume, and the running slot always holds a complete release.
  *
  *   desired -> fetch into the other slot -> fetched: that slot runs, on trial -> restart
- *                                                    well: the trial is over
- *                                                    unwell, or started too often: the slot before runs again, restart
+ *                                                    healthy: the trial ends
+ *                                                    unhealthy, or too many starts: roll back, restart
  */
 
 export type Slot = 'a' | 'b';
 
-/** What the shadow desires, as far as it decides. */
+/** The release that the shadow desires. */
 export interface Wanted {
   version: number;
-  /** A version that has failed is tried again when this has changed. */
+  /** Changing this retries a failed version. */
   attempt: number;
 }
 
 export interface UpdateState {
-  /** Undefined: what the device came with. */
+  /** Undefined: the factory release. */
   runs: Slot | undefined;
-  /** The versions that are whole in their slots, but for one that was not well. */
+  /** The complete release in each slot, excluding one that failed its trial. */
   slots: Readonly<Partial<Record<Slot, number>>>;
-  /** While what runs has not shown that it is well. */
+  /** Set until the running release has proved healthy. */
   trial: { starts: number; attempt: number; before: Slot | undefined } | undefined;
-  /** The greatest version that was well; there is no way below. */
+  /** The highest version that proved healthy; lower ones are refused. */
   provenVersion: number;
-  /** What became of the last version that does not run. */
+  /** The last version that was refused or rolled back. */
   failed: (Wanted & { isReturned: boolean; code: string; reason: string }) | undefined;
 }
 
@@ -39,14 +38,13 @@ export const NEW_DEVICE: UpdateState = {
 };
 
 export type UpdateEvent =
-  /** The device, or its program, begins. */
   | { type: 'started' }
-  /** What is to run is not in its slot any more. */
+  /** The running slot's release is missing or corrupt. */
   | { type: 'lost' }
   | { type: 'desired'; wanted: Wanted }
-  /** The release is whole in the slot that it was to be fetched into. */
+  /** The download is complete. */
   | { type: 'fetched'; wanted: Wanted }
-  /** It cannot be had, however often it is tried. */
+  /** A permanent failure; retrying would not help. */
   | { type: 'refused'; wanted: Wanted; code: string; reason: string }
   | { type: 'well' }
   | { type: 'unwell'; reason: string };
@@ -58,10 +56,10 @@ export interface UpdateStep {
   effects: UpdateEffect[];
 }
 
-/** Starts that a release on trial has to show that it is well. */
+/** How often a release on trial may start before it is rolled back. */
 export const STARTS_MAX = 3;
 
-/** The version that runs; 0 for what the device came with. */
+/** 0 for the factory release. */
 export function runningVersion({ runs, slots }: Pick<UpdateState, 'runs' | 'slots'>): number {
   return runs === undefined ? 0 : (slots[runs] ?? 0);
 }
@@ -102,7 +100,7 @@ function onStarted(state: UpdateState): UpdateStep {
   return { state: { ...state, trial: { ...trial, starts: trial.starts + 1 } }, effects: [] };
 }
 
-/** The other slot is next, and then what the device came with. */
+/** Falls back to the other slot, or else the factory release. */
 function withoutLost(state: UpdateState): UpdateState {
   const { runs, slots } = state;
   if (runs === undefined) return state;
@@ -122,7 +120,7 @@ function onDesired(state: UpdateState, wanted: Wanted): UpdateStep {
   const { runs, trial, failed, provenVersion } = state;
   const { version, attempt } = wanted;
   const hasFailed = failed?.version === version && failed.attempt === attempt;
-  // What is on trial is seen through first.
+  // A running trial finishes first.
   if (version === runningVersion(state) || hasFailed || trial !== undefined) return { state, effects: [] };
   if (version < provenVersion) {
     const reason = `Version ${version} is older than the confirmed version ${provenVersion}.`;
@@ -151,7 +149,7 @@ function onFetched(state: UpdateState, { version, attempt }: Wanted): UpdateStep
 
 function returned(state: UpdateState, reason: string): UpdateState {
   const { trial } = state;
-  // It is whole, and still nothing to go on with should the other one be lost.
+  // Forget the failed release, so that it is never used as a fallback.
   const { [state.runs as Slot]: version = 0, ...slots } = state.slots;
   const attempt = trial?.attempt ?? 0;
   return {

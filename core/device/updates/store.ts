@@ -1,18 +1,18 @@
 import type { Slot, UpdateState } from './machine.ts';
 
-/** Where a device keeps its releases. The shim has a folder, simulated devices their memory. */
+/** A device's release storage: a folder for the shim, memory for simulated devices. */
 export interface ReleaseStore {
   load(): Promise<UpdateState>;
-  /** Resolves once it would be found again after a power cut, and the slot that runs is the one that the next start takes. */
+  /** Resolves once the state is durable and the next start would use its running slot. */
   save(state: UpdateState): Promise<void>;
-  /** Makes a slot ready for a release, or finds what it has of it already. */
+  /** Prepares a slot for a release, or resumes a partial download. */
   begin(slot: Slot, chunks: readonly string[]): Promise<SlotWriter>;
 }
 
 export interface SlotWriter {
-  /** Chunks that are there and whole: the next is the one of this index. */
+  /** The number of complete chunks, which is also the next chunk's index. */
   readonly written: number;
   write(bytes: Uint8Array): Promise<void>;
-  /** Resolves once all of it would be found again after a power cut. */
+  /** Resolves once the release is durable. */
   finish(): Promise<void>;
 }

@@ -26,24 +26,24 @@ import {
 } from './wanted-release.ts';
 
 export interface UpdaterOptions {
-  /** What the releases of this device are called; it takes no others. */
+  /** The only artifact name that this device accepts. */
   program: string;
-  /** Public keys; one has to have signed a release. */
+  /** Public keys; one of them must have signed a release. */
   trustedKeys: readonly string[] | (() => readonly string[]);
   device: string;
-  /** By which the device connects to brokers. Its own password is not shown to gateways, but what follows from it. */
+  /** The broker login. Gateways get only a password derived from it. */
   account: { username?: string | undefined; password?: string | undefined };
   /** Set to download only with HTTPS. */
   tls?: DeviceTls | undefined;
   store: ReleaseStore;
   gate?: Partial<GateLimits>;
-  /** Readings that brokers have taken since the start. */
+  /** The readings that brokers have acknowledged since startup. */
   acknowledged: () => number;
-  /** Ends the program, so that what the store says to run begins. */
+  /** Exits, so that the slot selected in the store starts. */
   restart: () => void;
-  /** What is reported has changed. */
+  /** Called when the reported state changes. */
   onChange: () => void;
-  /** Something could not be done; it is tried again, or reported. */
+  /** Called for a failure, which is then retried or reported. */
   onFault: (error: unknown) => void;
   clock: Clock;
   random: Random;
@@ -52,29 +52,29 @@ export interface UpdaterOptions {
 const LOOK_MS = 250;
 const NOTE_AGAIN_MS = 5_000;
 const RETRY = { firstMs: 1_000, lastMs: 300_000 };
-/** Whole tries for a release of which every gateway has damaged parts. */
+/** Download attempts for a release that is damaged on every gateway. */
 const DAMAGED_MAX = 3;
 
 interface Fetching {
-  /** Its gateways may become others. */
+  /** Its gateway list may be updated during the download. */
   release: WantedRelease;
-  /** Another release is desired. */
+  /** Aborted when another release is desired. */
   givenUp: AbortController;
 }
 
-/** Follows the releases that the shadow of a device desires: fetches, restarts, watches over what is new, and reports. */
+/** Follows the release that the device's shadow desires: downloads it, restarts, checks its health, and reports. */
 export class Updater {
   readonly #options: UpdaterOptions;
   readonly #stopped = new AbortController();
   #state: UpdateState;
-  /** As the shadow has it, and as it is understood; undefined when what runs is to stay. */
+  /** The shadow's value, raw and parsed. `wanted` is undefined for `keep`. */
   #desired: { raw: Json; wanted: WantedRelease | undefined } | undefined;
   #fetching: Fetching | undefined;
-  /** The end of the last one, also when it was given up: two would write into one slot. */
+  /** Settles when the last download ends, even an aborted one: two must not write to one slot. */
   #fetched: Promise<void> = Promise.resolve();
   #gate: HealthGate | undefined;
   #timer: Timer | undefined;
-  /** One step after the other. */
+  /** Serialises state transitions. */
   #working: Promise<void> = Promise.resolve();
 
   static async open(options: UpdaterOptions): Promise<Updater> {
@@ -90,7 +90,7 @@ export class Updater {
     return this.#state;
   }
 
-  /** Watches over a release that is on trial. */
+  /** Starts the health check if the release is on trial. */
   start(): void {
     const { clock, gate, acknowledged } = this.#options;
     if (this.#state.trial === undefined) return;
@@ -104,7 +104,7 @@ export class Updater {
         this.#timer?.cancel();
         this.#gate = undefined;
       } else {
-        // The disk did not take it.
+        // Saving the verdict failed; retry later.
         await delay(clock, NOTE_AGAIN_MS, this.#stopped.signal);
       }
     });
@@ -126,7 +126,7 @@ export class Updater {
     this.#gate?.linkDown();
   }
 
-  /** Takes the setting `release` of the shadow; gives why it cannot be. What becomes of it is reported. */
+  /** Applies the shadow's `release` setting, or returns why it is invalid. Progress is reported separately. */
   desire(value: Json): Refusal[] {
     const { program } = this.#options;
     const parsed = parseWanted(value);
@@ -147,17 +147,17 @@ export class Updater {
     return [];
   }
 
-  /** The settings `release` and `update`, as they are. */
+  /** The current `release` and `update` settings. */
   reported(): ShadowState {
     const report = this.#report();
-    // A report is merged into the one before: what does not hold any more has to be taken away.
+    // Reports are merged, so stale fields must be cleared with null.
     const gone = { attempt: null, code: null, reason: null };
     const update = report === undefined ? null : { ...gone, name: this.#options.program, ...report };
     return { ...this.#reportedRelease(), [UPDATE_SETTING]: update };
   }
 
   #reportedRelease(): ShadowState {
-    // While nothing was said, what was reported before holds.
+    // Until a desired release arrives, keep the previous report.
     if (this.#desired === undefined) return {};
     const { raw, wanted } = this.#desired;
     const running = runningVersion(this.#state);
@@ -197,7 +197,7 @@ export class Updater {
     }
     for (const effect of effects) this.#perform(effect);
     if (isNews) onChange();
-    // Something newer may have been desired meanwhile.
+    // A newer release may have been requested meanwhile.
     const isSettled = event.type === 'well' || event.type === 'refused';
     const wanted = this.#desired?.wanted;
     if (isSettled && wanted !== undefined) void this.#deliver({ type: 'desired', wanted });
@@ -210,7 +210,7 @@ export class Updater {
     }
     const { slot, wanted } = effect;
     const release = this.#desired?.wanted;
-    // By now another one is desired, and comes here next.
+    // Superseded; the newer release's event is already queued.
     if (release === undefined || !isSame(release, wanted)) return;
     const before = this.#fetching;
     if (before !== undefined && isSame(before.release, wanted)) {
@@ -223,7 +223,7 @@ export class Updater {
     this.#fetched = this.#fetched.then(() => this.#fetch(slot, fetching));
   }
 
-  /** Until it is there, it is refused, or another one is desired. Never rejects. */
+  /** Retries until the release is downloaded, refused or superseded. Never rejects. */
   async #fetch(slot: Slot, fetching: Fetching): Promise<void> {
     const { store, trustedKeys, tls, clock, random, onFault } = this.#options;
     const signal = AbortSignal.any([this.#stopped.signal, fetching.givenUp.signal]);

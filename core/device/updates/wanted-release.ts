@@ -3,17 +3,15 @@ import type { Json } from '../../protocol/index.ts';
 import { artifactNameSchema, artifactVersionSchema } from '../artifacts/index.ts';
 
 /**
- * The setting of a device's shadow that says which release it is to run: a list, since lists are told to devices as a whole. First
- * NAME@VERSION, with #ATTEMPT behind it when it is to be tried again, then the HTTP addresses of gateways that have it. Or `keep` alone: what
- * runs is to stay.
+ * The shadow setting that selects a device's release. It is a list, because deltas carry lists whole: NAME@VERSION (plus #ATTEMPT
+ * for a retry), then the URLs of gateways that have it. `keep` alone keeps the running release.
  */
 export const RELEASE_SETTING = 'release';
 
-/** What a device is to run, and where it gets that. */
 export interface WantedRelease {
   name: string;
   version: number;
-  /** From 1; a version that has failed on a device is tried again when it is another. */
+  /** Starts at 1. Changing it retries a version that failed on the device. */
   attempt: number;
   from: string[];
 }
@@ -38,7 +36,7 @@ export function encodeWanted(wanted: WantedRelease | typeof KEEP): Json {
   return [`${name}@${version}${attempt === 1 ? '' : `#${attempt}`}`, ...from.slice(0, GATEWAYS_MAX)];
 }
 
-/** Undefined when it does not fit. */
+/** Undefined if the value is invalid. */
 export function parseWanted(value: Json): WantedRelease | typeof KEEP | undefined {
   const [release, ...from] = Array.isArray(value) ? value : [];
   if (release === KEEP && from.length === 0) return KEEP;
@@ -46,17 +44,15 @@ export function parseWanted(value: Json): WantedRelease | typeof KEEP | undefine
   return wantedSchema.safeParse({ name, version: Number(version), attempt: Number(attempt), from }).data;
 }
 
-/** The setting in which a device says what becomes of its update. */
+/** The shadow setting in which a device reports update progress. */
 export const UPDATE_SETTING = 'update';
 
-/**
- * `done`: it runs and is well. `refused`: it was never run. `returned`: it was, and was not well; the release before runs again.
- */
+/** `done`: running and healthy. `refused`: never run. `returned`: unhealthy and rolled back. */
 export const updateReportSchema = z.object({
-  /** What the releases of the device are called; left out by devices of before. */
+  /** The artifact name; older devices omit it. */
   name: artifactNameSchema.exactOptional(),
   version: z.int(),
-  /** Not with `done`. */
+  /** Absent for `done`. */
   attempt: z.int().exactOptional(),
   state: z.enum(['fetching', 'trial', 'done', 'refused', 'returned']),
   code: z.string().exactOptional(),

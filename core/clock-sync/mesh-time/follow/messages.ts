@@ -3,29 +3,28 @@ import { tryParseJson } from '../../../bytes/index.ts';
 import type { TimeKind } from '../slewed-clock.ts';
 
 /*
- * What a device asks for the time with, and what it is answered, as JSON over MQTT:
+ * Time requests and responses, as JSON over MQTT:
  *
  *     mesh/v1/{site}/{device}/time   {"id":"9f2c51d07be3a844","t1":81234.125}
  *     mesh/v1/{site}/{device}/now    {"id":"9f2c51d07be3a844","t1":81234.125,"t2":1763800000000.25,"t3":1763800000000.5,
  *                                     "u":0.4,"kind":"absolute","by":"gateway-1"}
  *
- * Both at QoS 0, since what comes late is of no use. The same over UDP: see packet.ts.
+ * Both use QoS 0, because a late message is useless. For UDP, see packet.ts.
  */
 
-/** id: made by the asker, never the same twice. t1: when it asked, by its own monotonic clock; the server only gives it back. */
+/** `id` is unique per request. `t1Ms` is the client's monotonic send time, which the server echoes. */
 export interface TimeQuestion {
   id: string;
   t1Ms: number;
 }
 
 export interface TimeAnswer extends TimeQuestion {
-  /** Mesh time at which the question arrived and the answer left, in ms since 1970 with fractions. */
+  /** Mesh time when the request arrived and when the response left, in fractional Unix ms. */
   t2Ms: number;
   t3Ms: number;
-  /** What the server does not know of the mesh's time; infinite while it has none. */
+  /** The server's error bound; infinite until it has mesh time. */
   uncertaintyMs: number;
   kind: TimeKind;
-  /** Who answered. */
   serverId: string;
 }
 
@@ -41,7 +40,7 @@ export const answerSchema = z.object({
   t1: z.number(),
   t2: z.number(),
   t3: z.number(),
-  /** null: it has no time of the mesh yet. */
+  /** null: the server has no mesh time yet. */
   u: z.number().min(0).nullable(),
   kind: z.enum(TIME_KINDS),
   by: z.string().min(1).max(64),
@@ -51,7 +50,6 @@ export function encodeTimeQuestion({ id, t1Ms }: TimeQuestion): string {
   return JSON.stringify({ id, t1: t1Ms });
 }
 
-/** Undefined when the payload is no question. */
 export function decodeTimeQuestion(payload: Uint8Array): TimeQuestion | undefined {
   const question = parsed(questionSchema, payload, QUESTION_BYTES_MAX);
   return question && { id: question.id, t1Ms: question.t1 };
@@ -62,7 +60,6 @@ export function encodeTimeAnswer({ id, t1Ms, t2Ms, t3Ms, uncertaintyMs, kind, se
   return JSON.stringify({ id, t1: t1Ms, t2: t2Ms, t3: t3Ms, u, kind, by: serverId });
 }
 
-/** Undefined when the payload is no answer. */
 export function decodeTimeAnswer(payload: Uint8Array): TimeAnswer | undefined {
   const answer = parsed(answerSchema, payload, ANSWER_BYTES_MAX);
   if (answer === undefined) return undefined;

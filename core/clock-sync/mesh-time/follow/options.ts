@@ -2,24 +2,24 @@ import { TRACKER_DEFAULTS, type TrackerOptions } from '../line-tracker.ts';
 import { SLEW_DEFAULTS, type SlewOptions } from '../slewed-clock.ts';
 
 export interface FollowerOptions {
-  /** Whom to ask, the first of them first. What the names mean is the matter of whoever sends the questions. */
+  /** Server names in order of preference; the transport interprets them. */
   servers: readonly string[];
-  /** Questions in the first round, after a start and after each `reachable`. */
+  /** Requests in the first round after a start or a `reachable` event. */
   asksAtStart: number;
-  /** Questions in each later round; the quickest answers count. */
+  /** Requests in each later round; the fastest responses count. */
   asksPerRound: number;
-  /** Between two questions of a round. */
+  /** Between requests in a round. */
   spacingMs: number;
-  /** How long the answers of a round are waited for, behind its last question. */
+  /** Measured from a round's last request. */
   answerTimeoutMs: number;
-  /** Between two rounds: the first of these, then twice as long each time while all is well, up to the last. */
+  /** The interval between rounds doubles from the minimum to the maximum while rounds succeed. */
   intervalMsMin: number;
   intervalMsMax: number;
-  /** The longest interval while nobody answers. */
+  /** The longest interval while no server responds. */
   silentIntervalMsMax: number;
-  /** Share of an interval that chance takes off or adds, so that a fleet does not ask all at once. 0 to 1. */
+  /** Random fraction (0 to 1) added to or taken from each interval, so that a fleet does not poll in step. */
   jitter: number;
-  /** Off by more, the clock is stepped instead of slewed: mesh time was stepped, or the machine slept. */
+  /** A larger offset is stepped instead of slewed: mesh time stepped, or the machine slept. */
   stepMsMin: number;
   slew: SlewOptions;
   tracker: TrackerOptions;
@@ -36,9 +36,9 @@ export const FOLLOWER_DEFAULTS: Omit<FollowerOptions, 'servers'> = {
   jitter: 0.2,
   stepMsMin: 1_000,
   slew: SLEW_DEFAULTS,
-  // Half an hour of rounds at the longest interval. A cheap crystal warms up and cools down by more than a gateway's in that time.
+  // The window is half an hour at the longest interval. A device's cheap crystal drifts more with temperature than a gateway's.
   tracker: { ...TRACKER_DEFAULTS, slotMs: 4_000, slots: 32, wanderPpm: 1 },
 };
 
-/** How fast the rate between a device's crystal and the mesh may change, in ppm for each second, while nothing is heard. */
+/** How fast a device's clock frequency may drift between samples. */
 export const DEVICE_WANDER_PPM_PER_S = 0.01;

@@ -3,23 +3,23 @@ import { isMeshName } from '../../../protocol/index.ts';
 import { QUESTION_ID, TIME_KINDS, type TimeAnswer, type TimeQuestion } from './messages.ts';
 
 /*
- * Question and answer over UDP, one size for both, so that an answer is never longer than what asked for it:
+ * UDP requests and responses have the same size, which prevents amplification:
  *
  *     at   bytes
  *      0       3  "LDT"
  *      3       1  version, 1
- *      4       1  1 question, 2 answer
- *      5       1  kind of the time, its place in TIME_KINDS; 0 in a question
- *      6      65  device: a byte for the length of its name and 64 that are padded with 0
- *     71      65  server, alike; all 0 in a question
- *    136       8  id of the question
+ *      4       1  1 request, 2 response
+ *      5       1  index in TIME_KINDS; 0 in a request
+ *      6      65  device name: a length byte, then 64 zero-padded bytes
+ *     71      65  server name, likewise; all 0 in a request
+ *    136       8  request id
  *    144       8  t1, float64
- *    152       8  t2, float64; 0 in a question
- *    160       8  uncertainty in ms, float64, infinite while there is no time; 0 in a question
- *    168       8  t3, float64; 0 in a question
- *    176      16  the first half of HMAC-SHA256 over all before it (RFC 2104, section 5)
+ *    152       8  t2, float64; 0 in a request
+ *    160       8  uncertainty in ms, float64, infinite without mesh time; 0 in a request
+ *    168       8  t3, float64; 0 in a request
+ *    176      16  truncated HMAC-SHA256 of the preceding bytes (RFC 2104, section 5)
  *
- * Numbers are big-endian. t3 stands last so that all before it is hashed before t3 is read from the clock.
+ * Numbers are big-endian. t3 is last so that the rest can be hashed before the clock is read.
  */
 const MAGIC = Buffer.from('LDT');
 const VERSION = 1;
@@ -46,20 +46,17 @@ export type TimePacketFault = 'length' | 'magic' | 'version' | 'type' | 'name' |
 export type DecodedQuestion = { device: string; question: TimeQuestion } | { fault: TimePacketFault };
 export type DecodedAnswer = { answer: TimeAnswer } | { fault: TimePacketFault };
 
-/**
- * The key of a device's packets: HKDF-SHA256 (RFC 5869) of the password of its account, which the site key gives it
- * (`derivedPassword`), so that it is of no other use.
- */
+/** HKDF-SHA256 (RFC 5869) of the device's derived password, so that the key is useful only for time packets. */
 export function timePacketKey(devicePassword: string): KeyObject {
   return createSecretKey(new Uint8Array(hkdfSync('sha256', devicePassword, '', 'lattice/device-time/v1', 32)));
 }
 
-/** Takes the device's name, which has to be a mesh name. */
+/** `device` must be a valid mesh name. */
 export function encodeQuestionPacket(device: string, question: TimeQuestion, key: KeyObject): Buffer {
   return sealed(drafted(QUESTION, device, question), key);
 }
 
-/** An answer that lacks but the time of its departure, so that little happens between the clock and the network. */
+/** Prepares all of a response but t3, to minimise the work between reading the clock and sending. */
 export function draftAnswerPacket(
   device: string,
   { serverId, kind, t2Ms, uncertaintyMs, ...question }: Omit<TimeAnswer, 't3Ms'>,
@@ -81,7 +78,7 @@ export function draftAnswerPacket(
   };
 }
 
-/** Never throws. The key is looked up by the name that the packet claims. */
+/** Never throws. Looks up the key by the device name in the packet. */
 export function decodeQuestionPacket(bytes: Buffer, keyOf: (device: string) => KeyObject): DecodedQuestion {
   const fault = headFault(bytes, QUESTION);
   if (fault !== undefined) return { fault };
@@ -94,7 +91,7 @@ export function decodeQuestionPacket(bytes: Buffer, keyOf: (device: string) => K
   return { device, question: { id: readId(bytes), t1Ms } };
 }
 
-/** Never throws. An answer that was made for another device has a fault. */
+/** Never throws. A response for another device is a fault. */
 export function decodeAnswerPacket(bytes: Buffer, device: string, key: KeyObject): DecodedAnswer {
   const fault = headFault(bytes, ANSWER);
   if (fault !== undefined) return { fault };

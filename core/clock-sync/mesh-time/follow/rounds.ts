@@ -1,12 +1,12 @@
 import type { Random } from '../../../random/index.ts';
 import type { FollowerOptions } from './options.ts';
 
-/** How a round ended: with answers that tell the time, with answers of servers that have none, or without any. */
+/** A round's result: a server sent the time, responded without having it, or did not respond. */
 export type RoundOutcome = 'well' | 'unready' | 'silent';
 
 /**
- * When a follower asks, and whom: rounds of a few questions each, the interval between rounds growing while all is well. Who was silent for
- * a round is left for the next server at once; when all were, rounds come less and less often too.
+ * Schedules a follower's requests in rounds, at growing intervals while they succeed. After a round without a response it tries
+ * the next server at once, and backs off once all have failed.
  */
 export class Rounds {
   readonly #options: FollowerOptions;
@@ -27,7 +27,7 @@ export class Rounds {
     this.#dueMs = nowMs;
   }
 
-  /** When `next` wants to be called. */
+  /** When to call `next`. */
   get dueMs(): number {
     return this.#dueMs;
   }
@@ -36,14 +36,14 @@ export class Rounds {
     return this.#options.servers[this.#server] as string;
   }
 
-  /** Begins a round now: there is a way to the servers that was not there before. */
+  /** Starts a round now, because the servers have become reachable. */
   restart(nowMs: number): void {
     this.#silentInRow = 0;
     this.#intervalMs = this.#options.intervalMsMin;
     this.#begin(this.#options.asksAtStart, nowMs);
   }
 
-  /** What is due: a question to `server`, or the end of a round, whose silence has changed the server already. */
+  /** Returns 'ask' if a request to `server` is due, or the outcome of a finished round. A failed round has already switched servers. */
   next(nowMs: number): 'ask' | RoundOutcome | undefined {
     if (nowMs < this.#dueMs) return undefined;
     if (this.#asksLeft === 0) return this.#end(nowMs);
@@ -54,7 +54,7 @@ export class Rounds {
     return 'ask';
   }
 
-  /** An answer to a question of whatever round came in. When it was the last that was missing, the round ends with the next `next`. */
+  /** Records a response from any round. After the last outstanding one, the following `next` call ends the round. */
   answered(hasTime: boolean, nowMs: number): void {
     if (hasTime) this.#outcome = 'well';
     else if (this.#outcome === 'silent') this.#outcome = 'unready';
@@ -62,7 +62,7 @@ export class Rounds {
     if (this.#asksLeft === 0 && this.#unanswered === 0) this.#dueMs = Math.min(this.#dueMs, nowMs);
   }
 
-  /** Asks often again: what was learnt is in doubt. */
+  /** Returns to the shortest interval, because the estimate is unreliable. */
   doubt(): void {
     this.#intervalMs = this.#options.intervalMsMin;
   }
