@@ -111,8 +111,11 @@ export class DeviceTable {
   decoded(id: string, { readings, ts, values, units, availability, meta }: Decoded, now: Instant): void {
     if (meta !== undefined) this.meta(id, meta, now);
     if (availability !== undefined) this.availability(id, availability, now);
-    if (readings === 0) return;
+    if (readings === 0 && Object.keys(values).length === 0) return;
     const device = this.#device(id, now);
+    mergeValues(device, values, units);
+    // A hub has changed a value without hearing from the device.
+    if (readings === 0) return;
     this.#rate.add(now.monotonicMs, readings);
     // The time since a restored reading may span readings that the console missed.
     if (device.seen !== undefined && device.liveMetrics !== undefined)
@@ -121,7 +124,6 @@ export class DeviceTable {
     device.tsMs = ts;
     device.lastValues = values;
     device.readings += readings;
-    mergeValues(device, values, units);
     device.liveMetrics ??= new Set();
     for (const name in values) if (Object.hasOwn(device.values, name)) device.liveMetrics.add(name);
     device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');

@@ -102,3 +102,12 @@ it('takes the timestamp of a missed reading from the gateway', async () => {
   await pass(0);
   expect(devices.row('a', now())?.tsMs).toBe(77);
 });
+
+it('shows a value that a hub changed, and keeps the device silent', async () => {
+  const { devices, read, now, pass, entry } = started();
+  const dead = entry('dead', 3_600_000);
+  read.mockResolvedValue([dead]);
+  await pass(1);
+  devices.decoded('dead', { readings: 0, values: { t: 22 } }, now());
+  expect(devices.row('dead', now())).toMatchObject({ state: 'silent', lastSeenMs: dead.lastSeenMs, values: { t: 22 } });
+});
