@@ -6,8 +6,8 @@ import { storeConfigSchema } from './config.ts';
 import { startStore } from './service.ts';
 
 /**
- * Runs the embedded store as this process until it is told to stop; resolves with the exit code. The parent is told
- * `{url, db}` once it listens. Throws CONFIG_INVALID, DATA_LOCKED, PORT_TAKEN.
+ * Runs the embedded store until the process is stopped, and resolves with the exit code. Sends `{url, db}` to the parent once
+ * listening. Throws CONFIG_INVALID, DATA_LOCKED or PORT_TAKEN.
  */
 export async function runStore(configFile: string): Promise<number> {
   return hostService(() => {

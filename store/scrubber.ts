@@ -6,7 +6,7 @@ import type { StoreGroup } from './group/index.ts';
 
 export interface ScrubberOptions {
   engine: Pick<Engine, 'damage' | 'stats'>;
-  /** Undefined for a store that is alone. */
+  /** Undefined for a standalone store. */
   group: Pick<StoreGroup, 'heal'> | undefined;
   clock: Clock;
   log: Pick<Logger, 'info' | 'warn' | 'error'>;
@@ -15,14 +15,14 @@ export interface ScrubberOptions {
 /** A pass reads at most 10 MB/s. */
 const TURN_BYTES = 256 * 1024;
 const TURN_PAUSE_MS = 25;
-/** The rest between two passes grows with the store: a minute up to 0.7 MB, a day from 1 GB. */
+/** The pause between passes grows with the store: a minute up to 0.7 MB, a day from 1 GB. */
 const REST = { msPerByte: 0.0864, msMin: 60_000, msMax: 86_400_000 };
-/** While a loss stays, the wait between two attempts doubles. */
+/** Exponential backoff between heal attempts. */
 const HEAL_WAIT_MS = { min: 2_000, max: 30_000 };
 /** An attempt may compare the whole store, so the wait is also a multiple of its duration. */
 const HEAL_REST_FACTOR = 4;
 
-/** Reads all chunks again and again to find damage before a query does, and heals it where another copy exists. */
+/** Continuously reads all chunks to find damage before a query does, and heals it from replicas. */
 export class Scrubber {
   readonly #options: ScrubberOptions;
   readonly #stopping = new AbortController();
@@ -37,7 +37,7 @@ export class Scrubber {
     void this.#heal();
   }
 
-  /** Work in flight ends with the engine, and is done again after the next start. */
+  /** Work in flight ends when the engine closes, and is redone after a restart. */
   stop(): void {
     this.#stopping.abort();
   }

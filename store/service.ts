@@ -52,7 +52,7 @@ export async function startStore(
   const shared = await openGroup(config, { engine, running, clock, log });
   const appDeps = { engine, authenticator, limits, running, clock, site, log, shared };
   const app = buildStoreApp(appDeps);
-  // Taken before TLS is put in front of them, which a connection inside the process does not need.
+  // Captured before TLS wraps them, since in-process connections need no TLS.
   const plainListeners = app.server.listeners('connection');
   try {
     await engine.createDatabase(config.database);

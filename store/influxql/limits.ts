@@ -1,14 +1,14 @@
 import type { Expr } from './ast.ts';
 
-/** Parentheses, calls and signs within each other. The parser recurses on these. */
+/** Nesting of parentheses, calls and signs, on which the parser recurses. */
 export const EXPRESSION_NESTING_MAX = 200;
-/** Operators between an expression's root and a leaf. The planner and the evaluator recurse on these. */
+/** Operators between an expression's root and a leaf, on which the planner and evaluator recurse. */
 export const EXPRESSION_HEIGHT_MAX = 1_000;
 export const SUBQUERY_NESTING_MAX = 20;
-/** The sum of `regexSize` over a query. Compiling blocks the store, for a time that grows with it. */
+/** Limit on a query's total `regexSize`, because compiling blocks the store. */
 export const REGEX_SIZE_MAX = 262_144;
 
-/** Whether the tree has more than `levelsMax` levels of operators and calls. It looks no deeper. */
+/** Whether the tree has more than `levelsMax` levels of operators and calls. Recursion stops there. */
 export function isHigher(expr: Expr, levelsMax: number): boolean {
   if (expr.type !== 'binary' && expr.type !== 'call') return false;
   const operands = expr.type === 'binary' ? [expr.left, expr.right] : expr.args;
@@ -19,9 +19,9 @@ export function isHigher(expr: Expr, levelsMax: number): boolean {
 const REGEX_TOKEN =
   /\\Q.*?(?:\\E|$)|\\[pPx]\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|\{(\d{1,4})(?:,(\d{0,4}))?\}|./gs;
 
-/** Constructs that take far longer to compile than a literal character, with how many characters more each counts as. */
+/** Constructs that are slow to compile, with their extra cost in literal characters. */
 const SURCHARGES = {
-  /** Groups and quantifiers: the time is quadratic in their number. */
+  /** Groups and quantifiers: compile time is quadratic in their number. */
   operator: 64,
   /** For each `[:` in a class that starts no name such as `[:alpha:]`, RE2 searches the rest of the text. */
   unnamedClass: 1_024,
@@ -31,7 +31,7 @@ const SURCHARGES = {
 const UNNAMED_CLASS = /\[:(?!\^?\w+:\])/g;
 const WIDE_RANGE = /\\[WDSPp]|\[:\^|-(?:\\x\{|\P{ASCII})/gu;
 
-/** The length of a regular expression with its counted repetitions written out, plus its surcharges. */
+/** A regular expression's length with counted repetitions expanded, plus surcharges. */
 export function regexSize(source: string): number {
   const ignoresCase = /\(\?[msU]*i/.test(source);
   const groupStarts: number[] = [];

@@ -3,7 +3,7 @@ import type { ResultValue } from './result.ts';
 
 type Compute = (...args: number[]) => number;
 
-/** Functions of one row's values. */
+/** Scalar functions. */
 const FUNCTIONS: Readonly<Record<string, Compute>> = {
   abs: Math.abs,
   acos: Math.acos,
@@ -19,7 +19,7 @@ const FUNCTIONS: Readonly<Record<string, Compute>> = {
   log10: Math.log10,
   log2: Math.log2,
   pow: Math.pow,
-  // Halves go away from zero.
+  // Rounds half away from zero.
   round: (value = Number.NaN) => Math.sign(value) * Math.round(Math.abs(value)),
   sin: Math.sin,
   sqrt: Math.sqrt,
@@ -41,7 +41,7 @@ export function mathKind(name: string, first: Kind): Kind {
   return KEEP_WHOLE.has(name) ? first : 'float';
 }
 
-/** Null when an argument is no number. Whole numbers pass the roundings, and abs, as they are: influxd 1.6 has it so. */
+/** Null if an argument is not a number. As in influxd 1.6, integers pass through abs and the rounding functions unchanged. */
 export function computeMath(name: string, kind: Kind, args: readonly ResultValue[]): ResultValue {
   if (KEEP_WHOLE.has(name) && kind === 'integer') return args[0] ?? null;
   const numbers: number[] = [];

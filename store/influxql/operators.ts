@@ -2,7 +2,7 @@ import { RE2JS } from 're2js';
 import type { BinaryOp, DataType } from './ast.ts';
 import type { ResultValue } from './result.ts';
 
-/** What a value of an expression is; undefined when it is null whatever the row. */
+/** An expression's type; undefined if it is always null. */
 export type Kind = Exclude<DataType, 'tag'> | undefined;
 export type Value = ResultValue | RE2JS;
 
@@ -19,8 +19,8 @@ export function isNumericKind(kind: Kind): boolean {
 }
 
 /**
- * How influxd computes `left op right` for values of these kinds. Null with anything is null, and no comparison with it
- * is true; x/0 is 0. A quotient of whole numbers is a float in a SELECT and a whole number in a WHERE.
+ * Follows influxd: null propagates, comparisons with null are never true, and x/0 is 0. Integer division gives a float in SELECT
+ * and an integer in WHERE.
  */
 export function operationFor(op: BinaryOp, left: Kind, right: Kind, dividesToFloat: boolean): Operation {
   if (COMPARISONS.has(op)) return { kind: 'boolean', apply: comparison(op, left, right) };
@@ -63,7 +63,7 @@ function comparison(op: BinaryOp, left: Kind, right: Kind): Operation['apply'] {
   return (a, b) => a !== null && b !== null && holds(a as number, b as number);
 }
 
-/** With `<` and `>` alone, numbers and big integers compare by value. */
+/** Equality uses `<` and `>`, which compare numbers and bigints by value. */
 const COMPARE: Partial<Record<BinaryOp, (a: number, b: number) => boolean>> = {
   '=': (a, b) => !(a < b) && !(a > b) && !Number.isNaN(a) && !Number.isNaN(b),
   '!=': (a, b) => a < b || a > b || Number.isNaN(a) || Number.isNaN(b),
@@ -99,21 +99,21 @@ const WHOLE: Partial<Record<BinaryOp, (a: Whole, b: Whole) => Whole>> = {
 
 const INT64_BITS = 64;
 
-/** Wraps around as Go's int64 does, and goes back to a number where that is exact. */
+/** Wraps like Go's int64, and returns a number if that is exact. */
 export function narrow(value: bigint): Whole {
   const wrapped = BigInt.asIntN(INT64_BITS, value);
   const number = Number(wrapped);
   return Number.isSafeInteger(number) ? number : wrapped;
 }
 
-/** Adds whole numbers without losing digits. */
+/** Adds integers without losing precision. */
 export function addWhole(a: Whole, b: Whole): Whole {
   return typeof a === 'number' && typeof b === 'number' && Number.isSafeInteger(a + b)
     ? a + b
     : narrow(BigInt(a) + BigInt(b));
 }
 
-/** A value as one of another kind, as influxd casts; what cannot be cast stays. */
+/** Casts as influxd does; a value that cannot be cast is returned unchanged. */
 export function castTo(value: ResultValue, kind: Kind): ResultValue {
   if (typeof value !== 'number' && typeof value !== 'bigint') return value;
   if (kind === 'float') return Number(value);

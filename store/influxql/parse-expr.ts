@@ -2,7 +2,7 @@ import type { BinaryOp, Cast, Expr, LogicOp } from './ast.ts';
 import type { Cursor } from './cursor.ts';
 import { EXPRESSION_HEIGHT_MAX, EXPRESSION_NESTING_MAX, isHigher } from './limits.ts';
 
-/** Binding strength of the operators, weakest first; all are left-associative. */
+/** Weakest first; all operators are left-associative. */
 const PRECEDENCE: Readonly<Record<string, number>> = {
   OR: 1,
   AND: 2,
@@ -27,7 +27,7 @@ const PRECEDENCE: Readonly<Record<string, number>> = {
 
 const CASTS: readonly string[] = ['field', 'tag', 'float', 'integer', 'string', 'boolean'] satisfies Cast[];
 
-/** Parses an expression. Throws QUERY_SYNTAX. */
+/** Throws QUERY_SYNTAX. */
 export function parseExpr(cursor: Cursor): Expr {
   const expr = parseBinary(cursor, 1, 0);
   if (isHigher(expr, EXPRESSION_HEIGHT_MAX)) {
@@ -57,7 +57,7 @@ function parseBinary(cursor: Cursor, precedenceMin: number, depth: number): Expr
   }
 }
 
-/** AND and OR are associative, so a chain of any length becomes a tree of logarithmic height, in the same order. */
+/** AND and OR are associative, so a long chain becomes a balanced tree, keeping its order. */
 function balanced(op: LogicOp, terms: readonly Expr[]): Expr {
   if (terms.length === 1) return terms[0] as Expr;
   const half = Math.ceil(terms.length / 2);

@@ -13,7 +13,7 @@ export function parseSelect(cursor: Cursor, depth = 0): SelectStatement {
   do fields.push(parseField(cursor));
   while (cursor.takeSymbol(',') !== undefined);
   const intoTarget = cursor.takeWord('INTO') === undefined ? undefined : parseTarget(cursor);
-  // influxd reads the target of a subquery and writes nothing there.
+  // influxd parses INTO in a subquery but ignores it.
   const target = depth === 0 ? intoTarget : undefined;
   cursor.expectWord('FROM');
   const sources: Source[] = [];
@@ -50,7 +50,7 @@ function parseSubquery(cursor: Cursor, depth: number): Source | undefined {
   return { type: 'subquery', statement };
 }
 
-/** `m`, `rp.m`, `db.rp.m`, `db..m`, and `:MEASUREMENT` in the place of the name. */
+/** `m`, `rp.m`, `db.rp.m` or `db..m`; the name may be `:MEASUREMENT`. */
 function parseTarget(cursor: Cursor): Target {
   const parts = [cursor.expectName()];
   while (parts.length < 3 && cursor.takeSymbol('.') !== undefined) {
@@ -87,7 +87,7 @@ function parseField(cursor: Cursor): SelectField {
   return cursor.takeWord('AS') === undefined ? { expr } : { expr, alias: cursor.expectName() };
 }
 
-/** An operator that only a condition may have. */
+/** Finds an operator that is only allowed in conditions. */
 function conditionalIn(expr: Expr): string | undefined {
   if (expr.type !== 'binary') return undefined;
   return /^[-+*/%&|^]$/.test(expr.op) ? (conditionalIn(expr.left) ?? conditionalIn(expr.right)) : expr.op;

@@ -5,7 +5,7 @@ import { parseShow } from './parse-show.ts';
 
 const UNSUPPORTED = ['EXPLAIN', 'GRANT', 'REVOKE', 'SET'];
 
-/** Parses one or several statements, joined by semicolons. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED. */
+/** Parses semicolon-separated statements. Throws QUERY_SYNTAX or QUERY_UNSUPPORTED. */
 export function parseQuery(text: string): Statement[] {
   const cursor = new Cursor(text);
   const statements: Statement[] = [];
@@ -76,7 +76,7 @@ function parseDrop(cursor: Cursor): Statement {
   }
 }
 
-/** What follows DELETE and DROP SERIES; both speak of all policies of the request's database. */
+/** Parses the rest of DELETE or DROP SERIES; both cover every policy of the request's database. */
 function parseRemoval(cursor: Cursor, type: 'delete' | 'dropSeries'): Statement {
   const sources = cursor.takeWord('FROM') === undefined ? [] : parseSources(cursor);
   for (const source of sources) {
@@ -96,7 +96,7 @@ function parsePolicy(cursor: Cursor, type: 'createPolicy' | 'alterPolicy'): Stat
   return { type, name, database, ...parsePolicyOptions(cursor, type === 'createPolicy') };
 }
 
-/** Replication and shard duration are taken and mean nothing to a store of one machine. */
+/** REPLICATION and SHARD DURATION are accepted and ignored. */
 function parsePolicyOptions(cursor: Cursor, needsDuration: boolean): PolicyOptions {
   const options: PolicyOptions = {};
   for (;;) {

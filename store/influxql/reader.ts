@@ -11,19 +11,19 @@ export interface ScanOptions {
   isDescending: boolean;
   /** Return false to end the scan of this series. */
   onRow(row: ScanRow): boolean;
-  /** A small number when the scan is expected to end soon. */
+  /** A page size hint for scans expected to end early. */
   rowsExpected?: number;
 }
 
 export const PAGE_ROWS = 4_096;
 const PAGE_VALUES = 32 * PAGE_ROWS;
-/** A row of more counts as several. */
+/** A wider row counts as several rows. */
 const ROW_COLUMNS = 10;
 
-/** Reads series page by page within the limits of one statement, and gives way to other requests in between. */
+/** Reads series page by page within a statement's limits, yielding to other requests between pages. */
 export class Reader {
   readonly #context: QueryContext;
-  /** Of the widest rows that the statement has. */
+  /** The width of the statement's widest rows. */
   columns = 1;
   #rowsLeft: number;
   #heldRows = 0;
@@ -35,7 +35,7 @@ export class Reader {
     this.#rowsLeft = context.limits.queryPointsMax;
   }
 
-  /** Returns the timestamp at which to go on if `onRow` ended the scan early. */
+  /** Returns the timestamp to resume from if `onRow` ended the scan early. */
   async scan(measurement: Measurement, series: Series, options: ScanOptions): Promise<bigint | undefined> {
     const { fields, isDescending, onRow } = options;
     const pageRows = Math.min(PAGE_ROWS, Math.ceil(PAGE_VALUES / fields.length));
@@ -57,7 +57,7 @@ export class Reader {
     return undefined;
   }
 
-  /** Counts rows that were read, of a level of rollups perhaps, and gives way. Throws QUERY_LIMIT. */
+  /** Counts rows read, from a rollup `level` if given, and yields to other requests. Throws QUERY_LIMIT. */
   async passed(rows: number, level?: RollupLevel): Promise<void> {
     const source: keyof RunningQuery['rowsRead'] = level ?? 'readings';
     this.#context.query.rowsRead[source] += rows;
@@ -68,7 +68,7 @@ export class Reader {
     throw new LatticeError('QUERY_LIMIT', `max-select-point limit exceeed: (${read}/${queryPointsMax})`);
   }
 
-  /** Counts memory, and the rows in it; negative numbers release them. Throws QUERY_LIMIT, STORE_BUSY. */
+  /** Reserves memory and rows; negative values release them. Throws QUERY_LIMIT or STORE_BUSY. */
   hold(bytes: number, rows = 0): void {
     if (rows > 0) this.assertRoom(rows);
     this.#context.running.hold(this.#context.query, bytes);
@@ -76,14 +76,14 @@ export class Reader {
     this.#heldRows += rows;
   }
 
-  /** Counts a list of selected series. Each function makes its own, one after the other, so only the largest counts. */
+  /** Reserves memory for a series list. Functions build their lists in sequence, so only the largest counts. */
   holdSeries(bytes: number): void {
     if (bytes <= this.#seriesBytes) return;
     this.#context.running.hold(this.#context.query, bytes - this.#seriesBytes);
     this.#seriesBytes = bytes;
   }
 
-  /** Runs a step, and releases what it held. The caller counts what it keeps of the result. */
+  /** Runs `work` and releases its reservations. The caller reserves whatever it keeps of the result. */
   async step<T>(work: () => Promise<T>): Promise<T> {
     const [bytes, rows] = [this.#heldBytes, this.#heldRows];
     const result = await work();
@@ -91,7 +91,7 @@ export class Reader {
     return result;
   }
 
-  /** Throws QUERY_LIMIT when what a function holds for now, beside the rows that are counted, is beyond the limit. */
+  /** Throws QUERY_LIMIT if `rows` more rows would exceed the limit. */
   assertRoom(rows: number): void {
     const { queryRowsMax } = this.#context.limits;
     if ((this.#heldRows + rows) * Math.ceil(this.columns / ROW_COLUMNS) <= queryRowsMax) return;

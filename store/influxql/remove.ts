@@ -11,7 +11,7 @@ interface Removal {
   where?: Expr;
 }
 
-/** DELETE, which may name a range of time, and DROP SERIES. Both reach into every policy of the request's database. */
+/** DELETE, with an optional time range, and DROP SERIES. Both cover every policy of the request's database. */
 export async function removePoints(statement: Removal, context: QueryContext): Promise<void> {
   const { engine, nowNs } = context;
   const database = databaseOf(context, undefined);

@@ -1,13 +1,13 @@
 export type ResultValue = number | bigint | string | boolean | null;
 
-/** One series of an answer. When it is timed, the first column holds stamps in ns. */
+/** If `isTimed`, the first column holds timestamps in ns. */
 export interface ResultSeries {
   name?: string;
   tags?: Record<string, string>;
   columns: string[];
   values: ResultValue[][];
   isTimed: boolean;
-  /** These are further rows of the series that was sent last. */
+  /** These rows continue the series sent last. */
   isContinued?: boolean;
 }
 
@@ -15,6 +15,6 @@ export interface StatementResult {
   series?: ResultSeries[];
   messages?: { level: string; text: string }[];
   error?: string;
-  /** Stamps as texts are shown in this zone. */
+  /** The zone for formatting timestamps. */
   timeZone?: string;
 }

@@ -8,22 +8,22 @@ export interface RunningQuery {
   readonly startMs: number;
   /** Set for the site's own queries, such as those of the rollup job. */
   readonly hasPriority: boolean;
-  /** Why it has to end, once it has. */
+  /** Why the query was stopped. */
   stopped: LatticeError | undefined;
-  /** Set while it waits for its client to read; ends the wait. */
+  /** Set while waiting for the client to read; ends the wait. */
   wake: (() => void) | undefined;
-  /** An estimate of its memory. */
+  /** Estimated memory use. */
   heldBytes: number;
-  /** When it has to let other work go first. */
+  /** End of the current time slice. */
   turnEndMs: number;
-  /** Where its rows came from, so that one can see whether rollups were of use. */
+  /** Rows read per source, which shows whether rollups were used. */
   readonly rowsRead: Record<'readings' | RollupLevel, number>;
 }
 
 export interface QueryStats {
   running: number;
   heldBytes: number;
-  /** Queries that a limit ended, since the start. */
+  /** Queries ended by a limit since startup. */
   refused: number;
 }
 
@@ -31,13 +31,13 @@ export const INTERRUPTED = 'query interrupted';
 
 const ENDED = new LatticeError('QUERY_LIMIT', INTERRUPTED);
 
-/** Shares of the budget: what large queries may fill, and what a small one holds at most. */
+/** The budget share that large queries may fill, and the largest share that counts as a small query. */
 const LARGE_SHARE = 3 / 4;
 const SMALL_SHARE = 1 / 16;
 
 /**
- * The queries that are being answered, and their common memory budget. Large queries are refused once three quarters of it are
- * in use. Small queries and those with priority may use the rest, and beyond that they evict others.
+ * Running queries and their shared memory budget. Large queries are refused once it is three quarters full. Small and priority
+ * queries may use the rest, and then evict others.
  */
 export class RunningQueries {
   readonly #queries = new Map<number, RunningQuery>();
@@ -81,8 +81,8 @@ export class RunningQueries {
   }
 
   /**
-   * Takes bytes from the budget, or returns them if negative. Takes nothing and throws QUERY_LIMIT if the query is too large by
-   * itself, STORE_BUSY if others leave no room, or the reason why it was stopped.
+   * Reserves bytes, or releases them if negative. Throws QUERY_LIMIT if the query alone is too large, STORE_BUSY if other queries
+   * leave no room, or the error that stopped it.
    */
   hold(query: RunningQuery, bytes: number): void {
     if (query.stopped !== undefined) {
@@ -105,7 +105,7 @@ export class RunningQueries {
     return [...this.#queries.values()];
   }
 
-  /** Throws QUERY_SYNTAX when there is none of that number. */
+  /** Throws QUERY_SYNTAX for an unknown id. */
   kill(id: number): void {
     const query = this.#queries.get(id);
     if (query === undefined) throw new LatticeError('QUERY_SYNTAX', `no such query id: ${id}`);
@@ -126,7 +126,7 @@ export class RunningQueries {
     }
   }
 
-  /** The largest query that waits for its client, or else the largest one. */
+  /** Prefers the largest query that is waiting for its client, then the largest overall. */
   #victimFor(query: RunningQuery, wanted: number): RunningQuery | undefined {
     const others = this.list().filter((other) => other !== query && !other.hasPriority && other.heldBytes > 0);
     others.sort((a, b) => b.heldBytes - a.heldBytes);

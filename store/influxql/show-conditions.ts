@@ -36,7 +36,7 @@ function comparisonFilter({ op, left, right }: BinaryExpr): (found: Found) => bo
   };
 }
 
-/** Refuses, as influxd does, the comparisons that the index of tags cannot decide. Throws QUERY_SYNTAX. */
+/** Like influxd, throws QUERY_SYNTAX for comparisons that the tag index cannot evaluate. */
 export function checkTagOperators(expr: Expr): void {
   if (expr.type !== 'binary') return;
   if (expr.op === 'AND' || expr.op === 'OR') for (const side of [expr.left, expr.right]) checkTagOperators(side);
@@ -45,7 +45,7 @@ export function checkTagOperators(expr: Expr): void {
   }
 }
 
-/** To influxd these are the measurement and the tag key. As tags, they would match nothing. Throws QUERY_UNSUPPORTED. */
+/** In influxd, `_name` and `_tagKey` are system names; as tags they would silently match nothing. Throws QUERY_UNSUPPORTED. */
 export function refuseSystemNames(expr: Expr): void {
   const ref = refsOf(expr).find(({ name, cast }) => cast !== 'tag' && (name === '_name' || name === '_tagKey'));
   if (ref !== undefined) unsupported(`${ref.name} in this WHERE clause`);
@@ -76,7 +76,7 @@ export function tagValuesWhere(
   });
 }
 
-/** So that a field called `value`, which is common, does not take its place. */
+/** Casts `value` to a tag, so that a field of that common name does not shadow it. */
 function withValueAsTag(expr: Expr): Expr {
   if (expr.type === 'binary') return { ...expr, left: withValueAsTag(expr.left), right: withValueAsTag(expr.right) };
   return expr.type === 'ref' && expr.name === 'value' ? { ...expr, cast: 'tag' } : expr;

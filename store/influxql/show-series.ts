@@ -6,7 +6,7 @@ import { refsOf } from './expression.ts';
 import { Reader } from './reader.ts';
 import { bindCondition, FieldReader, NO_TAGS, prefetched } from './select/index.ts';
 
-/** The sorted keys of the series that have a point in the range which meets the condition. Throws QUERY_LIMIT. */
+/** The sorted keys of the series with a matching point in the range. Throws QUERY_LIMIT. */
 export async function seriesWithPoints(
   measurements: readonly Measurement[],
   where: Expr | undefined,

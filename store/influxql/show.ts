@@ -36,13 +36,13 @@ export function showPolicies(name: string | undefined, context: QueryContext): S
 
 const NS_PER_DAY = 86_400_000_000_000n;
 
-/** What influxd would divide time by; shown because clients expect the column. */
+/** influxd's default shard group duration, shown only because clients expect the column. */
 function shardDurationNs(durationNs: bigint): bigint {
   if (durationNs === 0n || durationNs > 180n * NS_PER_DAY) return 7n * NS_PER_DAY;
   return durationNs < 2n * NS_PER_DAY ? NS_PER_DAY / 24n : NS_PER_DAY;
 }
 
-/** The SHOW statements about what a database holds. */
+/** The SHOW statements for a database's contents. */
 export async function showContents(statement: Show, context: QueryContext): Promise<StatementResult> {
   const { rows } = statement;
   const { where, ...unfiltered } = statement;
@@ -60,11 +60,11 @@ export async function showContents(statement: Show, context: QueryContext): Prom
     );
   }
   if (statement.type !== 'showMeasurements' && rest !== undefined) checkTagOperators(rest);
-  // The conditions of these two do not select series.
+  // These two statements apply their own conditions.
   const hasOwnFilter = statement.type === 'showMeasurements' || statement.type === 'showTagValues';
   const found = seriesByMeasurement(hasOwnFilter ? unfiltered : statement, context);
   const result = contentsOf(statement, found, rest);
-  // influxd ignores these too, and Grafana's query editor may send them.
+  // influxd also ignores field conditions here, and Grafana's query editor may send them.
   const ignored = refsOf(statement.type === 'showMeasurements' ? undefined : rest).find(({ name, cast }) => {
     if (cast === 'tag' || (name === 'value' && statement.type === 'showTagValues')) return false;
     return found.some(({ measurement }) => measurement.fields.has(name));
@@ -104,8 +104,8 @@ function contentsOf(statement: Show, found: readonly Found[], rest: Expr | undef
 }
 
 /**
- * The measurements and series that a FROM and a WHERE on tags leave. A condition on time does not narrow anything: Grafana
- * sends one with SHOW TAG VALUES, and influxd's index has no time either. Without a FROM, the measurements of every policy count.
+ * The measurements and series that match a FROM (default: every policy) and a tag condition. Time conditions are ignored, as by
+ * influxd's index; Grafana sends one with SHOW TAG VALUES.
  */
 export function seriesByMeasurement(
   statement: { database?: string; sources: MeasurementSource[]; where?: Expr },
@@ -124,7 +124,7 @@ export function seriesByMeasurement(
   return byName.map(united).sort((a, b) => compareBytes(a.measurement.name, b.measurement.name));
 }
 
-/** A measurement that is in several policies: the first one, with the series of all, each once. */
+/** Merges a measurement found in several policies, deduplicating its series. */
 function united(found: readonly Found[]): Found {
   const [first] = found as [Found];
   if (found.length === 1) return first;

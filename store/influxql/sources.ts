@@ -4,13 +4,13 @@ import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
 import type { MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 
-/** A measurement and some of its series. */
+/** A measurement and its matching series. */
 export interface Found {
   measurement: Measurement;
   series: readonly Series[];
 }
 
-/** The measurements that a part of a FROM names, by name. Throws STORE_NOT_FOUND when database or policy are not there. */
+/** The measurements that match a source, sorted by name. Throws STORE_NOT_FOUND for a missing database or policy. */
 export function measurementsOf(context: QueryContext, source: MeasurementSource): Measurement[] {
   return matching(policyOf(context, databaseOf(context, source.database), source.policy), source.match);
 }
@@ -21,11 +21,11 @@ export function matching(policy: RetentionPolicy, match: string | RE2JS): Measur
   return measurement === undefined ? [] : [measurement];
 }
 
-/** What dashboards ask again and again for their menus. A list of series never changes: one that grows is replaced by another. */
+/** Cached because dashboard menus repeat these queries. Series lists are immutable, so entries never go stale. */
 const tagKeys = new WeakMap<readonly Series[], readonly string[]>();
 const tagValues = new WeakMap<readonly Series[], Map<string, readonly string[]>>();
 
-/** Every tag key of some series, sorted. */
+/** Distinct and sorted. */
 export function tagKeysIn(some: readonly Series[]): readonly string[] {
   let keys = tagKeys.get(some);
   if (keys === undefined) {
@@ -37,7 +37,7 @@ export function tagKeysIn(some: readonly Series[]): readonly string[] {
   return keys;
 }
 
-/** Every value that some series have for a tag, sorted. */
+/** Distinct and sorted. */
 export function tagValuesIn(some: readonly Series[], key: string): readonly string[] {
   const byKey = tagValues.get(some) ?? new Map<string, readonly string[]>();
   tagValues.set(some, byKey);

@@ -1,20 +1,20 @@
 const NS_PER_MS = 1_000_000n;
 const NS_PER_MINUTE = 60_000_000_000n;
-/** No zone changes its offset within a quarter of an hour. */
+/** Zone offsets change only on quarter-hour boundaries. */
 const MS_PER_STEP = 900_000;
 const MS_PER_DAY = 86_400_000;
 const CACHE_MAX = 10_000;
 
 const cache = new Map<string, bigint>();
-/** Making one takes some fifty times as long as asking it. */
+/** Cached: creating a formatter costs about 50 times as much as using it. */
 const formats = new Map<string, Intl.DateTimeFormat>();
 const FORMATS_MAX = 100;
 
-/** How far a zone's clocks are ahead of UTC at a time, in ns. */
+/** Positive east of UTC. */
 export function zoneOffsetNs(zone: string, timeNs: bigint): bigint {
   const ms = Number(timeNs / NS_PER_MS);
   const dayMs = Math.floor(ms / MS_PER_DAY) * MS_PER_DAY;
-  // Clocks are changed once a day at most: what holds at both ends of it holds all day.
+  // Offsets change at most once a day, so equal offsets at both ends hold for the whole day.
   const offset = offsetAtMs(zone, dayMs);
   if (offset === offsetAtMs(zone, dayMs + MS_PER_DAY)) return offset;
   return offsetAtMs(zone, Math.floor(ms / MS_PER_STEP) * MS_PER_STEP);

@@ -11,27 +11,27 @@ const LOWER_I = 0x69;
 const MILLION = 1_000_000;
 /** As in -0.0000012345678901234567, with room for the `i` of an integer. */
 const NUMBER_BYTES_MAX = 26;
-/** With the space before it and the line break. */
+/** Includes the leading space and the line break. */
 const TIMESTAMP_BYTES_MAX = 21;
 const LAYOUTS_MAX = 1_024;
-/** Such a text is printed byte for byte. */
+/** Strings that need no escaping or encoding. */
 const PLAIN_TEXT = /^[ !#-[\]-~]*$/;
 
 interface PrintedLayout extends RowLayout {
-  /** What comes before each value: a separator, the name and `=`. */
+  /** The bytes before each value: a separator, the name and `=`. */
   readonly prefixes: readonly Uint8Array[];
-  /** Of a line without its key and its texts. */
+  /** Maximum line length, excluding the key and strings. */
   readonly bytesMax: number;
 }
 
 type PrintedShape = RowShape & { layout: PrintedLayout };
 
-/** Keeps the declarations of one sender, and prints its rows as line protocol, which is what the log and other stores take. */
+/** Prints one sender's rows as line protocol, for the log and for other stores. */
 export class RowPrinter {
   readonly #shapes = new Map<number, PrintedShape>();
   readonly #layouts = new Map<string, PrintedLayout>();
 
-  /** To be called for each write in the order in which they were sent. */
+  /** Call in send order, since writes refer to earlier declarations. */
   print({ declarations, numbers, strings }: RowWrite): { body: Buffer; rows: BodyRows } {
     for (const { id, key, fields } of declarations) {
       if (this.#layouts.size >= LAYOUTS_MAX) this.#layouts.clear();
@@ -68,7 +68,7 @@ export class RowPrinter {
         else if (typeof text === 'string') end = printAscii(body, end, text);
         else {
           end = printBytes(body, end, text);
-          // The parser decides what escapes and broken surrogate pairs come to.
+          // Leave escapes and lone surrogates to the parser.
           shapes[line] = undefined;
         }
         if (type === 'integer') body[end++] = LOWER_I;
@@ -87,7 +87,7 @@ function layoutOf(json: string): PrintedLayout {
   return { fields, prefixes, bytesMax, measurement: -1, places: [] };
 }
 
-// Each of these returns the offset after what it has printed. A loop is faster than a call into Buffer for so few bytes.
+// The print functions return the end offset. For so few bytes, a loop beats a Buffer call.
 
 function printAscii(body: Buffer, start: number, text: string): number {
   for (let at = 0; at < text.length; at++) body[start + at] = text.charCodeAt(at);
@@ -99,7 +99,7 @@ function printBytes(body: Buffer, start: number, bytes: Uint8Array): number {
   return start + bytes.length;
 }
 
-/** A whole number below 2^31, padded with zeros to `width` digits. */
+/** Prints an integer below 2^31, zero-padded to `width`. */
 function printDigits(body: Buffer, start: number, value: number, width = 1): number {
   let digits = 1;
   for (let limit = 10; limit <= value; limit *= 10) digits++;
@@ -112,7 +112,7 @@ function printDigits(body: Buffer, start: number, value: number, width = 1): num
   return end;
 }
 
-/** As `String` prints it. Most readings have at most three decimals, which need no string. */
+/** Matches `String(value)`, without allocating for the usual three decimals or fewer. */
 function printNumber(body: Buffer, start: number, value: number): number {
   const size = Math.abs(value);
   const thousandths = Math.round(size * 1_000);

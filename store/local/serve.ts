@@ -16,8 +16,8 @@ import {
 import { RowPrinter } from './row-printer.ts';
 
 /**
- * Serves the `LocalStore` at the other end of a port, until that closes. `accept` hands a connection to the HTTP server. Rows pass the
- * checks of `POST /write`, and get its response.
+ * Serves a `LocalStore` over a message port. `accept` hands a connection to the HTTP server. Rows get the same checks and
+ * response as `POST /write`.
  */
 export function serveLocally(port: MessagePort, deps: StoreAppDeps, accept: (socket: Duplex) => void): void {
   const printer = new RowPrinter();
@@ -31,7 +31,7 @@ export function serveLocally(port: MessagePort, deps: StoreAppDeps, accept: (soc
     const target = targetOf(parameters, identity);
     if ('status' in target) return target;
     const destination = storeFor(parameters, deps);
-    // A group splits the body, and rows describe all of it.
+    // A group splits the body, which would invalidate `rows`.
     return writeTo(destination, { ...target, body, rows: destination === deps.engine ? rows : undefined }, deps);
   };
 
@@ -45,7 +45,7 @@ export function serveLocally(port: MessagePort, deps: StoreAppDeps, accept: (soc
   });
 }
 
-/** Checks a header once, and again when its password is no longer current. */
+/** Caches a login until its password changes. */
 function loginCache({ authenticator }: StoreAppDeps): (header: string | undefined) => Promise<Identity | WriteAnswer> {
   let known: { header: string | undefined; identity: Identity } | undefined;
   return async (header) => {

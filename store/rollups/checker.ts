@@ -6,7 +6,7 @@ import { compareRollups } from './compare.ts';
 
 const INTERVAL_MS = 5_000;
 const PIECE_BUCKETS = 60;
-/** It works so long and then rests as long, so that requests are not held up. */
+/** The checker alternates working and sleeping for this long, so as not to delay requests. */
 const TURN_MS = 5;
 
 export interface RollupCheckerOptions {
@@ -16,8 +16,8 @@ export interface RollupCheckerOptions {
 }
 
 /**
- * Compares rollups with the readings after they were written, the newest first. Only what was found right is used in place of readings, so it does not matter
- * who wrote it, from where, and whether all of it has come.
+ * Verifies written rollups against the raw readings, newest first. Queries use only verified rollups, so foreign or incomplete
+ * ones do no harm.
  */
 export class RollupChecker {
   readonly #options: RollupCheckerOptions;
@@ -37,14 +37,14 @@ export class RollupChecker {
     });
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#stopped.abort();
     await this.#running;
   }
 
-  /** Resolves when nothing is pending any more. Never rejects. */
+  /** Resolves when nothing is pending. Never rejects. */
   async run(): Promise<void> {
     this.#turnEndMs = this.#options.clock.monotonicMs() + TURN_MS;
     for (const database of this.#options.engine.databases()) {

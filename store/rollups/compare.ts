@@ -9,7 +9,7 @@ import {
   runsIn,
 } from '../engine/index.ts';
 
-/** The buckets of a span whose rollups are what the readings come to, series by series. `giveWay` is called between two. */
+/** The parts of a span in which the rollups match the readings. Calls `giveWay` between series. */
 export async function compareRollups(
   source: Measurement,
   { measurement: rollup, bucketMs }: Pick<Rollup, 'measurement' | 'bucketMs'>,

@@ -8,11 +8,11 @@ import { splitTime } from './time-range.ts';
 
 export interface CheckOptions {
   nowNs: bigint;
-  /** Of the statement around a subquery. */
+  /** The enclosing statement, when checking a subquery. */
   outer?: { hasInterval: boolean; isDescending: boolean };
 }
 
-/** Checks what a SELECT mixes, and its subqueries. Throws QUERY_SYNTAX in influxd's words, QUERY_UNSUPPORTED. */
+/** Validates a SELECT and its subqueries. Throws QUERY_SYNTAX with influxd's messages, or QUERY_UNSUPPORTED. */
 export function checkSelect(statement: SelectStatement, options: CheckOptions): void {
   const { rest } = splitTime(statement.where, options.nowNs, statement.timeZone);
   if (rest !== undefined) checkCondition(rest);
@@ -56,7 +56,7 @@ class FieldChecker {
   #hasPlain = false;
   #hasDistinct = false;
   #onlySelectors = true;
-  /** top or bottom, if there is one. */
+  /** `top` or `bottom`, if the statement calls either. */
   #extreme: string | undefined;
   #allowsWildcard = true;
 

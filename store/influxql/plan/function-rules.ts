@@ -5,14 +5,14 @@ import { printDuration } from './print.ts';
 export type Arguments = readonly Expr[];
 
 export interface FunctionRule {
-  /** Chooses a point, so that other fields and tags of it can stand beside. */
+  /** Selects an existing point, so other fields and tags may be selected with it. */
   isSelector: boolean;
-  /** What it takes first: a field; or distinct() as well; or, with GROUP BY time, a function of the windows. */
+  /** The allowed first argument: a field; also distinct(); or, with GROUP BY time, an aggregate. */
   over: 'field' | 'distinct' | 'windows';
   check(args: Arguments): void;
 }
 
-/** What a function demands. Throws QUERY_SYNTAX when there is none of that name, QUERY_UNSUPPORTED. */
+/** Throws QUERY_SYNTAX for an unknown function, or QUERY_UNSUPPORTED. */
 export function ruleOf(name: string): FunctionRule {
   if (UNSUPPORTED.has(name)) {
     throw new LatticeError('QUERY_UNSUPPORTED', `${name}() is not supported by the embedded store`);
@@ -33,7 +33,7 @@ const plain = (name: string, isSelector: boolean, over: FunctionRule['over'] = '
   { isSelector, over, check: (args) => count(name, args, 1) },
 ];
 
-/** A function that may be given a unit of time. */
+/** The rule for a function with an optional time unit. */
 const perUnit = (name: string): [string, FunctionRule] => [
   name,
   {
@@ -102,7 +102,7 @@ function checkUnit(unit: Expr | undefined, message: (type: string) => string): v
   if (unit.ns <= 0n) throw fault(`duration argument must be positive, got ${printDuration(unit.ns)}`);
 }
 
-/** influxd names the types of its own tree. */
+/** influxd's error messages use its Go AST type names. */
 function goType(expr: Expr): string {
   const names: Partial<Record<Expr['type'], string>> = {
     ref: 'VarRef',

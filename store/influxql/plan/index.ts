@@ -12,13 +12,16 @@ export { splitTime, TIME_MAX_NS, TIME_MIN_NS } from './time-range.ts';
 export { kindOfRef, kindOfResult } from './types.ts';
 
 export interface SelectPlan {
-  /** Every name has its type, and no wildcard is left. */
+  /** With names typed and wildcards expanded. */
   statement: SelectStatement;
-  /** What the first column is called. */
+  /** The time column's name or alias. */
   timeName: string;
 }
 
-/** Checks a SELECT and finds out what its names mean; `onColumns` is told how many each wildcard adds. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_NOT_FOUND. */
+/**
+ * Validates a SELECT and resolves its names; `onColumns` receives each wildcard's column count. Throws QUERY_SYNTAX,
+ * QUERY_UNSUPPORTED or STORE_NOT_FOUND.
+ */
 export function planSelect(
   statement: SelectStatement,
   context: QueryContext,
@@ -40,7 +43,7 @@ function reduceFields(statement: SelectStatement): SelectStatement {
   }));
 }
 
-/** Time is always there, so that a column of that name is not read twice. */
+/** Drops explicit `time` fields, since the time column is always present. */
 function withoutTime(statement: SelectStatement): SelectStatement {
   return mapStatements(statement, (one) => ({ ...one, fields: one.fields.filter((field) => !isTimeField(field)) }));
 }

@@ -1,6 +1,6 @@
 import type { Expr, RefExpr, SelectField, SelectStatement } from '../ast.ts';
 
-/** The name that a column has before names that occur twice are told apart. */
+/** A column's name before duplicates are numbered. */
 export function fieldName(field: SelectField): string {
   return field.alias ?? nameOf(field.expr);
 }
@@ -17,7 +17,7 @@ function nameOf(expr: Expr): string {
   }
 }
 
-/** The columns beside time. Of a name that occurs again the later ones get numbers: mean, mean_1, mean_2. */
+/** Column names without time. Duplicates are numbered: mean, mean_1, mean_2. */
 export function columnNames(statement: SelectStatement): string[] {
   const fields = statement.fields.flatMap((field) => [
     field,
@@ -39,7 +39,7 @@ export function columnNames(statement: SelectStatement): string[] {
   });
 }
 
-/** The expression behind a column of a subquery; the tags among the arguments of top() and bottom() are columns too. */
+/** The expression of a subquery's column, including the tag arguments of top() and bottom(). */
 export function columnNamed(fields: readonly { expr: Expr; alias?: string }[], name: string): Expr | undefined {
   for (const field of fields) {
     if (fieldName(field) === name) return field.expr;

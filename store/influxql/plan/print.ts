@@ -1,7 +1,7 @@
 import type { CallExpr, Expr } from '../ast.ts';
 import { isReserved } from '../cursor.ts';
 
-/** An expression as text, in the form in which influxd's messages show it. Equal texts are equal expressions. */
+/** Prints an expression as influxd's messages do. Equal text implies equal expressions. */
 export function print(expr: Expr): string {
   switch (expr.type) {
     case 'ref':
@@ -47,7 +47,7 @@ const UNITS = [
   ['u', 1_000n],
 ] as const;
 
-/** `90m`: in the greatest unit that divides it. */
+/** Uses the largest unit that divides the duration, as in `90m`. */
 export function printDuration(ns: bigint): string {
   if (ns === 0n) return '0s';
   for (const [unit, unitNs] of UNITS) if (ns % unitNs === 0n) return `${ns / unitNs}${unit}`;

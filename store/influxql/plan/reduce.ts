@@ -5,7 +5,7 @@ import { computeMath, isMath, mathKind } from '../math.ts';
 import { type Kind, operationFor } from '../operators.ts';
 import type { ResultValue } from '../result.ts';
 
-/** Computes what consists of literals alone, once. */
+/** Constant folding. */
 export function reduce(expr: Expr): Expr {
   if (expr.type === 'binary') return reduceBinary({ ...expr, left: reduce(expr.left), right: reduce(expr.right) });
   if (expr.type !== 'call') return expr;
@@ -21,7 +21,7 @@ export function reduce(expr: Expr): Expr {
   return toLiteral(kind, value) ?? { ...expr, args };
 }
 
-/** As reduce, where both sides are reduced already. */
+/** Like `reduce`, for operands that are already reduced. */
 export function reduceBinary(expr: BinaryExpr): Expr {
   const { op, left, right } = expr;
   if (op === 'AND' || op === 'OR') {

@@ -10,7 +10,7 @@ interface Name {
   type: DataType | undefined;
 }
 
-/** Gives every name its type, and puts the names for wildcards and regular expressions; subqueries first. */
+/** Types every name, and expands wildcards and regular expressions; subqueries first. */
 export function resolveNames(
   statement: SelectStatement,
   types: Types,
@@ -90,7 +90,7 @@ function toField({ name, type }: Name): SelectField {
   return { expr: { type: 'ref', name, ...(type === undefined ? {} : { cast: type }) } };
 }
 
-/** `mean(*)` stands for the mean of each field that has one: mean_a, mean_b. */
+/** Expands `mean(*)` to one call per eligible field: mean_a, mean_b. */
 function spreadCall(field: SelectField, call: CallExpr, names: readonly Name[]): SelectField[] {
   const innermost = innermostCall(call);
   const [star] = innermost.args;
@@ -118,7 +118,7 @@ function withFirstArgument(call: CallExpr, argument: Expr): CallExpr {
 
 const ANY_TYPE: ReadonlySet<string> = new Set(['count', 'first', 'last', 'distinct', 'elapsed', 'mode', 'sample']);
 
-/** Whether the wildcard in a function stands for a field of a type. */
+/** Whether the function's wildcard matches fields of this type. */
 function takes(name: string, type: DataType | undefined): boolean {
   if (type === 'float' || type === 'integer') return true;
   if (type === 'string') return ANY_TYPE.has(name);

@@ -4,21 +4,21 @@ import { zoneOffsetNs } from '../time-zone.ts';
 import { print } from './print.ts';
 import { reduce, reduceBinary } from './reduce.ts';
 
-/** influxd's own ends of time. */
+/** influxd's minimum and maximum timestamps. */
 export const TIME_MIN_NS = -(2n ** 63n) + 2n;
 export const TIME_MAX_NS = 2n ** 63n - 2n;
 
 export interface TimeSplit {
-  /** Both ends belong to the range; undefined where the statement sets none. */
+  /** Inclusive; undefined if unbounded. */
   fromNs: bigint | undefined;
   toNs: bigint | undefined;
-  /** The condition without its parts about time. */
+  /** The condition without its time comparisons. */
   rest: Expr | undefined;
 }
 
 const FLIPPED: Readonly<Record<string, CompareOp>> = { '=': '=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' };
 
-/** Takes the range of time out of a WHERE. Like influxd 1.6, it narrows the range even where time stands below an OR. */
+/** Extracts the time range from a WHERE. As in influxd 1.6, a time comparison narrows the range even inside an OR. */
 export function splitTime(where: Expr | undefined, nowNs: bigint, timeZone?: string): TimeSplit {
   const split: TimeSplit = { fromNs: undefined, toNs: undefined, rest: undefined };
   const rest = where === undefined ? undefined : strip(where, split, nowNs, timeZone);
@@ -112,7 +112,7 @@ function evaluateBinary(expr: BinaryExpr, nowNs: bigint, timeZone: string | unde
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?)?(Z|[+-]\d\d:\d\d)?$/;
 const NS_PER_MS = 1_000_000n;
 
-/** RFC 3339, or `2026-01-31 12:00:00.5`, or a day; without a zone it is the statement's, else UTC. */
+/** Parses RFC 3339, `2026-01-31 12:00:00.5` or a date. The zone defaults to the statement's, then UTC. */
 function parseTime(text: string, timeZone: string | undefined): bigint {
   const match = TIME.exec(text);
   if (match === null)
@@ -120,12 +120,11 @@ function parseTime(text: string, timeZone: string | undefined): bigint {
   const [, day, time = '00:00:00', fraction = '', zone] = match;
   const local = `${day}T${time}`;
   const ms = Date.parse(`${local}${zone ?? 'Z'}`);
-  // Date takes the 30th of February for the 2nd of March.
+  // Date would accept February 30 as March 2.
   if (Number.isNaN(ms) || !new Date(`${local}Z`).toISOString().startsWith(local))
     throw new LatticeError('QUERY_SYNTAX', 'invalid timestamp string');
   const ns = BigInt(ms) * NS_PER_MS + BigInt(fraction.padEnd(9, '0'));
   if (zone !== undefined || timeZone === undefined) return ns;
-  // The offset is asked for at the local time first and then at the time that it leads to, which is right but for the
-  // hour of a change.
+  // Two offset lookups convert local time to UTC; exact except in the hour of a clock change.
   return ns - zoneOffsetNs(timeZone, ns - zoneOffsetNs(timeZone, ns));
 }

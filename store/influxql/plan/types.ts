@@ -8,19 +8,19 @@ import { tagKeysIn } from '../sources.ts';
 import { columnNamed, fieldName } from './names.ts';
 import { print } from './print.ts';
 
-/** Says what the names of a statement are. */
+/** Resolves the types of a statement's names. */
 export class Types {
   readonly #find: (source: MeasurementSource) => Measurement[];
   readonly #found = new Map<MeasurementSource, Measurement[]>();
   readonly #tagKeys = new Map<Measurement, ReadonlySet<string>>();
-  /** What names are in a FROM: of subqueries each is asked for again and again, by all that are around it. */
+  /** Cached per FROM clause, since every enclosing query looks up a subquery's names again. */
   readonly #refTypes = new Map<readonly Source[], Map<string, DataType | undefined>>();
 
   constructor(find: (source: MeasurementSource) => Measurement[]) {
     this.#find = find;
   }
 
-  /** The type of an expression over some sources; undefined when nothing has its names. Throws QUERY_SYNTAX. */
+  /** Undefined if no source has the expression's names. Throws QUERY_SYNTAX. */
   typeOf(expr: Expr, sources: readonly Source[]): DataType | undefined {
     switch (expr.type) {
       case 'ref':
@@ -40,7 +40,7 @@ export class Types {
     }
   }
 
-  /** All names that `*` stands for. */
+  /** The names that `*` expands to. */
   namesOf(sources: readonly Source[]): { fields: Map<string, DataType | undefined>; tags: Set<string> } {
     const fields = new Map<string, DataType | undefined>();
     const tags = new Set<string>();
@@ -88,7 +88,7 @@ export class Types {
     return type;
   }
 
-  /** influxd gives the functions of one row's values the type of their first argument, whatever they compute. */
+  /** influxd gives scalar functions the type of their first argument, whatever they compute. */
   #callType(call: CallExpr, sources: readonly Source[]): DataType | undefined {
     const types = call.args.map((arg) => this.typeOf(arg, sources));
     return FUNCTION_TYPES[call.name] ?? types[0] ?? (isMath(call.name) ? 'float' : undefined);
@@ -119,12 +119,12 @@ function wider(a: DataType | undefined, b: DataType | undefined): DataType | und
   return RANKS.indexOf(b) < RANKS.indexOf(a) ? b : a;
 }
 
-/** What a name holds once the plan is made. */
+/** A name's type after planning. */
 export function kindOfRef({ cast }: RefExpr): Kind {
   return cast === 'field' ? undefined : kindOf(cast);
 }
 
-/** What the value of a name or a function is; undefined when nothing has the name. */
+/** Undefined for an unknown name. */
 export function kindOfResult(expr: RefExpr | CallExpr): Kind {
   if (expr.type === 'ref') return kindOfRef(expr);
   const type = FUNCTION_TYPES[expr.name];
@@ -137,7 +137,7 @@ function kindOf(type: DataType | undefined): Kind {
   return type === 'tag' ? 'string' : type;
 }
 
-/** What functions give that do not give the type that they take. */
+/** Result types of the functions that do not return their argument's type. */
 const FUNCTION_TYPES: Readonly<Record<string, DataType>> = {
   count: 'integer',
   elapsed: 'integer',

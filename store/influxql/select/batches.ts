@@ -15,16 +15,16 @@ import type { RowBuilder } from './rows.ts';
 import { scanPoints } from './scan-points.ts';
 import type { Row } from './table.ts';
 
-/** What the functions of one batch of groups should take. */
+/** Memory target for one batch of groups. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 const ROWS_BYTES = 1024 * 1024;
-/** Groups of unknown size in a batch, where each batch costs a request to another store. */
+/** Batch size for remote groups of unknown size, since each batch costs a request. */
 const FAR_GROUPS = 16;
 const ALL = { limit: 0, offset: 0 };
 
 /**
- * The rows of a SELECT in batches. Raw rows are streamed; functions are computed for a few groups of GROUP BY at a time. A
- * subquery is computed whole. The caller counts the memory of the rows that it keeps.
+ * Yields a SELECT's rows in batches. Raw rows are streamed, functions are computed a few groups at a time, and subqueries all at
+ * once. The caller reserves memory for the rows that it keeps.
  */
 export async function* rowBatches(
   statement: SelectStatement,
@@ -41,7 +41,7 @@ export async function* rowBatches(
   const source = statement.sources.slice(0, 1);
   for (const measurement of measurements) {
     if (builder.calls.length === 0) {
-      // A field may stand in many columns.
+      // One field can appear in many columns.
       const growth = Math.max(1, builder.columns.length / builder.beside.length);
       const isInPage = pageFilter(options.rows);
       for await (const points of scanPoints(measurement, undefined, { ...options, beside: builder.beside }, run)) {
@@ -71,7 +71,7 @@ export async function* rowBatches(
   }
 }
 
-/** In the order of the answer. Undefined if there is a subquery, or the points of two sources end up in one series. */
+/** The measurements in result order. Undefined for a subquery, or if two sources feed one result series. */
 function separateMeasurements({ sources }: SelectStatement, options: Options, run: Run): Measurement[] | undefined {
   if (sources.some(({ type }) => type === 'subquery')) return undefined;
   const all = sources.flatMap((source) => (source.type === 'subquery' ? [] : measurementsOf(run.context, source)));

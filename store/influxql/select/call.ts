@@ -16,17 +16,16 @@ import { windowOf } from './windows.ts';
 export const SELECTORS: ReadonlySet<string> = new Set(['first', 'last', 'min', 'max', 'percentile', 'top', 'bottom']);
 const NS_PER_S = 1_000_000_000n;
 
-/** What the functions of one SELECT have in common. */
 export interface CallScope {
   sources: readonly Source[];
   run: Run;
-  /** Whether the statement has one function, a selector, which then keeps the time of the point that it chose. */
+  /** The statement's only function is a selector, which then keeps its point's timestamp. */
   isSelector: boolean;
-  /** Whether the rows are written by INTO, which stores the tags among the arguments of top() and bottom() as tags. */
+  /** Set for SELECT INTO, which stores the tag arguments of top() and bottom() as tags. */
   isWritten: boolean;
 }
 
-/** Computes functions. Those that fold a field share one pass over the data. */
+/** Aggregates over fields share one pass over the data. */
 export async function computeCalls(calls: readonly CallExpr[], options: Options, scope: CallScope): Promise<Stream[]> {
   const requests = calls.map(foldRequestOf);
   const shared = requests.filter((request) => request !== undefined);
@@ -44,7 +43,7 @@ export async function computeCalls(calls: readonly CallExpr[], options: Options,
   return streams;
 }
 
-/** A function of a field that needs nothing but its points in any order; undefined for the others. */
+/** Undefined unless the call is an order-independent aggregate of a field. */
 function foldRequestOf(call: CallExpr): FoldRequest | undefined {
   const [ref, size] = call.args as [Expr, Expr?];
   if (ref.type !== 'ref' || isTransform(call.name) || ['distinct', 'integral', 'top', 'bottom'].includes(call.name)) {
@@ -97,7 +96,7 @@ async function foldOne(request: FoldRequest, options: Options, { sources, run }:
 
 async function computeTransform(call: CallExpr, options: Options, scope: CallScope): Promise<Stream> {
   const [first] = call.args as [Expr];
-  // The first window of the answer needs the one before it.
+  // The first result window needs the preceding window.
   const before = call.name === 'cumulative_sum' ? 0n : (options.interval?.lengthNs ?? 0n);
   const wider = options.isDescending
     ? { ...options, toNs: options.toNs + before }
@@ -130,7 +129,7 @@ async function readField(call: CallExpr, ref: RefExpr, options: Options, scope: 
   return points;
 }
 
-/** With tags among the arguments, each combination of their values gives its best point only. */
+/** With tag arguments, each combination of tag values contributes only its best point. */
 async function extremePoints(
   call: CallExpr,
   ref: RefExpr,
@@ -146,14 +145,14 @@ async function extremePoints(
   const best = call.name === 'top' ? 'max' : 'min';
   const points = await foldOne({ name: best, ref, size: 0, create: accumulatorsFor(best, kind) }, finer, scope);
   if (!scope.isWritten) return foldPoints(points, create, options, scope.run.reader);
-  // Folding keeps only the tags of GROUP BY, so each point carries its position along to get the others back.
+  // Folding drops tags outside GROUP BY, so each point carries its index to recover them.
   const numbered = points.map((point, at) => ({ ...point, beside: [...point.beside, at] }));
   return foldPoints(numbered, create, options, scope.run.reader).map(
     (point) => points[point.beside.at(-1) as number] as Point,
   );
 }
 
-/** Puts the points at the starts of their windows and fills the empty ones. */
+/** Aligns points to their window starts and fills empty windows. */
 function perWindow(call: CallExpr, stream: Stream, options: Options, { isSelector, run }: CallScope): Stream {
   if (isSelector && options.interval === undefined) return stream;
   moveToWindowStarts(stream.points, options);
@@ -162,7 +161,7 @@ function perWindow(call: CallExpr, stream: Stream, options: Options, { isSelecto
   return { ...stream, points: fillWindows(stream, fill, options, run) };
 }
 
-/** Without a start of time it is 1970. The points are changed: there may be a million, which nobody else has yet. */
+/** An unbounded window starts at the epoch. Mutates the points, which may be millions and are not yet shared. */
 function moveToWindowStarts(points: readonly Point[], options: Options): void {
   let window = { startNs: 1n, endNs: 0n };
   for (const point of points) {

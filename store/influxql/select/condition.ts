@@ -5,10 +5,10 @@ import type { Kind } from '../operators.ts';
 import type { FieldReader } from './field-reader.ts';
 import { valueListOf } from './value-list.ts';
 
-/** What is left of a condition for one series: its tags decide it, or the fields of each row do. */
+/** A condition for one series: a constant if its tags decide it, otherwise a row predicate. */
 export type BoundCondition = boolean | ((row: ScanRow) => boolean);
 
-/** Binds a condition to a series: what its tags decide is decided once. */
+/** Evaluates the tag comparisons once per series. */
 export function bindCondition(expr: Expr | undefined, series: Series, fields: FieldReader): BoundCondition {
   if (expr === undefined) return true;
   if (expr.type === 'boolean') return expr.value;
@@ -29,7 +29,7 @@ export function bindCondition(expr: Expr | undefined, series: Series, fields: Fi
   return decides ? (row) => left(row) || right(row) : (row) => left(row) && right(row);
 }
 
-/** A comparison of a tag with a text, or of two tags; undefined when it is none. A missing tag is an empty text. */
+/** Evaluates a comparison of a tag with a string or another tag; undefined for other comparisons. A missing tag is an empty string. */
 function bindTags({ op, left, right }: BinaryExpr, series: Series, fields: FieldReader): boolean | undefined {
   const [tag, other] = isTag(left, fields) ? [left, right] : isTag(right, fields) ? [right, left] : [];
   if (tag === undefined || other === undefined) return undefined;
@@ -45,7 +45,7 @@ function bindTags({ op, left, right }: BinaryExpr, series: Series, fields: Field
   return other.type === 'regex' ? other.regex.test(value) === (op === '=~') : undefined;
 }
 
-/** A name that nothing has is looked for among the tags. */
+/** An unknown name is treated as a tag. */
 export function isTag(expr: Expr, fields: FieldReader): expr is RefExpr {
   return expr.type === 'ref' && (expr.cast === 'tag' || (expr.cast === undefined && !fields.has(expr)));
 }

@@ -8,8 +8,8 @@ import type { Options, Run } from './options.ts';
 import type { Point } from './points.ts';
 
 /**
- * The oldest or the newest point of each group, as a dashboard's tiles ask for. Undefined where groups have several series, or rows have to
- * be looked at: then it takes more.
+ * Fast path for each group's first or last point, as dashboard tiles request. Undefined if a group has several series or needs
+ * row-by-row evaluation.
  */
 export async function endPoints(
   measurement: Measurement,

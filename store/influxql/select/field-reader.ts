@@ -4,7 +4,7 @@ import type { RefExpr } from '../ast.ts';
 import { castTo, isNumericKind, type Kind } from '../operators.ts';
 import type { ResultValue } from '../result.ts';
 
-/** Reads fields of one measurement out of rows, and notes which ones a scan must fetch. */
+/** Reads one measurement's fields from rows, and records which fields the scan must fetch. */
 export class FieldReader {
   readonly fields: Field[] = [];
   readonly #columns = new Map<Field, number>();
@@ -14,7 +14,7 @@ export class FieldReader {
     this.#measurement = measurement;
   }
 
-  /** Whether a name means a field of this measurement that can be read as the type that is wanted. */
+  /** Whether the name is a field of this measurement that is readable as the requested type. */
   has(ref: RefExpr): boolean {
     return this.#fieldOf(ref) !== undefined;
   }
@@ -23,7 +23,7 @@ export class FieldReader {
     return ref.cast === undefined || ref.cast === 'field' || ref.cast === 'tag' ? this.#fieldOf(ref)?.type : ref.cast;
   }
 
-  /** The row's column of a field; row[0] is the stamp. */
+  /** A field's column index; row[0] is the timestamp. */
   columnOf(ref: RefExpr): number | undefined {
     const field = this.#fieldOf(ref);
     if (field === undefined) return undefined;
@@ -38,7 +38,7 @@ export class FieldReader {
     return (row) => castTo(row[column] as ResultValue, kind);
   }
 
-  /** The values that stand beside a point: fields of its row, and tags. */
+  /** Reads a point's auxiliary fields and tags. */
   besideReader(refs: readonly RefExpr[], series: Series): (row: ScanRow) => ResultValue[] {
     const readers = refs.map((ref) => {
       const read = ref.cast === 'tag' ? undefined : this.reader(ref);

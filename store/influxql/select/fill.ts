@@ -10,7 +10,7 @@ import type { Options, Run } from './options.ts';
 import { bySeries, type Point, type Stream } from './points.ts';
 import { magnitude, offsetAt, windowOf } from './windows.ts';
 
-/** Gives each window of the range a point; a series without any point stays away. Throws QUERY_LIMIT. */
+/** Fills every window of the range; a series without points stays absent. Throws QUERY_LIMIT. */
 export function fillWindows(stream: Stream, fill: Fill, options: Options, { context, reader }: Run): Point[] {
   const filler = new Filler(stream.kind, fill, options, context.limits.queryBucketsMax);
   const all: Point[] = [];
@@ -41,7 +41,7 @@ class Filler {
     [this.#firstNs, this.#lastNs] = options.isDescending ? [to, from] : [from, to];
   }
 
-  /** The points of one series, in order. */
+  /** Takes one series' points, in order. */
   fill(points: readonly Point[], reader: Reader): Point[] {
     const { isDescending, timeZone } = this.#options;
     const filled: Point[] = [];
@@ -87,7 +87,7 @@ class Filler {
     return this.#between(timeNs, previous, next);
   }
 
-  /** On the line from the last to the next window that has a value, counted in windows. */
+  /** Linear interpolation by window number. */
   #between(timeNs: bigint, previous: Point, next: Point): FieldValue | null {
     if (this.#kind !== 'float' && this.#kind !== 'integer') return null;
     const windowAt = (ns: bigint): number => Number(ns / this.#lengthNs);
@@ -98,7 +98,7 @@ class Filler {
   }
 }
 
-/** Refuses a range that has too many windows before anything is read. Throws QUERY_LIMIT. */
+/** Throws QUERY_LIMIT for a range with too many windows, before anything is read. */
 export function checkBuckets(options: Options, { queryBucketsMax }: QueryLimits): void {
   if (options.interval === undefined || options.fromNs === TIME_MIN_NS) return;
   const first = windowOf(options, options.fromNs).startNs;

@@ -19,10 +19,10 @@ import type { BoundSeries, SeriesGroup } from './measurement.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
 import { type GridRange, zonedGrids } from './zoned-grids.ts';
 
-/** A longer range is narrowed to the data before its zone is looked up day by day: without a lower bound it starts in 1677. */
+/** Longer ranges are narrowed to the data before the day-by-day zone lookup: an unbounded range starts in 1677. */
 const LONG_RANGE_NS = 3n * 366n * 86_400_000_000_000n;
 
-/** A function of a field, and where its points go. */
+/** An aggregate of a field, and the fold that receives its results. */
 export interface ColumnRequest {
   name: string;
   ref: RefExpr;
@@ -30,10 +30,7 @@ export interface ColumnRequest {
   fold: Fold;
 }
 
-/**
- * Folds the points of a measurement out of columns, as dashboards mostly ask for. False, and nothing is folded, when a
- * function, a condition or a value needs to be looked at row by row.
- */
+/** Columnar fast path for typical dashboard aggregates. Returns false, folding nothing, if row-by-row evaluation is needed. */
 export async function foldColumns(
   measurement: Measurement,
   requests: readonly ColumnRequest[],

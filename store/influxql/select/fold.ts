@@ -8,17 +8,17 @@ import type { Point } from './points.ts';
 import { subsetOf, type Tags } from './tags.ts';
 import { windowOf } from './windows.ts';
 
-/** Where points of a query go together: to one measurement and group, and there to one series of the answer. */
+/** An aggregation group: its measurement and tags, and the result series that it belongs to. */
 export interface Place {
   name: string;
   tags: Tags;
-  /** No other place has it. */
+  /** Unique per group. */
   id: string;
-  /** Zero sorts before all that names are made of, so this is the order of the names, and then of the dimensions. */
+  /** NUL-separated, so it sorts by name and then by dimensions. */
   seriesId: string;
 }
 
-/** To be made once for all functions: their texts are long, and each function looks them up. */
+/** Create once and share between functions, since the ids are long lookup keys. */
 export function placeOf(name: string, dimensions: Tags, tags: Tags): Place {
   return { name, tags, id: `${name}\0${tags.id}`, seriesId: `${name}\0${dimensions.id}` };
 }
@@ -31,7 +31,7 @@ interface Cell {
 
 interface Cells {
   all: Cell[];
-  /** Of those that points are added to, by the start of the window. */
+  /** Accumulators still receiving points, by window start. */
   open: Map<bigint, Accumulator> | undefined;
 }
 
@@ -42,9 +42,9 @@ export class Fold {
   readonly #create: () => Accumulator;
   readonly #options: Options;
   readonly #reader: Reader;
-  /** By place. */
+  /** Keyed by Place.id. */
   readonly #cells = new Map<string, Cells>();
-  /** Windows that have points, and the points that their accumulators keep. */
+  /** The number of non-empty windows plus buffered points. */
   held = 0;
   #samples = 0;
   #sampleBytes = 0;
@@ -55,7 +55,7 @@ export class Fold {
     this.#options = options;
   }
 
-  /** Takes the points of one series. Neighbours mostly fall into one window, which is looked up once. */
+  /** Returns a sink for one series. It caches the window, which consecutive points usually share. */
   sink(place: Place, origin: Origin): Sink {
     const rowBytes = this.#options.beside.length === 0 ? 0 : BYTES.point + BYTES.value * this.#options.beside.length;
     let window = { startNs: 1n, endNs: 0n };
@@ -80,7 +80,7 @@ export class Fold {
       const samples = (accumulator.held ?? 0) - before;
       if (samples === 0) return;
       this.held += samples;
-      // Which samples were dropped is unknown, so their strings count as average ones.
+      // The dropped samples are unknown, so release the average size.
       const bytes =
         samples > 0
           ? BYTES.sample + rowBytes + valueBytes(value)
@@ -91,16 +91,16 @@ export class Fold {
     };
   }
 
-  /** Takes what a window comes to, computed elsewhere; nothing else may go into that window, nor points to that place. */
+  /** Adds a precomputed window result. Do not mix it with other input for that window, or with points for that place. */
   put(place: Place, startNs: bigint, outcome: Outcome): void {
     this.#reader.hold(BYTES.point);
     this.#cellsAt(place).all.push({ place, startNs, result: outcome });
   }
 
-  /** The points in order of measurement, series of the answer, window and group. */
+  /** Returns points sorted by measurement, result series, window and group. */
   finish(): Point[] {
     const sign = this.#options.isDescending ? -1 : 1;
-    // Series are put in order and not their windows, of which there may be a million.
+    // Sorts by series first, to avoid one sort of up to a million windows.
     const series = Map.groupBy(this.#cells.values(), ({ all: [first] }) => first?.place.seriesId ?? '');
     const inOrder = [...series].sort(([a], [b]) => sign * compareBytes(a, b));
     const points: Point[] = [];
@@ -137,7 +137,7 @@ function pointOf({ place: { name, tags }, startNs }: Cell, { value, timeNs, besi
 const NOTHING: readonly never[] = [];
 const POINT_ORIGIN: Origin = { besideOf: (point) => (point as Point).beside };
 
-/** Folds points that a query has already. */
+/** Folds points that are already in memory. */
 export function foldPoints(
   points: readonly Point[],
   create: () => Accumulator,

@@ -3,8 +3,8 @@ import type { Point } from './points.ts';
 import { windowOf } from './windows.ts';
 
 /**
- * The area under the points of one series by trapezoids, in value times unit: a point per window. Between windows the
- * line is cut where one ends.
+ * Integrates one series by the trapezoidal rule, in value times unit, giving a point per window. Segments are split at window
+ * boundaries.
  */
 export function integrate(points: readonly Point[], unitNs: bigint, options: Options): Point[] {
   const areas: Point[] = [];

@@ -1,12 +1,12 @@
 import type { Page } from '../ast.ts';
 import { isSameSeries, type Point } from './points.ts';
 
-/** LIMIT and OFFSET, which hold for each series. */
+/** Applies LIMIT and OFFSET per series. */
 export function limitPoints(points: Point[], page: Page): Point[] {
   return page.limit === 0 && page.offset === 0 ? points : points.filter(pageFilter(page));
 }
 
-/** The same for points that come one by one. */
+/** The streaming form of limitPoints. */
 export function pageFilter({ limit, offset }: Page): (point: Point) => boolean {
   let count = 0;
   let previous: Point | undefined;

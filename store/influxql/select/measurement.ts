@@ -10,23 +10,23 @@ import type { Options, Run } from './options.ts';
 import { candidatesOf } from './tag-index.ts';
 import { subsetOf, type Tags } from './tags.ts';
 
-/** A series that a statement reads, with what its rows must still fulfil. */
+/** A selected series and its remaining row condition. */
 export interface BoundSeries {
   series: Series;
   condition: Exclude<BoundCondition, false>;
   tags: Tags;
 }
 
-/** The series that end in one series of the answer. */
+/** The series that merge into one result series. */
 export interface SeriesGroup {
   dimensions: Tags;
   series: BoundSeries[];
 }
 
-/** Binding a longer condition to every series may take seconds, so it yields to other requests and obeys the timeout. */
+/** Binding a longer condition to every series can take seconds, so the loop yields and checks the timeout. */
 const LONG_CONDITION_REFS = 100;
 
-/** The series that the condition leaves, in the groups and the order of the answer, within SLIMIT and SOFFSET. */
+/** The matching series, grouped, in result order, after SLIMIT and SOFFSET. */
 export async function groupsOf(
   measurement: Measurement,
   options: Options,
@@ -56,7 +56,7 @@ export async function groupsOf(
   return page.reverse();
 }
 
-/** SLIMIT and SOFFSET count the groups by the tags that they have, so that one without a tag may come first. */
+/** SLIMIT and SOFFSET order groups by their non-empty tags, so a group that lacks a tag may come first. */
 function pageOf(groups: SeriesGroup[], { limit, offset }: Page): SeriesGroup[] {
   if (limit === 0 && offset === 0) return groups;
   const keyOf = ({ dimensions }: SeriesGroup): string => {
@@ -70,7 +70,7 @@ function pageOf(groups: SeriesGroup[], { limit, offset }: Page): SeriesGroup[] {
 const PREFETCH_ITEMS = 64;
 const PREFETCH_VALUES = 512 * 1024;
 
-/** Yields groups or series. Where their points are in other stores, the first ones of several are fetched with one request. */
+/** Yields groups or series, prefetching the first remote points of several in one request. */
 export async function* prefetched<T>(
   measurement: Measurement,
   items: readonly T[],

@@ -1,20 +1,19 @@
 import type { Point } from './points.ts';
 
-/** The next points of a series, from `at` on. */
+/** A series' buffered points; the next is at `at`. */
 export interface Head {
   points: Point[];
   at: number;
-  /** Whether further points may follow these. */
   hasMore: boolean;
-  /** The time of its next point, rounded: most comparisons need no more. */
+  /** The next point's time as a double, which decides most comparisons. */
   roughNs: number;
 }
 
 const BATCH_VALUES = 1_024;
 
 /**
- * Merges series by time, in batches; `refill` is called when one has run out. Points of one stamp come in the order in which Go's container/heap gives them up,
- * so that equal stamps stand as influxd shows them. https://cs.opensource.google/go/go/+/master:src/container/heap/heap.go
+ * Merges series by time, in batches, calling `refill` when one runs out. It mirrors Go's container/heap, so that equal timestamps
+ * are ordered as in influxd. https://cs.opensource.google/go/go/+/master:src/container/heap/heap.go
  */
 export async function* mergeSorted<H extends Head>(
   heads: readonly H[],
@@ -54,7 +53,7 @@ export async function* mergeSorted<H extends Head>(
 
 type Order = (a: Head, b: Head) => boolean;
 
-/** Of equal stamps the texts beside decide, up to the first value that is no text. */
+/** Breaks timestamp ties by the auxiliary strings, up to the first non-string value. */
 function isTextBefore(a: Point['beside'], b: Point['beside'], isDescending: boolean): boolean {
   for (let at = 0; at < a.length; at++) {
     const x = a[at];

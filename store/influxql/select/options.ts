@@ -7,40 +7,39 @@ import type { Reader } from '../reader.ts';
 import type { Table } from './table.ts';
 import { sortedKeys } from './tags.ts';
 
-/** What the parts of one SELECT are computed by. A function that needs more time before the range changes a copy. */
+/** A SELECT's execution parameters. A function that needs earlier data widens the range in a copy. */
 export interface Options {
-  /** The tags of the answer's series, sorted. */
+  /** The tag keys of the result series, sorted. */
   dimensions: readonly string[];
-  /** The tags that points have at this level; a subquery's are at least those of the query around it. */
+  /** The tag keys that points carry at this level; a subquery's include the outer query's. */
   groupBy: readonly string[];
   interval: { lengthNs: bigint; offsetNs: bigint } | undefined;
   timeZone: string | undefined;
   fill: Fill;
   condition: Expr | undefined;
-  /** Both ends belong to the range. */
+  /** Both ends are inclusive. */
   fromNs: bigint;
   toNs: bigint;
   isDescending: boolean;
   rows: Page;
   series: Page;
-  /** Other fields and tags of the points, each read beside the value. */
+  /** Auxiliary fields and tags, read along with each point's value. */
   beside: readonly RefExpr[];
 }
 
-/** What a query needs of its surroundings. */
 export interface Run {
   context: QueryContext;
   reader: Reader;
   /** Runs a subquery. */
   computeRows(statement: SelectStatement, options: Options, run: Run): Promise<Table>;
-  /** Nothing outside is read, whatever a function within a subquery would like to have from before. */
+  /** Hard limits on the time range read, even for a subquery's look-back. */
   fromNs: bigint;
   toNs: bigint;
-  /** Read in place of the statement's source, when that is computed in batches. */
+  /** Overrides the statement's source when it is computed in batches. */
   only?: { measurement: Measurement; series?: readonly Series[] };
 }
 
-/** What a statement and its subqueries may read: its range, and before it the windows that its functions look back to. */
+/** The statement's time range, extended by the windows that its functions look back over. */
 export function readingRange(statement: SelectStatement, options: Options): Pick<Run, 'fromNs' | 'toNs'> {
   const { fromNs, toNs, interval, isDescending } = options;
   const extraNs =
@@ -74,7 +73,7 @@ export function optionsOf(statement: SelectStatement, { nowNs }: QueryContext): 
     fill: statement.fill === 'null' && statement.target !== undefined ? 'none' : statement.fill,
     condition: time.rest,
     fromNs: time.fromNs ?? TIME_MIN_NS,
-    // Windows without an end go on until now.
+    // With GROUP BY time and no upper bound, the range ends now.
     toNs: time.toNs ?? (interval === undefined ? TIME_MAX_NS : nowNs),
     isDescending: statement.isDescending,
     rows: statement.rows,
@@ -83,7 +82,7 @@ export function optionsOf(statement: SelectStatement, { nowNs }: QueryContext): 
   };
 }
 
-/** A subquery is computed within the time of the query around it, in its order, and for its groups. */
+/** A subquery inherits the outer query's time range, order and grouping. */
 export function optionsWithin(statement: SelectStatement, outer: Options, context: QueryContext): Options {
   const inner = optionsOf(statement, context);
   const time = splitTime(statement.where, context.nowNs, statement.timeZone);
@@ -96,7 +95,7 @@ export function optionsWithin(statement: SelectStatement, outer: Options, contex
     dimensions: outer.dimensions,
     groupBy: sortedKeys(inner.groupBy, outer.groupBy),
     interval: inner.interval ?? outer.interval,
-    // Nulls would be passed over by the query around it.
+    // The outer query would skip the nulls anyway.
     fill: hasCalls && inner.fill === 'null' ? 'none' : inner.fill,
     fromNs,
     toNs: inner.interval !== undefined && toNs === TIME_MAX_NS ? context.nowNs : toNs,

@@ -5,18 +5,17 @@ import type { ResultValue } from '../result.ts';
 import { rowBytes, valueBytes } from '../sizes.ts';
 import type { Tags } from './tags.ts';
 
-/** A value on its way through a query. */
 export interface Point {
   name: string;
   tags: Tags;
   timeNs: bigint;
-  /** Null where a window is empty, or a subquery has none. */
+  /** Null for an empty window, or a subquery row without a value. */
   value: FieldValue | null;
   /** The values of Options.beside. */
   beside: readonly ResultValue[];
 }
 
-/** Points in order of measurement, group and time. */
+/** Points sorted by measurement, group and time. */
 export interface Stream {
   kind: Kind;
   points: Point[];
@@ -30,13 +29,13 @@ export function isSameSeries(a: Point, b: Point): boolean {
   return a.name === b.name && a.tags.id === b.tags.id;
 }
 
-/** Series come in order of measurement and tags; with ORDER BY time DESC the last comes first, as with influxd. */
+/** Orders by measurement and tags; reversed for ORDER BY time DESC, as in influxd. */
 export function compareSeries(a: Point, b: Point, isDescending: boolean): number {
   const order = compareBytes(a.name, b.name) || compareBytes(a.tags.id, b.tags.id);
   return isDescending ? -order : order;
 }
 
-/** The points of each series, in the order in which the series come first. */
+/** Groups points by series, in order of first appearance. */
 export function bySeries(points: readonly Point[]): Point[][] {
   const all = new Map<string, Point[]>();
   let last: Point[] | undefined;

@@ -13,7 +13,7 @@ import { compareSeries, isSameSeries, type Point } from './points.ts';
 import { readSources } from './sources.ts';
 import type { Row, Table } from './table.ts';
 
-/** Where the value of a name or a function stands while a row is put together. */
+/** The position of a name's or function's value while a row is assembled. */
 interface Slot {
   at: number;
   kind: Kind;
@@ -21,26 +21,26 @@ interface Slot {
 
 type Values = ResultValue[];
 
-/** Values that are put into rows before the clock is looked at. */
+/** Values assembled between time slice checks. */
 const TURN_VALUES = 16_384;
 
-/** Computes the rows of a SELECT whose plan is made, in order of series and time. */
+/** Computes a planned SELECT's rows, sorted by series and time. */
 export async function computeRows(statement: SelectStatement, options: Options, run: Run): Promise<Table> {
   const builder = new RowBuilder(statement);
   return { columns: builder.columns, rows: await builder.compute(statement.sources, options, run) };
 }
 
-/** Puts the points of a statement's names and functions together into rows, whole or batch after batch. */
+/** Assembles the points of a statement's names and functions into rows, at once or in batches. */
 export class RowBuilder {
   readonly columns: Table['columns'];
   readonly calls: readonly CallExpr[];
-  /** The fields and tags outside of functions. Their order decides between rows of one timestamp. */
+  /** Fields and tags used outside functions. Their order breaks timestamp ties. */
   readonly beside: readonly RefExpr[];
   readonly #besideSlots: readonly Slot[];
   readonly #symbols = new Symbols();
   readonly #compiled: readonly Compiled<Values>[];
   readonly #isWritten: boolean;
-  /** Of the last row, for fill(previous). */
+  /** The last row's values, for fill(previous). */
   readonly #values: Values;
   #series: Point | undefined;
 
@@ -61,7 +61,6 @@ export class RowBuilder {
     this.#values = Array.from({ length: symbols.size }, () => null);
   }
 
-  /** Reads the sources, and computes the functions over them. */
   async compute(sources: readonly Source[], options: Options, run: Run): Promise<Row[]> {
     const scope: Options = { ...options, beside: this.beside };
     if (this.calls.length === 0) {
@@ -99,7 +98,7 @@ export class RowBuilder {
       for (const scanner of scanners) scanner.take(head, values);
       const { name, tags, timeNs } = head;
       const row = { name, tags, timeNs, values: this.#compiled.map((column) => shown(column.read(values))) };
-      // Raw rows are counted where they are read.
+      // Raw rows were already counted when read.
       reader.hold(rowBytes(row.values), this.calls.length > 0 ? 1 : 0);
       if (rows.push(row) % turnRows === 0) await reader.passed(0);
     }
@@ -108,12 +107,12 @@ export class RowBuilder {
   }
 }
 
-/** No number is shown as null. */
+/** NaN becomes null. */
 function shown(value: ReturnType<Compiled<Values>['read']>): ResultValue {
   return value instanceof RE2JS || (typeof value === 'number' && Number.isNaN(value)) ? null : value;
 }
 
-/** Equal names and equal functions are computed once. */
+/** Deduplicates names and calls, so that each is computed once. */
 class Symbols {
   readonly refs = new Map<string, { expr: RefExpr; slot: Slot }>();
   readonly calls = new Map<string, { expr: CallExpr; slot: Slot }>();
@@ -140,7 +139,7 @@ class Symbols {
   }
 }
 
-/** The first of the next points, in order of the answer. */
+/** The scanners' earliest next point, in result order. */
 function nextHead(scanners: readonly Scanner[], isDescending: boolean): Point | undefined {
   if (scanners.length === 1) return scanners[0]?.head;
   let first: Point | undefined;
@@ -153,14 +152,14 @@ function nextHead(scanners: readonly Scanner[], isDescending: boolean): Point | 
   return first;
 }
 
-/** Puts the points of one function, or of a statement without functions, into rows. */
+/** Feeds one function's points, or the raw points, into rows. */
 class Scanner {
   readonly #points: readonly Point[];
   readonly #slots: readonly (Slot | undefined)[];
   readonly #fill: Options['fill'];
   #at = 0;
 
-  /** The first slot is the value's, the others are of what stands beside. */
+  /** The first slot takes the point's value, the rest its auxiliary values. */
   constructor(points: readonly Point[], slots: readonly (Slot | undefined)[], options: Options) {
     this.#points = points;
     this.#slots = slots;
@@ -171,7 +170,7 @@ class Scanner {
     return this.#points[this.#at];
   }
 
-  /** Takes the next point if it belongs to the row; else what fill() says stands in its place. */
+  /** Consumes the next point if it belongs to the row; otherwise applies fill(). */
   take(row: Point, values: Values): void {
     const point = this.head;
     const belongs = point !== undefined && point.timeNs === row.timeNs && isSameSeries(point, row);
@@ -181,7 +180,7 @@ class Scanner {
       if (slot === undefined) continue;
       const value = !belongs ? null : index === 0 ? point.value : (point.beside[index - 1] ?? null);
       if (value !== null) values[slot.at] = value;
-      // fill(previous) leaves what the row before had.
+      // fill(previous) keeps the previous row's value.
       else if (this.#fill !== 'previous') {
         values[slot.at] = typeof this.#fill === 'number' ? castTo(this.#fill, slot.kind) : null;
       }

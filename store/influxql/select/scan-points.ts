@@ -9,28 +9,28 @@ import { type Head, mergeSorted } from './merge.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
 import { type Point, pointBytes } from './points.ts';
 
-/** The pages of all series that are merged. */
+/** Memory for the pages of all merged series. */
 const PAGES_BYTES = 6 * 1024 * 1024;
-/** For larger pages of the series that run out first. */
+/** Extra memory to grow the pages of series that run out first. */
 const SPARE_BYTES = 2 * 1024 * 1024;
 const PAGE_ROWS_MIN = 2;
-/** Rows of another store that are fetched for each one that has to pass a condition on fields. */
+/** Remote rows fetched per row wanted, when a field condition filters them. */
 const FILTERED_FACTOR = 8;
 
 interface Scan {
   measurement: Measurement;
   fields: FieldReader;
-  /** Undefined for a row that makes no point. */
+  /** Undefined skips the row. */
   pointValueOf(row: ScanRow): Point['value'] | undefined;
-  /** Of each series. */
+  /** Per series. */
   pointsMax: number;
   options: Options;
   run: Run;
 }
 
 /**
- * Every point of a field, or, without one, every row that has a value beside: in batches, in the order of the answer. Memory
- * depends on the number of series and not on the number of points. With a LIMIT, each series gives only as many as may be needed.
+ * Yields a field's points (without `ref`, every row with an auxiliary value) in batches, in result order. Memory grows with the
+ * number of series, not points. A LIMIT caps what each series reads.
  */
 export async function* scanPoints(
   measurement: Measurement,
@@ -44,7 +44,7 @@ export async function* scanPoints(
   const columns = options.beside.flatMap((one) => fields.columnOf(one) ?? []);
   if (read === undefined && columns.length === 0) return;
   const { limit, offset } = options.rows;
-  // One more than is wanted, since what a series has next decides between those with equal timestamps.
+  // One extra point, since a series' next point affects the order of timestamp ties.
   const pointsMax = limit === 0 ? Number.POSITIVE_INFINITY : limit + offset + 1;
   const pointValueOf = (row: ScanRow): Point['value'] | undefined => {
     if (read !== undefined) return read(row) ?? undefined;
@@ -69,14 +69,14 @@ export async function* scanPoints(
 
 interface Cursor extends Head {
   member: BoundSeries;
-  /** Where its next page begins. */
+  /** Start of the next page. */
   nextNs: bigint;
   pointsLeft: number;
   pageRows: number;
   bytes: number;
 }
 
-/** The next points of each series of a group. */
+/** Buffers a page of points for each series of a group. */
 class Pages {
   readonly cursors: Cursor[];
   readonly #scan: Scan;
@@ -103,10 +103,7 @@ class Pages {
     }));
   }
 
-  /**
-   * Refills every page that is half empty, and not only the one that ran out: neighbouring series share chunks, and another
-   * store is asked once for all of them.
-   */
+  /** Refills every half-empty page, not only the exhausted one: adjacent series share chunks, and remote ones share a request. */
   async refill(dry?: Cursor): Promise<void> {
     const { measurement, fields, options, run } = this.#scan;
     const wanting = this.cursors.filter((one) => one.hasMore && one.points.length - one.at <= one.pageRows / 2);
@@ -150,7 +147,7 @@ class Pages {
       fields: fields.fields,
       ...this.#rangeFrom(cursor.nextNs),
       isDescending: options.isDescending,
-      // One more shows whether the series ends here.
+      // One extra row shows whether the series ends here.
       rowsExpected: cursor.pageRows - points.length + 1,
       onRow(row) {
         const value = pointValueOf(row);

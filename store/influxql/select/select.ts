@@ -11,14 +11,14 @@ import { computeRows, RowBuilder } from './rows.ts';
 import type { Row, Table } from './table.ts';
 import { warningsOf } from './warnings.ts';
 
-/** Rows are sent once they take this much. Until then a statement can fail without output, or be run again. */
+/** Rows are buffered up to this size, so that a statement can still fail cleanly or be retried. */
 const FIRST_SEND_BYTES = 2 * 1024 * 1024;
-/** Later rows leave before the garbage collector has to move them. */
+/** Later rows are sent in small batches, before the garbage collector has to move them. */
 const SEND_BYTES = 64 * 1024;
 
 /**
- * Runs a SELECT. With `context.output`, a long result is sent there and only its end is returned. Throws QUERY_SYNTAX,
- * QUERY_UNSUPPORTED, QUERY_LIMIT, STORE_BUSY, STORE_NOT_FOUND.
+ * With `context.output`, a long result is streamed there and only its tail is returned. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED,
+ * QUERY_LIMIT, STORE_BUSY or STORE_NOT_FOUND.
  */
 export function select(statement: SelectStatement, context: QueryContext): Promise<StatementResult> {
   const { output } = context;
@@ -64,14 +64,14 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
   });
 }
 
-/** The rows of a SELECT before they are put into series. */
+/** A SELECT's rows before they are grouped into series. */
 export interface Selection {
   columns: Table['columns'];
   timeName: string;
   isGrouped: boolean;
   batches: AsyncIterable<Row[]>;
   reader: Reader;
-  /** Warnings about the data that has been read by now. */
+  /** Warnings about the data read so far. */
   messages(): Pick<StatementResult, 'messages'>;
 }
 
@@ -105,7 +105,7 @@ export async function withSelection<T>(
   }
 }
 
-/** Of the statement or of a subquery, whichever has more. */
+/** The largest column count of the statement and its subqueries. */
 function columnsOf({ fields, sources }: SelectStatement): number {
   const inner = sources.map((source) => (source.type === 'subquery' ? columnsOf(source.statement) : 0));
   return Math.max(fields.length, ...inner);

@@ -17,7 +17,7 @@ import { compareSeries, type Point, pointBytes } from './points.ts';
 import { scanPoints } from './scan-points.ts';
 import { readSubquery } from './subquery.ts';
 
-/** Every point of a field, or, without one, every row, out of all that a FROM names. */
+/** Reads a field's points (without `ref`, every row) from all sources. */
 export async function readSources(
   ref: RefExpr | undefined,
   sources: readonly Source[],
@@ -62,16 +62,16 @@ async function readPoints(
   return isFiner ? limitPoints(all, options.rows) : all;
 }
 
-/** A function of a field whose points are folded as they are read. */
+/** An aggregate that folds a field's points as they are read. */
 export interface FoldRequest {
   name: string;
   ref: RefExpr;
-  /** The number among its arguments, or 0. */
+  /** The numeric argument, or 0. */
   size: number;
   create(): Accumulator;
 }
 
-/** Answers several functions, with one pass over each source. */
+/** Computes several aggregates in one pass over each source. */
 export async function foldSources(
   requests: readonly FoldRequest[],
   sources: readonly Source[],
@@ -86,7 +86,7 @@ export async function foldSources(
       }
       continue;
     }
-    // One run of a subquery answers all functions over it.
+    // The subquery runs once for all aggregates.
     const beside = [...options.beside, ...requests.map(({ ref }) => ref)];
     const rows =
       requests.length === 0 ? [] : await readSubquery(source.statement, undefined, { ...options, beside }, run);
@@ -145,7 +145,7 @@ async function foldMeasurement(
       isDescending: false,
       onRow(row) {
         if (condition !== true && !condition(row)) return true;
-        // Functions keep the row, which only the values beside need.
+        // Accumulators retain the row, so pass it only if auxiliary values need it.
         const kept = options.beside.length > 0 ? row : undefined;
         for (const { fold, read, add } of sinks) {
           const value = read(row);
@@ -161,8 +161,8 @@ async function foldMeasurement(
 }
 
 /**
- * The oldest or the newest points of each group; a series is read no further than to its own. Where several series have
- * a point at that time, influxd looks at two of them and takes the greater value.
+ * Each group's first or last point, reading only that end of each series. On a timestamp tie, influxd compares two series and
+ * takes the greater value.
  */
 async function readEnd(
   measurement: Measurement,
@@ -179,7 +179,7 @@ async function readEnd(
   return isFiner ? points : limitPoints(points, { limit: 2, offset: 0 });
 }
 
-/** Throws QUERY_SYNTAX when a function does not take what a field holds. */
+/** Throws QUERY_SYNTAX if the function does not accept the field's type. */
 export function checkKind({ name, ref }: Pick<FoldRequest, 'name' | 'ref'>): void {
   const kind = kindOfRef(ref);
   if (takesKind(name, kind)) return;

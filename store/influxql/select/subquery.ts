@@ -11,7 +11,7 @@ import { subsetOf } from './tags.ts';
 
 type Read = (row: Row) => ResultValue;
 
-/** Runs a subquery and gives its rows as points: a column as the value, if one is asked for, and others beside. */
+/** Runs a subquery and returns its rows as points, with column `ref` as the value and others as auxiliary values. */
 export async function readSubquery(
   statement: SelectStatement,
   ref: RefExpr | undefined,
@@ -45,7 +45,7 @@ export async function readSubquery(
   return points;
 }
 
-/** Reads the column that has a name, else the tag that the subquery is grouped by. */
+/** Reads the named column, or else the subquery's GROUP BY tag of that name. */
 function columnReader(statement: SelectStatement, ref: RefExpr): Read | undefined {
   const kind = kindOfRef(ref);
   let column = 0;
@@ -65,7 +65,7 @@ function cellReader(column: number, kind: Kind): Read {
   return (row) => castTo(row.values[column] as ResultValue, kind);
 }
 
-/** The condition of the query around it. A name that is no column is a tag. */
+/** Compiles the outer query's condition. A name that is not a column is a tag. */
 function filterOf(condition: Expr | undefined, table: Table): (row: Row) => boolean {
   if (condition === undefined) return () => true;
   const compiled = compile<Row>(condition, {

@@ -4,10 +4,10 @@ import type { Expr } from '../ast.ts';
 import { isTag } from './condition.ts';
 import type { FieldReader } from './field-reader.ts';
 
-/** By tag and value. A list of series never changes: one that grows is replaced by another. */
+/** Cached by tag and value. Series lists are immutable, so entries never go stale. */
 const indexes = new WeakMap<readonly Series[], Map<string, Map<string, Series[]>>>();
 
-/** The series that a condition may leave, in order: of those with `tag = 'text'` in it only the ones with that text. */
+/** The series that may match the condition, in order, narrowed by an index for `tag = 'text'`. */
 export function candidatesOf(
   measurement: Measurement,
   condition: Expr | undefined,
@@ -19,7 +19,7 @@ export function candidatesOf(
   return indexFor(all, wanted.tag).get(wanted.value) ?? [];
 }
 
-/** An empty text also stands for a tag that is not there. */
+/** An empty string also matches a missing tag, so it cannot use the index. */
 function wantedTag(expr: Expr | undefined, fields: FieldReader): { tag: string; value: string } | undefined {
   if (expr?.type !== 'binary') return undefined;
   const { op, left, right } = expr;

@@ -1,8 +1,8 @@
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 
-/** The tags by which points are told apart at one place of a query. Equal ids are equal tags. */
+/** The tags that distinguish points at one level of a query. Equal ids mean equal tags. */
 export interface Tags {
-  /** Orders them as influxd does: by the values, in order of their keys. */
+  /** Sorts as in influxd: by tag values, in key order. */
   id: string;
   values: Readonly<Record<string, string>>;
 }
@@ -11,7 +11,7 @@ export const NO_TAGS: Tags = { id: '', values: {} };
 
 const SEPARATOR = '\0';
 
-/** Some of the tags; one that is not there is empty. The keys must be sorted. */
+/** A missing tag becomes an empty string. `keys` must be sorted. */
 export function subsetOf(tagOf: (key: string) => string | undefined, keys: readonly string[]): Tags {
   if (keys.length === 0) return NO_TAGS;
   const values = keys.map((key) => tagOf(key) ?? '');

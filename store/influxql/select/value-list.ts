@@ -8,7 +8,7 @@ export interface ValueList {
 
 const lists = new WeakMap<Expr, ValueList | undefined>();
 
-/** The list that an AND or OR chain amounts to, if any. With it, a series costs one look-up instead of one comparison per term. */
+/** Converts an AND or OR chain to a value list if possible, so that each series costs one lookup. */
 export function valueListOf(chain: BinaryExpr): ValueList | undefined {
   if (lists.has(chain)) return lists.get(chain);
   const comparison = chain.op === 'OR' ? '=' : '!=';

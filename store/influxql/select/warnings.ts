@@ -4,7 +4,7 @@ import { bindCondition } from './condition.ts';
 import { FieldReader } from './field-reader.ts';
 import { type Options, optionsWithin, type Run } from './options.ts';
 
-/** What is known by now about damage to the series and the time range that a statement reads. */
+/** Warnings about known damage in the series and time range that a statement reads. */
 export function warningsOf(statement: SelectStatement, options: Options, run: Run): string[] {
   return statement.sources.flatMap((source) => {
     if (source.type === 'subquery') {

@@ -4,15 +4,15 @@ import type { Options } from './options.ts';
 
 export interface Window {
   startNs: bigint;
-  /** Does not belong to it. */
+  /** Exclusive. */
   endNs: bigint;
 }
 
 type Grid = Pick<Options, 'interval' | 'timeZone' | 'fromNs' | 'toNs'>;
 
 /**
- * The window of a stamp; without GROUP BY time that is the whole range. Windows follow the clocks of the zone, so a day
- * starts at its midnight and has 23 or 25 hours when the clocks are changed.
+ * A timestamp's window; the whole range without GROUP BY time. Windows follow local time, so a day starts at midnight and has 23
+ * or 25 hours at a DST change.
  */
 export function windowOf(grid: Grid, timeNs: bigint): Window {
   const { interval, timeZone } = grid;
@@ -24,13 +24,13 @@ export function windowOf(grid: Grid, timeNs: bigint): Window {
   let startNs = TIME_MIN_NS + into >= at ? TIME_MIN_NS : at - into;
   let endNs = TIME_MAX_NS - (lengthNs - into) <= at ? TIME_MAX_NS : at + lengthNs - into;
   if (timeZone !== undefined) {
-    // Just before it is the same window when it begins with the hour that the clocks repeat.
+    // Also checks the instant before, in case the window starts with a repeated hour.
     const [startZone, zoneBefore] = [offsetAt(timeZone, startNs), offsetAt(timeZone, startNs - 1n)];
     const startChange = zone - (zoneBefore > startZone ? zoneBefore : startZone);
     if (magnitude(startChange) < lengthNs) startNs += startChange;
     const endZone = offsetAt(timeZone, endNs);
     const endChange = zone - endZone;
-    // Hours that the clocks repeat belong to the window before the change, hours that they skip to the one after it.
+    // Repeated hours belong to the window before the DST change, skipped hours to the one after.
     const applies = endChange > 0n || offsetAt(timeZone, endNs + endChange) === endZone;
     if (magnitude(endChange) < lengthNs && applies) endNs += endChange;
   }

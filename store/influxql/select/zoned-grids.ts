@@ -11,8 +11,8 @@ const WINDOWS_MAX = 50_000;
 const DAYS_MAX = 40_000n;
 
 /**
- * Splits a range at the windows that a change of the zone's offset stretches or shortens, so that each part is a plain grid and can
- * use columns and rollups. Undefined if the windows are too many, or overlap.
+ * Splits a range at windows that a DST change resizes, so that each part is a uniform grid and can use columns and rollups.
+ * Undefined if windows are too many or overlap.
  */
 export function zonedGrids(interval: Grid, timeZone: string, range: FoldRange): GridRange[] | undefined {
   if (range.toNs - range.fromNs > DAYS_MAX * DAY_NS) return undefined;
@@ -36,7 +36,7 @@ export function zonedGrids(interval: Grid, timeZone: string, range: FoldRange): 
   return parts;
 }
 
-/** The one grid of the whole range, if the offset changes only by whole windows. It changes at most once a day. */
+/** A single grid for the range, if the zone's offset changes only by whole windows. Assumes at most one change a day. */
 function steadyGrid({ lengthNs, offsetNs }: Grid, timeZone: string, { fromNs, toNs }: FoldRange): Grid | undefined {
   const zoneNs = offsetAt(timeZone, fromNs - offsetNs);
   const marginNs = lengthNs + 2n * DAY_NS;

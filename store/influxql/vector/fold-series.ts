@@ -5,22 +5,22 @@ import type { Grid } from './grid.ts';
 import type { Part } from './parts.ts';
 import { type VectorCall, VectorFold, type VectorWindow } from './vector-fold.ts';
 
-/** Points of one series that are read in one go; then the store may change, and it is asked anew from there. */
+/** Rows read per time slice. The store may change in between, so the scan then restarts from its position. */
 const TURN_ROWS = 262_144;
 
 export interface FoldRequest {
   calls: readonly VectorCall[];
   grid: Grid | undefined;
-  /** The time that is asked for, without gaps: see partsOf. */
+  /** The requested time range, in contiguous parts: see partsOf. */
   parts: readonly Part[];
 }
 
-/** Told how many rows were read, of readings or of a rollup, and how many windows there are by now; may give way to other work. */
+/** Reports the rows read and the current window count; may yield to other work. */
 export type Passed = (rows: number, level: RollupLevel | undefined, windows: number) => Promise<void>;
 
 /**
- * What functions come to over the points of some series together: for each function its windows. Undefined when columns do not hold
- * the values exactly. `hold` is told of the memory that is taken and released; that of the result stays held.
+ * Aggregates the series together and returns each function's windows; undefined if columns cannot represent the values exactly.
+ * `hold` receives memory changes; the result's memory stays reserved.
  */
 export async function foldSeries(
   measurement: Measurement,
@@ -34,7 +34,7 @@ export async function foldSeries(
     hold(bytes);
     foldBytes += bytes;
   });
-  // Of several series the last point may be any one's, and the stamps that would tell are rolled up.
+  // `last` across several series needs exact timestamps, which rollups lack.
   const isToldApart = series.length === 1 || calls.every(({ name }) => name !== 'last');
   const read = isToldApart ? parts : [wholeOf(parts)];
   for (const one of series) {
@@ -55,7 +55,7 @@ function wholeOf(parts: readonly Part[]): Part {
   return { fromNs: (parts[0] as Part).fromNs, toNs: (parts.at(-1) as Part).toNs };
 }
 
-/** False when a value needs to be looked at row by row. */
+/** Returns false if row-by-row evaluation is needed. */
 async function foldPart(
   fold: VectorFold,
   measurement: Measurement,
@@ -83,7 +83,7 @@ async function foldPart(
   return true;
 }
 
-/** Whole numbers are exact in columns as long as their sums are. */
+/** Integer results are exact only within the safe range of a double. */
 function isInexact({ value }: VectorWindow): boolean {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
 }

@@ -2,12 +2,12 @@ import type { RollupPart } from '../../../core/protocol/index.ts';
 import { type FieldType, type FieldValue, toTimeNs } from '../../engine/index.ts';
 import { Median, Percentile } from './quantile.ts';
 
-/** What a function makes of the points of one window: rows `from` to `to` of a column, where NaN is no value. */
+/** Aggregates one window from column slices [from, to), in which NaN means no value. */
 export interface Fold {
-  /** The memory of the values that it keeps, if it keeps them. */
+  /** Memory for buffered values, if any. */
   readonly bytes?: number;
   take(values: Float64Array, from: number, to: number, timesNs: Float64Array, era: number): void;
-  /** As take, of points that were rolled up; functions for which rollups say too little have none. */
+  /** Like `take`, for rollups. Absent if the function cannot be computed from them. */
   takeRollups?(parts: RolledUp, from: number, to: number, timesNs: Float64Array, era: number): void;
   /** Undefined when there was no value. */
   result(): VectorResult | undefined;
@@ -18,7 +18,7 @@ export type RolledUp = Readonly<Record<RollupPart, Float64Array>>;
 
 export interface VectorResult {
   value: FieldValue;
-  /** Of the point that a selector chose. */
+  /** The timestamp of a selector's point. */
   timeNs?: bigint;
 }
 
@@ -120,7 +120,7 @@ class StdDev implements Fold {
   }
 }
 
-/** Keeps a point; of two with the same stamp or value the tie goes as in influxd. */
+/** Keeps one point, breaking timestamp and value ties as influxd does. */
 abstract class Selector implements Fold {
   protected value = Number.NaN;
   #era = 0;
@@ -139,7 +139,7 @@ abstract class Selector implements Fold {
     this.#era = era;
   }
 
-  /** Below 0 when the stamp is before that of the chosen point. */
+  /** Negative if the timestamp is before the chosen point's. */
   protected order(offsetNs: number, era: number): number {
     return era === this.#era ? offsetNs - this.#offsetNs : era - this.#era;
   }
@@ -231,7 +231,7 @@ function total(values: Float64Array, from: number, to: number): number {
 
 const NUMERIC: ReadonlySet<string> = new Set(['sum', 'mean', 'spread', 'stddev']);
 
-/** What makes the folds of a function over a type; undefined when it has to see each point. `size`: percentile's percent. */
+/** A fold factory; undefined if the function has no columnar form for this type. `size` is percentile's percentage. */
 export function foldsFor(name: string, type: FieldType, size = 0): (() => Fold) | undefined {
   if (name === 'count') return () => new Count();
   if (type === 'string' || (type === 'boolean' && NUMERIC.has(name))) return undefined;

@@ -1,22 +1,22 @@
 import { eraStartNs } from '../../engine/index.ts';
 
-/** Windows of one length, side by side over all of time; one of them begins at offsetNs. */
+/** Contiguous windows of equal length, aligned to `offsetNs`. */
 export interface Grid {
   lengthNs: bigint;
   offsetNs: bigint;
 }
 
-/** Sums of a stamp in its era and a part of a window stay exact below it. */
+/** Up to this length, an era offset plus a partial window is exact in a double. */
 const LENGTH_NS_MAX = 2n ** 52n;
 
 export function isExact({ lengthNs }: Grid): boolean {
   return lengthNs <= LENGTH_NS_MAX;
 }
 
-/** A grid as seen from an era: which window a stamp is in, without a BigInt per window. */
+/** Maps an era's timestamps to windows without BigInt arithmetic. */
 export class EraGrid {
   readonly #lengthNs: number;
-  /** The window in which the era begins, and how far in it that is. */
+  /** The window that contains the era's start, and the start's offset in it. */
   readonly #first: number;
   readonly #intoNs: number;
 
@@ -28,13 +28,13 @@ export class EraGrid {
     this.#intoNs = Number(into);
   }
 
-  /** The number of the stamp's window, counted from the one at the grid's offset. */
+  /** Window 0 starts at the grid's offset. */
   windowOf(offsetNs: number): number {
     const into = (offsetNs + this.#intoNs) % this.#lengthNs;
     return this.#first + (offsetNs + this.#intoNs - into) / this.#lengthNs;
   }
 
-  /** The first stamp behind a window; may lie beyond the era. */
+  /** A window's exclusive end, which may lie beyond the era. */
   endOf(window: number): number {
     return (window - this.#first + 1) * this.#lengthNs - this.#intoNs;
   }

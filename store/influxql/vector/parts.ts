@@ -3,26 +3,26 @@ import type { Grid } from './grid.ts';
 import type { VectorCall } from './vector-fold.ts';
 
 export interface FoldRange {
-  /** Both ends belong to it. */
+  /** Both ends are inclusive. */
   fromNs: bigint;
   toNs: bigint;
 }
 
-/** A part of the time that is asked for, and the rollup that answers for it; without one, the readings do. */
+/** A part of the queried range, read from `rollup` if set, otherwise from raw readings. */
 export interface Part extends FoldRange {
   rollup?: Rollup;
 }
 
-/** Functions for which rollups say enough, and those that also need windows, since they would give the stamp of a point. */
+/** Functions computable from rollups. Selectors also need GROUP BY time, or they would return a point's timestamp. */
 const ROLLED_UP: ReadonlySet<string> = new Set(['count', 'sum', 'mean', 'spread']);
 const ROLLED_UP_BY_TIME: ReadonlySet<string> = new Set([...ROLLED_UP, 'min', 'max', 'last']);
-/** Of less the readings are read as quickly. */
+/** For shorter spans, raw readings are just as fast. */
 const SPAN_NS_MIN = 1_800_000_000_000n;
 const NS_PER_MS = 1_000_000n;
 
 /**
- * Where to read what a statement asks for: the longest buckets that fit into its windows, and readings where there are none, or none that are known to be
- * right. The answer is the same as from the readings alone, but for the order in which a sum adds them up.
+ * Splits a range into parts, using the coarsest verified rollups that fit the windows, and raw readings elsewhere. Results match
+ * those from raw readings, apart from summation order.
  */
 export function partsOf(
   measurement: Measurement,

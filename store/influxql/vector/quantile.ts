@@ -2,15 +2,15 @@ import { toTimeNs } from '../../engine/index.ts';
 import type { Fold, VectorResult } from './folds.ts';
 
 const ROWS_MIN = 8;
-/** Of an empty typed array. */
+/** Overhead of an empty typed array. */
 const ARRAY_BYTES = 200;
 
-/** Keeps all values of a window, eight bytes each, and their stamps where the point that is chosen has to have one. */
+/** Buffers a window's values, eight bytes each; subclasses may add timestamps. */
 abstract class Sorted implements Fold {
   protected values = new Float64Array(ROWS_MIN);
   protected count = 0;
 
-  /** With the copy that is sorted. */
+  /** Includes the copy made for sorting. */
   get bytes(): number {
     return 2 * (ARRAY_BYTES + this.values.byteLength);
   }
@@ -26,7 +26,7 @@ abstract class Sorted implements Fold {
   }
 
   abstract result(): VectorResult | undefined;
-  /** The stamp of the value that is about to be kept. */
+  /** Hook that receives each buffered value's timestamp. */
   protected note(_at: number, _offsetNs: number, _era: number): void {}
   protected grow(_length: number): void {}
 
@@ -54,7 +54,7 @@ export class Median extends Sorted {
   }
 }
 
-/** The point of the nearest rank; of equal values they stand in order of time. */
+/** Nearest rank; equal values are ordered by time. */
 export class Percentile extends Sorted {
   readonly #percent: number;
   #offsetsNs = new Float64Array(ROWS_MIN);

@@ -4,13 +4,13 @@ import { BYTES } from '../sizes.ts';
 import { type Fold, foldsFor, type RolledUp, type VectorResult } from './folds.ts';
 import { EraGrid, type Grid } from './grid.ts';
 
-/** The state of a function that keeps no values. */
+/** Memory of a fold that buffers no values. */
 const FOLD_BYTES = 80;
 
 export interface VectorCall {
   name: string;
   field: Field;
-  /** percentile's percent. */
+  /** The percentage for percentile. */
   size: number;
 }
 
@@ -19,10 +19,7 @@ export interface VectorWindow extends VectorResult {
   window: number;
 }
 
-/**
- * Functions over the points of one group, window by window, out of columns. Compared with a function call per point it takes
- * about a thirtieth of the time.
- */
+/** Columnar aggregation of one group, window by window; about 30 times faster than a call per point. */
 export class VectorFold {
   readonly #calls: readonly { field: Field; create: () => Fold }[];
   readonly #grid: Grid | undefined;
@@ -30,7 +27,7 @@ export class VectorFold {
   readonly #hold: (bytes: number) => void;
   #eraGrid: { era: number; grid: EraGrid } | undefined;
 
-  /** The calls must be such that foldsFor knows them. `hold` is told of the memory that they take, and may throw. */
+  /** foldsFor must support every call. `hold` reserves memory, and may throw. */
   constructor(calls: readonly VectorCall[], grid: Grid | undefined, hold: (bytes: number) => void = () => {}) {
     this.#hold = hold;
     this.#calls = calls.map(({ name, field, size }) => ({
@@ -40,12 +37,12 @@ export class VectorFold {
     this.#grid = grid;
   }
 
-  /** Windows that have a point. */
+  /** The number of non-empty windows. */
   get size(): number {
     return this.#windows.size;
   }
 
-  /** False when the run has whole numbers that doubles do not hold; then what is here is of no use. */
+  /** Returns false if the run has integers too large for a double; discard this fold then. */
   add(run: Run): boolean {
     const found = this.#calls.map(({ field }) => run.column(field.id));
     if (found.some((column) => column?.wide !== undefined && column.wide.size > 0)) return false;
@@ -64,14 +61,14 @@ export class VectorFold {
     return true;
   }
 
-  /** As add, of the points of a rollup whose buckets lie in one window each. The folds must be such that take rollups. */
+  /** Like `add`, for rollups. Each bucket must lie within one window, and every fold must support rollups. */
   addRollups(run: Run, { fields }: Pick<Measurement, 'fields'>): void {
     const parts = this.#calls.map(({ field }): RolledUp | undefined => {
       const columns = ROLLUP_PARTS.map((part) => {
         const rolledUp = fields.get(rollupField(field.name, part));
         return [part, rolledUp && run.column(rolledUp.id)?.values] as const;
       });
-      // What the series has never had has no column here.
+      // A field that the series never had has no columns.
       return columns.every(([, values]) => values !== undefined)
         ? (Object.fromEntries(columns) as RolledUp)
         : undefined;
@@ -84,7 +81,7 @@ export class VectorFold {
     });
   }
 
-  /** The windows in which a call has a value, in no order. */
+  /** A call's non-empty windows, unordered. */
   *results(call: number): Generator<VectorWindow> {
     for (const [window, folds] of this.#windows) {
       const result = (folds[call] as Fold).result();
