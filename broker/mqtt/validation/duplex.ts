@@ -10,26 +10,26 @@ import { type PacketLimits, PacketScanner } from './scanner.ts';
 import type { Violation } from './violation.ts';
 
 export interface StrictOptions extends PacketLimits {
-  /** How long a client may take to its whole CONNECT; no limit when left out. */
+  /** Time allowed for the complete CONNECT. Default: unlimited. */
   connectTimeoutMs?: number;
   clock: Clock;
-  /** Told once, when the broker has accepted the CONNECT. */
+  /** Called once, when the CONNECT is accepted. */
   onAccepted?: () => void;
-  /** Shared by the connections whose writes go out together. Default: one of its own. */
+  /** Shared by connections that flush together. Default: a private one. */
   turnEnd?: TurnEnd;
-  /** Where the chunks of the socket come from, when they are gone as soon as they are taken. Default: its `data`, to keep. */
+  /** A source of chunks that are valid only during the callback. Default: the socket's `data` events. */
   onChunk?: ((callback: (chunk: Buffer) => void) => void) | undefined;
 }
 
-/** What stands between a client's socket and the broker. */
+/** A validating wrapper around a client's socket. */
 export interface StrictStream extends Duplex {
-  /** What the broker writes goes through it, in order with what others put there. */
+  /** Buffers all writes to the client, in order. */
   readonly outbox: Outbox;
-  /** Offers packets to a lane before the reader of the stream. */
+  /** Offers packets to the interceptor before the stream's reader. */
   useInterceptor(interceptor: PacketInterceptor): void;
-  /** Reads on after the lane has wanted no more. */
+  /** Resumes reading after the interceptor paused it. */
   readOn(): void;
-  /** How many bytes may be scanned before it is asked again. After 0, nothing is read until `unthrottle` is called. */
+  /** Bytes that may be scanned before the next call. After 0, reading pauses until `unthrottle`. */
   allowedBytes: () => number;
   unthrottle(): void;
   /** Undefined before a valid CONNECT. */
@@ -43,7 +43,7 @@ export interface StrictStream extends Duplex {
 }
 
 export interface ViolationContext {
-  /** The client id of CONNECT; undefined when none has come, empty when the broker makes one up. */
+  /** Undefined before CONNECT; empty if the broker generates the id. */
   clientId: string | undefined;
   username?: string | undefined;
 }
@@ -54,20 +54,18 @@ const REFUSAL_LINGER_MS = 1_000;
 const DISCONNECT_LINGER_MS = 30_000;
 /** After this many packets, a connection waits for the next turn of the event loop. Node would read up to 2 MiB in one. */
 const PACKETS_PER_TURN = 1_000;
-/** After a TCP read shorter than its buffer, Node goes on to the next socket by itself. */
+/** After a TCP read shorter than its buffer, Node moves on to the next socket anyway. */
 const SHORT_READ_BYTES = 32 * 1_024;
 
 /**
- * Stands between a client's socket and the broker. What the broker reads are whole packets that MQTT allows;
- * what it writes goes through untouched; backpressure, end, close and errors pass both ways.
+ * Wraps a client's socket so that the broker reads only whole, valid MQTT packets. Writes pass through unchanged.
  *
- * At the first violation onViolation is called, once, with PACKET_MALFORMED, PACKET_TOO_LARGE, PROTOCOL_UNSUPPORTED or
- * CONNECT_TIMEOUT. Nothing of the bad packet reaches the broker, the socket is destroyed (after a CONNACK or DISCONNECT, where the
- * standard wants one) and the broker sees its end of the connection close, without an error. Valid packets just in front of
- * the bad one may be lost with it; none of them has been acknowledged.
+ * The first violation calls onViolation with PACKET_MALFORMED, PACKET_TOO_LARGE, PROTOCOL_UNSUPPORTED or CONNECT_TIMEOUT. The
+ * socket is destroyed, after a CONNACK or DISCONNECT if the standard requires one, and the broker sees a clean close. Valid but
+ * unacknowledged packets just before the bad one may be lost.
  *
- * Behind CONNECT nothing more is read until the broker has written a CONNACK that accepts it, so that a client which is
- * not authenticated costs at most connectPacketBytesMax and one chunk of the socket.
+ * Reading pauses between CONNECT and an accepting CONNACK, so an unauthenticated client costs at most connectPacketBytesMax plus
+ * one chunk.
  */
 export function strictDuplex(
   socket: Duplex,
@@ -88,13 +86,12 @@ class StrictDuplex extends Duplex implements StrictStream {
   #onAccepted: (() => void) | undefined;
   #connectTimer: Timer | undefined;
   #connectSeen = false;
-  /** Whether the chunk at hand is gone when it has been taken. */
+  /** Whether the current chunk is in a shared buffer and must be copied to be kept. */
   #isPassing = false;
-  /** Whether CONNECT has passed and its CONNACK has not. */
   #awaitsConnack = false;
-  /** The first bytes that the broker wrote, until they make a CONNACK; then undefined. */
+  /** Collects the first written bytes until they form a CONNACK; then undefined. */
   #connack: Buffer | undefined = NO_BYTES;
-  /** The rest of a chunk: what came behind CONNECT, or beyond the allowed bytes. */
+  /** The unread rest of a chunk, after CONNECT or beyond the allowed bytes. */
   #held: Buffer | undefined;
   #isYielding = false;
   #yieldAtPackets = PACKETS_PER_TURN;
@@ -102,7 +99,6 @@ class StrictDuplex extends Duplex implements StrictStream {
   #socketEnded = false;
   #refused = false;
   #interceptor: PacketInterceptor | undefined;
-  /** Whether the reader of the stream, and the lane, have room for more. */
   #readerWantsMore = true;
   #interceptorWantsMore = true;
 
@@ -151,7 +147,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   }
 
   unthrottle(): void {
-    // In a turn of its own: the caller may be resuming many connections, or be busy with this one's messages.
+    // Deferred, because the caller may be resuming many connections or handling this one's messages.
     setImmediate(() => this.#takeHeld());
   }
 
@@ -176,7 +172,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     if (!this.#wantsMore) this.#socket.pause();
   };
 
-  /** Returns how many bytes were taken. */
+  /** Returns the number of bytes consumed. */
   #scan(chunk: Buffer): number {
     const { runs, consumed, violation } = this.#scanner.feed(chunk);
     for (const run of runs) this.#readerWantsMore = this.push(this.#isPassing ? Buffer.from(run) : run);
@@ -215,7 +211,7 @@ class StrictDuplex extends Duplex implements StrictStream {
 
   readonly #onClose = (): void => {
     this.#writeDone(new LatticeError('UNREACHABLE', 'The client closed the connection.'));
-    // What the client sent before it closed is still to be read.
+    // Let the broker read what the client sent before closing.
     if (this.#socketEnded && !this.#refused && !this.readableEnded) this.once('end', () => this.destroy());
     else this.destroy();
   };
@@ -252,7 +248,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     done(error);
   }
 
-  /** Backpressure towards the client: a write is done once the socket has room for the next. */
+  /** Backpressure: a write completes once the socket has room. */
   #passOn(done: (error?: Error | null) => void): void {
     if (!this.outbox.isBlocked || this.#socket.destroyed) {
       done();
@@ -320,7 +316,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     else this.closeWith(Uint8Array.of(0x20, 2, 0, connackCode));
   }
 
-  /** Input is read and discarded meanwhile: unread input would turn the close into a reset. */
+  /** Keeps reading and discarding, because unread input would turn the close into a TCP reset. */
   closeWith(packet: Uint8Array): void {
     if (this.destroyed) return;
     const socket = this.#socket;

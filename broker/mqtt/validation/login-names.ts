@@ -3,7 +3,7 @@ import { parser } from 'mqtt-packet';
 const CONNECT = 0x10;
 const BYTES_MAX = 4_096;
 
-/** The names in the first bytes of a connection that is being refused; none unless they hold a whole CONNECT. */
+/** Extracts the username and client id from a refused connection's first bytes, if they hold a whole CONNECT. */
 export function loginNamesIn(first: Buffer): { username?: string | undefined; clientId?: string } {
   let names = {};
   if (first[0] !== CONNECT) return names;

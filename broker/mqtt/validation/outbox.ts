@@ -1,19 +1,19 @@
 import type { Duplex } from 'node:stream';
 
-/** What one packet of acknowledgements or a few need. */
+/** Enough for a few acknowledgements. */
 const SMALL_BYTES = 512;
-/** What a turn may gather for one connection before it is written at once. */
+/** A buffer that reaches this size is flushed before the turn ends. */
 const LARGE_BYTES = 64 * 1_024;
 const POOLED_SMALL_MAX = 1_024;
 const POOLED_LARGE_MAX = 16;
 
-/** Of a socket: what was written to it, and what of that the system has not taken yet. */
+/** Node's internal socket handle. */
 interface Handle {
   bytesWritten: number;
   writeQueueSize: number;
 }
 
-/** Writes what connections have gathered, once each, when the present turn of the event loop ends. */
+/** Flushes each outbox once at the end of the event loop turn, and pools their buffers. */
 export class TurnEnd {
   #outboxes: Outbox[] = [];
   readonly #small: Buffer[] = [];
@@ -44,8 +44,8 @@ export class TurnEnd {
 }
 
 /**
- * Gathers what is written to one client, so that a turn of the event loop costs one write. At most 64 KiB and one packet are
- * gathered; beyond that it is written before the turn ends. Whoever writes packets of their own accord asks `isBlocked` first.
+ * Coalesces a client's writes into one per event loop turn, up to 64 KiB plus one packet. Check `isBlocked` before writing
+ * unsolicited packets.
  */
 export class Outbox {
   readonly #socket: Duplex;
@@ -54,7 +54,7 @@ export class Outbox {
   #isScheduled = false;
   #isClosed = false;
   #bytes = 0;
-  /** Where the bytes go that reserve() has given out. */
+  /** The buffer that reserve() returns offsets into. */
   buffer: Buffer = EMPTY;
 
   constructor(socket: Duplex, turnEnd: TurnEnd) {
@@ -63,18 +63,18 @@ export class Outbox {
     this.#turnEnd = turnEnd;
   }
 
-  /** Whether the client reads more slowly than it is written to. */
+  /** Whether the socket is full or closed. */
   get isBlocked(): boolean {
     return this.#isClosed || this.#socket.writableNeedDrain || this.#socket.destroyed;
   }
 
-  /** Changes whenever the system has taken more of what was written, also of one large packet. */
+  /** Changes whenever the OS accepts more bytes, even within one large packet. */
   get sentBytes(): number {
     const { _handle: handle } = this.#socket as Duplex & { _handle?: Handle | null };
     return handle ? handle.bytesWritten - handle.writeQueueSize : -this.#socket.writableLength;
   }
 
-  /** Makes room for so many bytes, which the caller writes into `buffer` from the offset returned, before anything else happens. */
+  /** Returns an offset in `buffer`, which the caller must fill immediately. */
   reserve(bytes: number): number {
     const at = this.#bytes;
     if (at + bytes > this.buffer.length) return this.#reserveMore(bytes);
@@ -84,7 +84,7 @@ export class Outbox {
   }
 
   write(chunk: Uint8Array): void {
-    // One that fills the buffer by itself is not worth a copy.
+    // Large chunks bypass the buffer.
     if (chunk.length >= LARGE_BYTES) {
       this.flush();
       if (!this.#isClosed) this.#socket.write(chunk);
@@ -94,7 +94,6 @@ export class Outbox {
     this.buffer.set(chunk, at);
   }
 
-  /** Writes what was gathered now. */
   flush(): void {
     this.#isScheduled = false;
     const bytes = this.#bytes;
@@ -106,7 +105,7 @@ export class Outbox {
     else this.#send(buffer, bytes);
   }
 
-  /** The buffer belongs to the socket until the write is complete. Over TCP it usually is at once; over TLS never. */
+  /** The socket owns the buffer until the write completes: usually synchronously over TCP, never over TLS. */
   #send(buffer: Buffer, bytes: number): void {
     const chunk = buffer.subarray(0, bytes);
     if (this.#isWrittenLater) {
@@ -125,7 +124,7 @@ export class Outbox {
     this.#socket.removeListener('drain', callback);
   }
 
-  /** Writes what was gathered, and nothing any more. */
+  /** Flushes, then discards later writes. */
   close(): void {
     this.flush();
     this.#isClosed = true;

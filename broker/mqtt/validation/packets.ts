@@ -3,7 +3,7 @@ import { checkProperties } from './properties.ts';
 import { topicFilterFault, topicNameFault } from './text.ts';
 import { malformed, protocolError, type Violation } from './violation.ts';
 
-/** Control packet types, MQTT 3.1.1 table 2.1; those that a client may send. */
+/** The packet types that a client may send, MQTT 3.1.1 table 2.1. */
 export const CONNECT = 1;
 export const PUBLISH = 3;
 const PUBACK = 4;
@@ -15,7 +15,7 @@ export const UNSUBSCRIBE = 10;
 const PINGREQ = 12;
 export const DISCONNECT = 14;
 
-/** The flags that each type must carry, table 2.2, and the clause that says so. */
+/** Required flags by packet type, table 2.2. */
 const REQUIRED_FLAGS: Record<number, { flags: number; clause: string }> = {
   [CONNECT]: { flags: 0, clause: 'MQTT-2.2.2-2' },
   [PUBACK]: { flags: 0, clause: 'MQTT-2.2.2-2' },
@@ -41,7 +41,7 @@ const SHARE_PREFIX = Buffer.from('$share/');
 const OPTION_NO_LOCAL = 0x04;
 const OPTIONS_RESERVED = 0xc0;
 
-/** Checks the first byte of a packet: its type, its flags, and its place in the connection. */
+/** Checks a packet's type and flags, and that only the first packet is CONNECT. */
 export function checkFirstByte(first: number, connected: boolean): Violation | undefined {
   const type = first >> 4;
   const flags = first & 0x0f;
@@ -146,7 +146,7 @@ function checkSubscribe(bytes: Uint8Array, start: number, end: number, isMqtt5: 
 function optionsFault(options: number, filter: Uint8Array, isMqtt5: boolean): Violation | undefined {
   const section = 'MQTT 5, section 3.8.3.1';
   if (isMqtt5 && (options & OPTIONS_RESERVED) !== 0) return malformed(section, 'Reserved subscription options are set');
-  // The standard itself writes this clause with a dash in the place of the first dot.
+  // The standard itself numbers this clause with a dash instead of the first dot.
   if ((isMqtt5 ? options & 3 : options) > 2) return protocolError('MQTT-3-8.3-4', 'The requested QoS is not 0, 1 or 2');
   if (options >> 4 === 3) return protocolError(section, 'Retain Handling 3');
   if ((options & OPTION_NO_LOCAL) !== 0 && SHARE_PREFIX.equals(filter.subarray(0, SHARE_PREFIX.length))) {

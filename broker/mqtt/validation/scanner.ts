@@ -6,27 +6,27 @@ import { malformed, tooLarge, type Violation } from './violation.ts';
 export interface PacketLimits {
   /** The largest packet, fixed header included. */
   packetBytesMax: number;
-  /** The same for CONNECT, which comes from somebody whom nobody has authenticated yet. */
+  /** The limit for CONNECT, which is unauthenticated. */
   connectPacketBytesMax: number;
 }
 
 export interface ScanResult {
-  /** Runs of whole, valid packets, in order: views of what was fed, except for a packet that came in pieces. */
+  /** Runs of whole, valid packets. They are views of the input, except for reassembled packets. */
   runs: Uint8Array[];
-  /** Bytes of the chunk that were taken. Less than all of them only right behind CONNECT: feed the rest when it is accepted. */
+  /** Less than the whole chunk only right after CONNECT; feed the rest once it is accepted. */
   consumed: number;
-  /** Set once; afterwards feed() takes nothing more. */
+  /** Once set, feed() consumes nothing more. */
   violation: Violation | undefined;
 }
 
 const PARTIAL_BYTES_MIN = 256;
 
 /**
- * Cuts a client's byte stream into MQTT packets and checks each against its MQTT version. Pure: bytes in, runs of packets
- * or a violation out, the same for every way in which the stream is cut into chunks.
+ * Splits a client's byte stream into MQTT packets and validates them. Does no I/O, and the result is independent of chunk
+ * boundaries.
  *
- * A packet that lies whole in a chunk is checked in place and not copied. One that comes in pieces is gathered in a buffer
- * that doubles as bytes arrive; the length that its header announces allocates nothing.
+ * Whole packets are checked in place. A split packet goes into a buffer that doubles as bytes arrive, so a declared length alone
+ * allocates nothing.
  */
 export class PacketScanner {
   readonly #limits: PacketLimits;
@@ -34,7 +34,7 @@ export class PacketScanner {
   #connect: ConnectSummary | undefined;
   #partial: Buffer | undefined;
   #partialBytes = 0;
-  /** Of the packet at hand; set by #readHeader. */
+  /** Sizes of the current packet, set by #readHeader. */
   #headerBytes = 0;
   #packetBytes = 0;
   #violation: Violation | undefined;
@@ -42,19 +42,17 @@ export class PacketScanner {
   isMqtt5 = false;
   /** Whole packets so far. */
   packets = 0;
-  /** Where packets are offered first, once the connection is open. */
   interceptor: PacketInterceptor | undefined;
 
   constructor({ packetBytesMax, connectPacketBytesMax }: PacketLimits) {
     this.#limits = { packetBytesMax, connectPacketBytesMax };
   }
 
-  /** What CONNECT said; undefined before it. */
   get connect(): ConnectSummary | undefined {
     return this.#connect;
   }
 
-  /** Bytes allocated for a packet that is not whole yet. */
+  /** Bytes allocated for an incomplete packet. */
   get bufferedBytes(): number {
     return this.#partial?.length ?? 0;
   }
@@ -67,8 +65,8 @@ export class PacketScanner {
 
   #scan(chunk: Uint8Array, runs: Uint8Array[]): number {
     if (this.#phase === 'violated') return 0;
-    // A client may send nothing behind DISCONNECT [MQTT-3.14.4-2]. What it sends anyway is left out rather than held against
-    // it: to cut the connection could overtake the DISCONNECT on its way to the broker, and fire a will that was taken back.
+    // Ignore data after DISCONNECT, although [MQTT-3.14.4-2] forbids it: closing now could overtake the DISCONNECT and fire a
+    // cancelled will.
     if (this.#phase === 'disconnected') return chunk.length;
 
     let at = 0;
@@ -110,7 +108,7 @@ export class PacketScanner {
     return chunk.length;
   }
 
-  /** Adds to the packet in pieces what the chunk has of it; #partialBytes is 0 afterwards when it is whole. */
+  /** Appends to the partial packet, and resets #partialBytes to 0 once it is complete. */
   #completePartial(chunk: Uint8Array): number {
     let at = 0;
     let header = this.#readHeader(this.#partial as Buffer, 0, this.#partialBytes);
@@ -189,7 +187,7 @@ export class PacketScanner {
     return true;
   }
 
-  /** The phase that begins behind CONNECT and DISCONNECT; undefined behind any other packet. */
+  /** Switches phase after CONNECT or DISCONNECT; undefined for any other packet. */
   #turnsPhase(first: number): 'open' | 'disconnected' | undefined {
     const type = first >> 4;
     if (type !== CONNECT && type !== DISCONNECT) return undefined;

@@ -5,11 +5,11 @@ const PLUS = 0x2b;
 const HASH = 0x23;
 
 /**
- * Checks of MQTT strings on the packet's own bytes, without decoding them. Bytes below 0x80 stand for themselves in UTF-8,
- * so that separators and wildcards can be found without decoding either.
+ * Validates MQTT strings without decoding them. In UTF-8, bytes below 0x80 are always ASCII, so separators and wildcards can be
+ * matched directly.
  */
 
-/** A string of any content: well-formed UTF-8 (RFC 3629, so no surrogates) and no U+0000. */
+/** Requires well-formed UTF-8 (RFC 3629, so no surrogates) without U+0000. */
 export function textFault(bytes: Uint8Array, start: number, end: number, what: string): Violation | undefined {
   for (let at = start; at < end; ) {
     const byte = bytes[at] as number;
@@ -25,7 +25,6 @@ export function textFault(bytes: Uint8Array, start: number, end: number, what: s
   return undefined;
 }
 
-/** A topic that is published to. */
 export function topicNameFault(bytes: Uint8Array, start: number, end: number, what: string): Violation | undefined {
   if (start === end) return protocolError('MQTT-4.7.3-1', `The ${what} is empty`);
   for (let at = start; at < end; at++) {
@@ -35,7 +34,6 @@ export function topicNameFault(bytes: Uint8Array, start: number, end: number, wh
   return textFault(bytes, start, end, what);
 }
 
-/** A filter that is subscribed to: `#` only as the last level, `+` only as a whole level. */
 export function topicFilterFault(bytes: Uint8Array, start: number, end: number): Violation | undefined {
   if (start === end) return malformed('MQTT-4.7.3-1', 'The topic filter is empty');
   for (let at = start; at < end; at++) {
@@ -53,7 +51,7 @@ export function topicFilterFault(bytes: Uint8Array, start: number, end: number):
   return textFault(bytes, start, end, 'topic filter');
 }
 
-/** Bytes of the sequence that begins here, 0 when it is ill-formed. The ranges are table 3-7 of the Unicode standard. */
+/** Length of the UTF-8 sequence at `at`, or 0 if ill-formed (Unicode standard, table 3-7). */
 function sequenceLength(bytes: Uint8Array, at: number, end: number): number {
   const first = bytes[at] as number;
   if (first >= 0xc2 && first <= 0xdf) return at + 1 < end && isTail(bytes[at + 1]) ? 2 : 0;

@@ -1,13 +1,13 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { REASON } from './reasons.ts';
 
-/** Why a client is sent away, and the CONNACK return code that it is told first, if the standard has one for the case. */
+/** Why a client is disconnected, with the CONNACK return code to send first, if any. */
 export interface Violation {
   error: LatticeError;
   connackCode?: 1 | 2;
   /** For MQTT 5 clients. Default: Malformed Packet. */
   reasonCode?: number;
-  /** Of a CONNECT that was refused for its client id. */
+  /** Set for a CONNECT refused for its client id. */
   username?: string | undefined;
 }
 

@@ -18,7 +18,7 @@ import {
 import type { BrokerState } from '../state/index.ts';
 import { type SnapshotFrame, SnapshotLoader, snapshotFrames } from '../state/index.ts';
 
-/** How much is encoded before it is written, which lets the event loop go on in between. */
+/** Chunk size, so that the event loop runs between writes. */
 const CHUNK_BYTES = 128 * 1_024;
 const FRAME_PREFIX_BYTES = 12;
 export const CHECKPOINT = 'checkpoint';
@@ -35,10 +35,7 @@ const KINDS = Object.keys({
   tail: true,
 } satisfies Record<SnapshotFrame['kind'], true>);
 
-/**
- * Writes the state to `checkpoint` in the folder: to a temporary file, synced, then renamed, then the folder synced, so that
- * there is always one that is whole. Returns the position from which a replay goes on. The state may change meanwhile.
- */
+/** Atomically replaces `checkpoint` and returns the position to replay from. The state may change during the write. */
 export async function writeCheckpoint(directory: string, state: BrokerState): Promise<number> {
   await mkdir(directory, { recursive: true });
   const temporary = join(directory, `${CHECKPOINT}.tmp`);
@@ -47,7 +44,7 @@ export async function writeCheckpoint(directory: string, state: BrokerState): Pr
   const file = await open(temporary, 'w', 0o600);
   try {
     const chunks = encodeChunks(state);
-    // Not writev(), which resolves with less than all of it when the disk is full.
+    // Not writev(), which resolves after a short write when the disk is full.
     for await (const chunk of key === undefined ? chunks : encryptStream(key, chunks)) await file.writeFile(chunk);
     await file.datasync();
   } catch (error) {
@@ -61,7 +58,7 @@ export async function writeCheckpoint(directory: string, state: BrokerState): Pr
   return fromPosition;
 }
 
-/** Replaces the mirror by a copy of the checkpoint. If that fails there is none: the journal behind an older one gets trimmed. */
+/** Copies the checkpoint to its mirror. On failure the old mirror is deleted, because the journal that it needs will be trimmed. */
 export async function mirrorCheckpoint(directory: string): Promise<void> {
   try {
     await copy(join(directory, CHECKPOINT), join(directory, CHECKPOINT_MIRROR));
@@ -107,7 +104,7 @@ function* encodeChunks(state: BrokerState): Generator<Buffer> {
   yield Buffer.concat(chunk);
 }
 
-/** What became of reading a checkpoint: `damaged` leaves the state half filled, so it must be thrown away. */
+/** After `damaged`, the state is partly filled and must be discarded. */
 export type CheckpointResult = 'loaded' | 'none' | 'damaged';
 
 /** Fills an empty state from the folder's checkpoint. Rejects with FORMAT_UNSUPPORTED. */
@@ -121,7 +118,7 @@ export async function readCheckpoint(
   return result === 'loaded' && !loader.isComplete ? 'damaged' : result;
 }
 
-/** Takes the retained messages from the intact frames of a damaged checkpoint. Its sessions refer to other frames, and are lost. */
+/** Recovers retained messages from a damaged checkpoint's intact frames. Sessions depend on other frames and are lost. */
 export async function salvageRetained(directory: string, state: BrokerState): Promise<void> {
   for (const name of [CHECKPOINT, CHECKPOINT_MIRROR]) {
     await readFrames(
@@ -168,7 +165,7 @@ async function readFrames(
 
 class DamagedFrame extends Error {}
 
-/** Hands every whole frame on, a damaged one as undefined, and returns what is left over. */
+/** Passes each complete frame to `add` (undefined if damaged) and returns the remainder. */
 function addFrames(add: (frame: SnapshotFrame | undefined) => void, bytes: Buffer): Buffer {
   let at = 0;
   while (bytes.length - at >= FRAME_PREFIX_BYTES) {
@@ -183,7 +180,7 @@ function addFrames(add: (frame: SnapshotFrame | undefined) => void, bytes: Buffe
   return bytes.subarray(at);
 }
 
-/** Length of the body, its CRC-32, length of the JSON in it; then the JSON and the payload. */
+/** u32 body length, u32 CRC-32 of the body, u32 JSON length; then the body: JSON and payload. */
 function encodeFrame(frame: SnapshotFrame): Buffer {
   const { payload, ...rest } = frame as SnapshotFrame & { payload?: Buffer };
   const header = Buffer.from(JSON.stringify(rest));

@@ -11,10 +11,7 @@ interface Entry {
   onFailed: (error: unknown) => void;
 }
 
-/**
- * Makes changes durable and then visible, strictly in order: what is appended to the journal takes effect once it is
- * synced, and not before what came ahead of it. What needs no record can stand in the same line, to keep its place.
- */
+/** Applies changes in journal order, each after its sync. Callbacks without a record can be queued too, to keep their order. */
 export class CommitQueue {
   readonly #log: DurableLog;
   readonly #clock: Clock;
@@ -22,7 +19,7 @@ export class CommitQueue {
   #head = 0;
   #bytes = 0;
   #idle: (() => void)[] = [];
-  /** Told how long each record took from append to sync, in ms. */
+  /** Reports each record's time from append to sync. */
   onCommit: (tookMs: number) => void = () => {};
 
   constructor(log: DurableLog, clock: Clock) {
@@ -30,7 +27,7 @@ export class CommitQueue {
     this.#clock = clock;
   }
 
-  /** Bytes that wait for their sync. */
+  /** Bytes not yet synced. */
   get pendingBytes(): number {
     return this.#bytes;
   }
@@ -65,7 +62,7 @@ export class CommitQueue {
     );
   }
 
-  /** Calls back after everything that was appended so far has taken effect; at once when there is nothing. */
+  /** Calls back once all earlier appends have taken effect; synchronously if none is pending. */
   after(callback: () => void): void {
     if (this.isIdle) {
       callback();
@@ -83,7 +80,6 @@ export class CommitQueue {
     this.#entries.push(entry);
   }
 
-  /** Resolves once nothing waits. */
   async idle(): Promise<void> {
     while (!this.isIdle) await new Promise<void>((resolve) => this.#idle.push(resolve));
   }

@@ -9,8 +9,8 @@ const INCARNATION = /^[0-9a-f]{32}$/;
 const FILE = 'incarnation';
 
 /**
- * Which life of the data folder this is: made once, synced, and read ever after. It is renewed when the journal began anew,
- * since peers would take its first records for ones that they know.
+ * Reads or creates the data folder's persistent id. Pass `renew` when the journal has restarted, or peers would skip its records
+ * as duplicates.
  */
 export async function openIncarnation(directory: string, random: Random, renew: boolean): Promise<string> {
   await mkdir(directory, { recursive: true });
@@ -18,7 +18,7 @@ export async function openIncarnation(directory: string, random: Random, renew: 
   return saved !== undefined && INCARNATION.test(saved.trim()) ? saved.trim() : renewIncarnation(directory, random);
 }
 
-/** Begins a new life of the data folder. Once it resolves, no later start returns to an earlier one. */
+/** Once this resolves, no later start uses an earlier incarnation. */
 export async function renewIncarnation(directory: string, random: Random): Promise<string> {
   const path = join(directory, FILE);
   const incarnation = Array.from({ length: 32 }, () => random.below(16).toString(16)).join('');

@@ -14,7 +14,10 @@ interface RecoveryOptions {
   logger: Logger;
 }
 
-/** The state of the checkpoint or its mirror, which it repairs. Without either, `isLost` says whether the journal falls short. */
+/**
+ * Loads the checkpoint or its mirror and repairs the other. If neither loads, `isLost` says whether the journal cannot rebuild
+ * the state.
+ */
 export async function loadCheckpoint(
   options: RecoveryOptions,
 ): Promise<{ state: BrokerState; isDamaged: boolean; isLost: boolean }> {

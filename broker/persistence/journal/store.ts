@@ -31,14 +31,14 @@ export interface StoreOptions {
   /** Called once the last change is applied. */
   onClose?: () => Promise<void>;
   brokerId: string;
-  /** Folder of the checkpoint. */
+  /** The checkpoint's directory. */
   directory: string;
   log: DurableLog;
   bounds: StateBounds;
-  /** Bound of the journal; a checkpoint is written each time that an eighth of it is new. */
+  /** A checkpoint is written at least every eighth of this size. */
   journalBytesMax: number;
   clock: Clock;
-  /** Stamps what this broker retains and claims. */
+  /** Timestamps retained messages and client id claims. */
   hlc: HlcClock;
   logger: Logger;
   /** Default: ACK_DELAY_MS. */
@@ -54,12 +54,12 @@ const READ_BYTES = 1_024 * 1_024;
 const CHECKPOINT_BYTES_MAX = 32 * 1_024 * 1_024;
 const CHECKPOINT_RETRY_MS = 5_000;
 const MOVE_RETRY_MS = 5_000;
-/** Acknowledgements of subscribers wait this long for company; after a crash they may be delivered again. */
+/** Group-commit delay for subscriber acknowledgements. After a crash, their messages may be redelivered. */
 const ACK_DELAY_MS = 50;
-/** Of client ids and delivery ids in one record, which is far below its bound then. */
+/** Total id length per acknowledgement record, far below the record size limit. */
 const ACK_CHARS_MAX = 128 * 1_024;
 
-/** The persistent state and the journal that makes it so: changes are appended, synced, applied, and then seen. */
+/** The persistent state and its write-ahead journal. Changes are appended, synced and then applied. */
 export class BrokerStore {
   readonly state: BrokerState;
   readonly log: DurableLog;
@@ -67,20 +67,20 @@ export class BrokerStore {
   readonly hlc: HlcClock;
   readonly #options: StoreOptions;
   readonly #acks = new Map<string, DeliveryId[]>();
-  /** Client ids whose sessions end as soon as that is synced. */
+  /** Client ids whose `end` record is not yet synced. */
   readonly #ending = new Set<string>();
   readonly #seenGaps = new Set<number>();
   #ackTimer: Timer | undefined;
   #retryTimer: Timer | undefined;
   #moveTimer: Timer | undefined;
   #bytesSinceCheckpoint = 0;
-  /** Recovery needs the journal from here on. */
+  /** The first journal position that recovery needs. */
   #replayFrom: number;
   #checkpoint: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
-  /** Whether the journal has begun anew, at positions that were in use before or might have been. */
+  /** Whether the journal has restarted at positions that may have been used before. */
   readonly isJournalNew: boolean;
-  /** Called before something takes its place in the journal, so that what came earlier and is still being gathered goes first. */
+  /** Called before an append, so that an earlier open batch is written first. */
   beforeAppend: () => void = () => {};
   /** Called before every write, so that deferred records keep their order and share its sync. */
   flushDeferred: () => void = () => {};
@@ -88,9 +88,8 @@ export class BrokerStore {
   onRecord: (position: number, record: Buffer) => void = () => {};
   /** The error code of the last write, if it failed. */
   fault: string | undefined;
-  /** Told of each record of messages that did not come over a link, in the turn in which it is applied; packets are left out. */
+  /** Called synchronously when a record of local messages is applied, except for fast-path batches. */
   onPublished: (position: number, record: PublishRecord | BatchRecord) => void = () => {};
-  /** Told of each change right after it was applied. */
   onApplied: (applied: Applied) => void = () => {};
 
   private constructor(options: StoreOptions, state: BrokerState, isJournalNew: boolean) {
@@ -103,7 +102,7 @@ export class BrokerStore {
     this.hlc = options.hlc;
   }
 
-  /** Loads the checkpoint and replays the journal behind it. */
+  /** Loads the checkpoint and replays the journal after it. */
   static async open(options: StoreOptions): Promise<BrokerStore> {
     const { directory, log, bounds, logger } = options;
     const { state, isDamaged, isLost } = await loadCheckpoint(options);
@@ -127,7 +126,7 @@ export class BrokerStore {
     const { bytesMax = Number.POSITIVE_INFINITY } = bounds;
     const hasNewLimit = state.retained.bytesMax !== bytesMax;
     state.retained.bytesMax = bytesMax;
-    // By the checkpoint on disk the next start would pass over what comes now.
+    // With the old checkpoint, the next start would skip the records written from now on.
     if (state.classifySessions() || hasLostState || isDamaged || hasNewLimit) await store.#requireCheckpoint();
     await store.#takeUpStamps();
     const nowMs = options.clock.monotonicMs();
@@ -146,14 +145,14 @@ export class BrokerStore {
     if (moving.length > 0) await this.#requireCheckpoint();
   }
 
-  /** Makes a change durable, then applies it. Rejects with the journal's error; then nothing has changed. */
+  /** Syncs a change, then applies it. On a journal error it rejects and nothing changes. */
   commit(record: BrokerRecord): Promise<Committed> {
     return new Promise((resolve, reject) => {
       this.commitWith(record, (position, applied) => resolve({ position, applied }), reject);
     });
   }
 
-  /** The same with callbacks, which run in the order of the journal, in the turn in which the change is applied. */
+  /** Like commit(). The callbacks run in journal order, synchronously after the change is applied. */
   commitWith(
     record: BrokerRecord,
     onCommitted: (position: number, applied: Applied) => void,
@@ -161,7 +160,7 @@ export class BrokerStore {
   ): void {
     this.beforeAppend();
     const encoded = encodeRecord(record);
-    // The payload is a view on the record from here on, so that the socket's buffer behind it can go.
+    // Point the payload into the encoded record, so that the socket's buffer can be freed.
     const own =
       'payload' in record ? { ...record, payload: encoded.subarray(encoded.length - record.payload.length) } : record;
     if (own.kind === 'end') this.#ending.add(own.clientId);
@@ -182,14 +181,13 @@ export class BrokerStore {
     );
   }
 
-  /** Whether the session of a client id is about to end. */
   isEnding(clientId: string): boolean {
     return this.#ending.has(clientId);
   }
 
   /**
-   * Makes a batch of packets durable: a record of state/receipts.ts, as it is. Whoever is called back applies it to the state, in the
-   * same turn. The bytes are to stay as they are until then.
+   * Commits an already encoded record (state/receipts.ts). `onCommitted` must apply it to the state synchronously, and the bytes
+   * must not change until then.
    */
   commitPackets(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
     const count = (position: number): void => {
@@ -200,19 +198,19 @@ export class BrokerStore {
     this.#append(encoded, count, onFailed);
   }
 
-  /** Deletes the segments that neither recovery, nor a link, nor the feed (from `feedPosition` on) needs. */
+  /** Deletes the segments not needed by recovery, the links or the feed (from `feedPosition` on). */
   async trim(feedPosition: number): Promise<void> {
     await this.log.trim(Math.min(this.#replayFrom, feedPosition));
     this.state.feed.forgetMarksBelow(this.log.firstPosition);
   }
 
-  /** Calls back after everything that came so far has taken effect; at once when there is nothing. */
+  /** Calls back once all earlier changes have taken effect; synchronously if none is pending. */
   after(callback: () => void): void {
     this.beforeAppend();
     this.queue.after(callback);
   }
 
-  /** Notes that a subscriber has acknowledged a delivery, which was taken out of its queue already. */
+  /** Journals a subscriber's acknowledgement. The caller has already removed the delivery from its queue. */
   acknowledged(clientId: string, id: DeliveryId): void {
     const ids = this.#acks.get(clientId);
     if (ids === undefined) this.#acks.set(clientId, [id]);
@@ -220,7 +218,7 @@ export class BrokerStore {
     this.#ackTimer ??= this.#options.clock.setTimer(this.#options.ackDelayMs ?? ACK_DELAY_MS, () => this.#recordAcks());
   }
 
-  /** Writes what is pending and a last checkpoint, and closes the journal. Safe twice. */
+  /** Flushes, writes a final checkpoint and closes the journal. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -245,7 +243,7 @@ export class BrokerStore {
       this.fault = codeOf(error);
       onFailed(error);
     };
-    // Above its bound the journal drops its oldest segment; the state must not depend on that one any more.
+    // Refuse writes before the journal, at its size limit, evicts a segment that recovery still needs.
     if (this.#bytesSinceCheckpoint > this.#options.journalBytesMax / 2) {
       this.#checkpointIfDue();
       this.queue.after(() => fail(new LatticeError('LOG_FULL', 'Checkpoints have been failing for too long.')));
@@ -266,7 +264,7 @@ export class BrokerStore {
     );
   }
 
-  /** Damage that a reader has met since the start. */
+  /** Records corruption that readers have found since startup. */
   #reportGaps(): void {
     const { directory } = this.#options;
     const gaps = this.#newGaps(0);
@@ -323,8 +321,8 @@ export class BrokerStore {
   }
 
   /**
-   * The clock goes on above the stamps on disk. Those that are beyond belief were written while the wall clock was wrong: they are
-   * moved back before anything is stamped, as they are when the clock is put right while the broker runs.
+   * Restores the hybrid clock above the timestamps on disk. Implausibly high ones came from a wrong wall clock, and are moved
+   * back before any new timestamp is issued.
    */
   async #takeUpStamps(): Promise<void> {
     let moved: Promise<unknown> = Promise.resolve();
@@ -338,7 +336,7 @@ export class BrokerStore {
     this.hlc.onPutBack((putBack) => void this.#moveStamps(putBack));
   }
 
-  /** In the journal it stands behind all that was stamped before, and before all that is stamped from now on. */
+  /** The `putBack` record separates old timestamps from new ones in the journal. */
   async #moveStamps(putBack: HlcPutBack): Promise<void> {
     const { logger } = this.#options;
     const byMs = Math.round(putBack.fromMs - putBack.toMs);
@@ -358,7 +356,7 @@ export class BrokerStore {
     if (this.#acks.size === 0) return;
     const parts = [...ackParts(this.#acks)];
     this.#acks.clear();
-    // They took effect when they came; a failure only means that a crash would deliver again.
+    // The acknowledgements are already applied, so a failed write only risks redelivery after a crash.
     for (const acks of parts) {
       this.#append(
         encodeRecord({ kind: 'acked', acks }),
@@ -370,7 +368,7 @@ export class BrokerStore {
     }
   }
 
-  /** Returns false when records are missing. Offsets behind those cannot be reproduced, so the feed's epoch ends. */
+  /** Returns false if records are missing. Later feed offsets cannot then be reproduced, so the feed's epoch ends. */
   async #replay(fromPosition: number): Promise<boolean> {
     const { state, log } = this;
     const { feed } = state;
@@ -405,7 +403,7 @@ export class BrokerStore {
   }
 }
 
-/** In several records, since one has a bound, and all that waited for a member of a share may go to another at once. */
+/** Splits acknowledgements to fit the record size limit: a share member's whole queue may be reassigned at once. */
 function* ackParts(acks: ReadonlyMap<string, readonly DeliveryId[]>): Generator<[string, DeliveryId[]][]> {
   let part: [string, DeliveryId[]][] = [];
   let chars = 0;
@@ -427,7 +425,7 @@ function* ackParts(acks: ReadonlyMap<string, readonly DeliveryId[]>): Generator<
   if (part.length > 0) yield part;
 }
 
-/** The journal begins anew while the checkpoint does not: what the sessions hold stays, their positions mean nothing. */
+/** Handles a journal that is older than the checkpoint. Sessions keep their messages, but their journal positions are void. */
 function restartPositions(state: BrokerState, { log, logger }: StoreOptions): void {
   logger.error(
     { code: 'JOURNAL_DAMAGED', checkpoint: state.position, journal: log.nextPosition },
@@ -438,7 +436,7 @@ function restartPositions(state: BrokerState, { log, logger }: StoreOptions): vo
   state.feed.marks = state.feed.marks.filter(({ position }) => position < log.nextPosition);
   for (const session of state.sessions.values()) {
     session.appliedPosition = -1;
-    // The positions that they were named after will be in use again.
+    // Delivery ids derive from positions, which will now be reused.
     for (const delivery of session.queue.deliveries()) delivery.id = `old:${delivery.id}`;
   }
   for (const will of state.wills.values()) will.appliedPosition = -1;

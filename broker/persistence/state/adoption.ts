@@ -2,20 +2,19 @@ import type { Deque } from './deque.ts';
 import { type Delivery, identityOf } from './message.ts';
 
 interface Place {
-  /** Who published it: a broker and its life; empty for this broker. */
+  /** The publishing broker and its incarnation; empty for this broker. */
   source: string;
   sequence: number;
 }
 
-/** The order of what came with the session from another broker: before all that arrived here. */
+/** The `order` of migrated deliveries, which precede local ones. */
 export const ADOPTED = -1;
-/** See identityOf. What answered a subscription has none of its broker's numbers, and no place among the others. */
+/** See identityOf. Retained messages sent for a subscription have no sequence and do not match. */
 const IDENTITY = /^(?:=|([^/]+\/[^/]+)\/)(\d+)(?:(~)|$)/;
 
 /**
- * Puts deliveries that came with a session in front of all that was queued here, behind those that had come before, except
- * that those of one publishing broker keep their order: a session may come from several brokers, each with another part of
- * what the client missed, and bring what is still on its way here by itself.
+ * Inserts migrated deliveries after earlier migrated ones and before local ones, while preserving each publishing broker's order.
+ * A session may arrive in parts from several brokers, and overlap with messages arriving over links.
  */
 export function adoptInto(line: Deque<Delivery>, come: readonly Delivery[]): void {
   const end = line.countFront(({ order }) => order === ADOPTED);
@@ -35,13 +34,13 @@ export function adoptInto(line: Deque<Delivery>, come: readonly Delivery[]): voi
   const isNew = new Set(late);
   for (let at = 1; at < arrived.length; at++) {
     const delivery = arrived[at] as Delivery;
-    // There is a smaller one before each of them.
+    // Each late delivery has a predecessor, so it can inherit its order.
     if (isNew.has(delivery)) delivery.order = (arrived[at - 1] as Delivery).order;
   }
   line.replace(arrivedAt, line.size, arrived);
 }
 
-/** Each that comes before the first greater one of its source, else at the end. */
+/** Inserts each new delivery before the first later one from its source, or else at the end. */
 function merge(present: readonly Delivery[], come: readonly Delivery[]): Delivery[] {
   const bySource = new Map<string, { sequence: number; delivery: Delivery }[]>();
   for (const delivery of come) {
@@ -68,7 +67,7 @@ function itemsOf(line: Deque<Delivery>, start: number, end: number): Delivery[] 
   return Array.from({ length: end - start }, (_, index) => line.at(start + index) as Delivery);
 }
 
-/** By source of what comes, the least that arrived here by itself: the first, since each source arrives in order. */
+/** For each source in `come`, the lowest sequence that arrived directly. That is its first, because sources arrive in order. */
 function leastArrived(line: Deque<Delivery>, from: number, come: readonly Delivery[]): Map<string, number> {
   const missing = new Set(come.flatMap((delivery) => placeOf(delivery)?.source ?? []));
   const least = new Map<string, number>();
@@ -79,7 +78,7 @@ function leastArrived(line: Deque<Delivery>, from: number, come: readonly Delive
   return least;
 }
 
-/** The first index below `end` at which something greater than what comes may stand. Near the end, as a rule. */
+/** The first index below `end` that may hold a later delivery than those in `come`. Usually near the end. */
 function startOfGreater(line: Deque<Delivery>, end: number, come: readonly Delivery[]): number {
   const firsts = new Map<string, number>();
   for (const delivery of come) {
@@ -100,6 +99,6 @@ function startOfGreater(line: Deque<Delivery>, end: number, come: readonly Deliv
 function placeOf(delivery: Delivery): Place | undefined {
   const [, source = '', digits, isShared] = IDENTITY.exec(identityOf(delivery)) ?? [];
   if (digits === undefined) return undefined;
-  // The number of a delivery that is not for a share is twice that of its message; see deliveryIdOf.
+  // An unshared delivery's number is twice its message's sequence; see deliveryIdOf.
   return { source, sequence: isShared === undefined ? Number(digits) : Number(digits) * 2 };
 }

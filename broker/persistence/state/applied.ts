@@ -2,21 +2,21 @@ import type { ShareTarget } from './batch.ts';
 import type { Delivery, Message } from './message.ts';
 import type { Session } from './session.ts';
 
-/** What a record led to, for those who serve connected clients. */
+/** The effects of applying a record, for the message router. */
 export interface Applied {
   /** Sessions that got a message of QoS 1 or 2. */
   woken: Session[];
-  /** Kept sessions that want a message as QoS 0; it is not queued for those that are away. */
+  /** QoS 0 deliveries to persistent sessions. They are not queued for offline ones. */
   volatile: { session: Session; message: Message; topic: string; share?: string }[];
-  /** The messages to be routed to clean sessions too, in order. */
+  /** Messages still to be routed to clean sessions, in order. */
   messages: Message[];
-  /** For members of share groups here that are no kept sessions (any more). */
+  /** Messages for local share members that have no persistent session. */
   shared: { message: Message; target: ShareTarget }[];
-  /** Deliveries that came with a session and were in flight where it was. */
+  /** Migrated deliveries that were in flight at the previous broker. */
   resumed: { session: Session; deliveries: Delivery[] } | undefined;
-  /** False for a record of a link that is out of turn, or a retained message that lost. */
+  /** False for an out-of-order link record or a stale retained message. */
   taken: boolean;
-  /** Messages dropped at the bound of a queue. */
+  /** Messages dropped at queue limits. */
   dropped: number;
 }
 
@@ -24,7 +24,7 @@ export function nothingApplied(): Applied {
   return { woken: [], volatile: [], messages: [], shared: [], resumed: undefined, taken: true, dropped: 0 };
 }
 
-/** Whether the record at a position is part of something already, which a snapshot may hold in a later state. */
+/** Whether `part` already includes the record at `position`. Parts of a fuzzy snapshot can be ahead of the replay. */
 export function isApplied(position: number, part: { appliedPosition: number } | undefined): boolean {
   return part !== undefined && position <= part.appliedPosition;
 }

@@ -5,25 +5,21 @@ import { isFeedOnly, NO_SHARD, RECEIPTS_VERSION, readPacket, shardsOf } from './
 import type { LinkOrigin } from './records.ts';
 
 /**
- * Records of the journal that hold many messages, in three encodings:
+ * A journal record with many messages. Numbers are big-endian. Encodings:
  *
- * - version 2 (read only): stamp f64, then PUBLISH packets of MQTT 3.1.1 one after the other, as clients sent them. Each was checked when it
- *   came; its packet id and its DUP flag mean nothing any more.
- * - version 3: stamp f64, u8 flags (1: came over a link), then for a link u8 length and peer, u8 length and incarnation, f64
- *   position, f64 previous; then the messages to the end. A message is u8 flags (bits 0 and 1 QoS, 4 retain, 8 stamp,
- *   16 shares, 32 for members of
- *   shares only, 64 sequence, 128 in its origin's feed), u16 length and topic, u32 length and payload, then for a stamp f64 ms and u8 length and broker, for a sequence f64, and for shares u16
- *   count and for each u16 length and filter, u8 length and broker, u8 whether a client is named and, if so, u16 length and client id.
- *   MQTT 5 properties precede a message's flags; see writeProperties.
- * - version 4: packets with receipts; see receipts.ts.
- *
- * All numbers are big-endian, as in MQTT.
+ * - Version 2 (read only): f64 timestamp, then validated MQTT 3.1.1 PUBLISH packets. Packet ids and DUP flags are ignored.
+ * - Version 3: f64 timestamp, u8 flags (1: from a link); for a link: u8 length and peer, u8 length and incarnation,
+ *   f64 position, f64 previous. Then each message: MQTT 5 properties (see writeProperties), u8 flags (bits 0 and 1 QoS,
+ *   4 retain, 8 stamp, 16 shares, 32 shares only, 64 sequence, 128 in its origin's feed), u16 length and topic,
+ *   u32 length and payload. If flagged: stamp (f64 ms, u8 length and broker), sequence (f64), shares (u16 count; each
+ *   u16 length and filter, u8 length and broker, u8 has client, and if so u16 length and client id).
+ * - Version 4: packets with receipts; see receipts.ts.
  */
 export interface BatchRecord {
   kind: 'batch';
-  /** Wall time at which the batch was sealed, ms. */
+  /** Wall time when the batch was sealed. */
   stampMs: number;
-  /** At most BATCH_MESSAGES_MAX. Their payloads are not copied: they must stay as they are while the record is in use. */
+  /** At most BATCH_MESSAGES_MAX. Payloads are not copied, so they must not change while the record is in use. */
   messages: BatchMessage[];
   link?: LinkOrigin;
 }
@@ -34,18 +30,18 @@ export interface BatchMessage {
   properties?: MessageProperties | undefined;
   qos: Qos;
   retain: boolean;
-  /** With stampBroker: a retained message, to be merged by the later stamp; an empty payload deletes. */
+  /** Set with stampBroker on a retained message, for last-writer-wins. An empty payload deletes. */
   stampMs?: number;
   stampBroker?: string;
-  /** Which member of each shared subscription gets it. */
+  /** The chosen member of each shared subscription. */
   shares?: ShareTarget[];
-  /** Nobody but those members gets it. */
+  /** Deliver only to `shares`. */
   isForShareOnly?: true;
   /** Gateways get it from its origin's feed. */
   isFed?: true;
   /**
-   * Over a link: which message of its origin it is (see sequenceOf). With it, a session that moves tells what it has from what
-   * it gets; without, the client may get a message of QoS 1 twice around a move.
+   * The sequence at the origin (see sequenceOf), for deduplication when a session migrates. Without it, QoS 1 may be delivered
+   * twice.
    */
   sequence?: number;
 }
@@ -54,15 +50,15 @@ export interface ShareTarget {
   /** `$share/{group}/{filter}`. */
   filter: string;
   broker: string;
-  /** Undefined when that broker is to choose. */
+  /** Undefined if that broker chooses the member. */
   clientId?: string;
 }
 
 export const PACKETS_VERSION = 2;
 export const BATCH_VERSION = 3;
-/** A message is named by its record's position and its place in the record, which has to fit below this. */
+/** A message's sequence combines its record's position with an index below this limit. */
 export const BATCH_MESSAGES_MAX = 4_096;
-/** What a batch should not exceed; one message that is larger makes a batch by itself. */
+/** A soft limit: a larger message gets its own batch. */
 export const BATCH_BYTES_MAX = 64 * 1_024;
 
 const FLAG_LINK = 1;
@@ -93,7 +89,7 @@ export function encodeBatch({ stampMs, messages, link }: BatchRecord): Buffer {
   return writer.written();
 }
 
-/** Reads a batch of any version; payloads are views on the bytes given. */
+/** Decodes any version. Payloads are views of `bytes`. */
 export function decodeBatch(bytes: Buffer): BatchRecord {
   const reader = new ByteReader(bytes, RangeError);
   const version = reader.byte();

@@ -1,4 +1,4 @@
-/** First in, first out, in constant time: an array whose consumed front is cut off now and then. */
+/** A FIFO queue with amortized constant-time operations. */
 export class Deque<T> {
   #items: (T | undefined)[] = [];
   #head = 0;
@@ -26,7 +26,7 @@ export class Deque<T> {
     return item;
   }
 
-  /** Takes out the first item that fits; what is looked for stands near the front as a rule. */
+  /** Removes the first matching item, which is usually near the front. */
   take(fits: (item: T) => boolean): T | undefined {
     for (let at = this.#head; at < this.#items.length; at++) {
       const item = this.#items[at] as T;
@@ -38,12 +38,11 @@ export class Deque<T> {
     return undefined;
   }
 
-  /** Counted from the front. */
   at(index: number): T | undefined {
     return this.#items[this.#head + index];
   }
 
-  /** How many in front fit; none behind them may. */
+  /** Binary search: all matching items must precede the others. */
   countFront(fits: (item: T) => boolean): number {
     let low = 0;
     let high = this.size;
@@ -55,7 +54,7 @@ export class Deque<T> {
     return low;
   }
 
-  /** Puts others in the place of the items at [start, end), counted from the front. */
+  /** Replaces the items at [start, end). */
   replace(start: number, end: number, items: readonly T[]): void {
     if (start === this.size) {
       for (const item of items) this.#items.push(item);

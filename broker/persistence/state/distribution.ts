@@ -22,7 +22,7 @@ export interface DistributionOptions {
   index: SubscriptionIndex<Session>;
 }
 
-/** Puts messages into the queues of the kept sessions that are to have them. */
+/** Queues messages for matching persistent sessions. */
 export class Distribution {
   readonly #brokerId: string;
   readonly #sessions: ReadonlyMap<string, Session>;
@@ -34,7 +34,7 @@ export class Distribution {
     this.#index = index;
   }
 
-  /** Each kept session that wants the message gets it once, and once more inside the shard's space if it asked for that. */
+  /** Each subscribed session gets the message once, plus once under the shard prefix if it subscribed to that. */
   route(message: Message, applied: Applied, isFed: boolean): void {
     const { topic } = message;
     const plain = this.#index.match(topic);
@@ -79,7 +79,7 @@ export class Distribution {
     applied.woken.push(session);
   }
 
-  /** The members that were chosen for the message, if they are here. */
+  /** Delivers to the chosen share members that are local. */
   share(message: Message, shares: readonly ShareTarget[] | undefined, applied: Applied): void {
     if (shares === undefined) return;
     for (const target of shares) {

@@ -11,7 +11,7 @@ export interface FeedMark {
 export type FeedRecord =
   | { kind: 'feedEpoch'; epoch: string }
   | { kind: 'feedCommit'; epoch: string; site: string; cursors: FeedCursor[] }
-  /** QoS 0 messages that the disk refused, by shard. They use up offsets, so consumers count them as lost. */
+  /** QoS 0 messages lost to disk errors, by shard. They use up offsets, so consumers count them as lost. */
   | { kind: 'feedLoss'; counts: number[] };
 
 export interface FeedImage {
@@ -34,7 +34,7 @@ export class FeedState {
   received = zeroPerShard();
   marks: FeedMark[] = [{ position: 0, offsets: zeroPerShard() }];
   consumers = new Map<string, FeedCursor[]>();
-  /** Checksum of the last payload that a bridge brought on each topic; the least recent topic is evicted. */
+  /** Checksum of each topic's last bridged payload, with LRU eviction. */
   #bridged = new Map<string, number>();
   #bytesSinceMark = 0;
 

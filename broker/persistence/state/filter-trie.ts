@@ -1,7 +1,6 @@
 import { FilterTree } from '../../topic-filters/index.ts';
 import type { Qos } from './message.ts';
 
-/** Subscriptions by filter, for finding those that match a topic. */
 export class FilterTrie<S> {
   readonly #tree = new FilterTree<Map<S, Qos>>();
 
@@ -9,7 +8,7 @@ export class FilterTrie<S> {
     return this.#tree.isEmpty;
   }
 
-  /** Adds or changes; true when the subscriber did not have this filter. */
+  /** Adds or updates; true if the subscription is new. */
   add(filter: string, subscriber: S, qos: Qos): boolean {
     const subscribers = this.#tree.ensure(filter, () => new Map());
     const isNew = !subscribers.has(subscriber);

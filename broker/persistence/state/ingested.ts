@@ -15,9 +15,9 @@ import { decodeRecord } from './records.ts';
 
 /** Iterates over the ingested messages of journal records, without allocating for each. The fields describe the current one. */
 export class IngestedCursor {
-  /** The ranges below lie in these bytes. For a record of receipts they are the record itself. */
+  /** The buffer that the offsets below refer to. For a receipts record, the record itself. */
   bytes: Buffer = Buffer.alloc(0);
-  /** Among the messages of the record. */
+  /** Index within the record. */
   index = -1;
   shard = NO_SHARD;
   receivedMs = 0;
@@ -42,7 +42,7 @@ export class IngestedCursor {
   #contextProperties: Buffer | undefined;
   #varintEnd = 0;
 
-  /** Moves to before the first message of any record. A loss record has none and returns its counts by shard. */
+  /** Positions the cursor before a record's first message. For a loss record, returns its counts by shard. */
   open(record: Buffer): number[] | undefined {
     this.index = -1;
     this.#count = 0;

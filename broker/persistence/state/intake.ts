@@ -18,12 +18,12 @@ export interface IntakeOptions {
   sessions: ReadonlyMap<string, Session>;
   retained: RetainedStore;
   wills: Wills;
-  /** By peer, how far its stream was taken. */
+  /** The accepted position of each peer's stream. */
   accepted: Map<string, AcceptedPosition>;
   distribution: Distribution;
 }
 
-/** Takes messages from records: what was published here, what came over links, what a comparison of retained sets brought. */
+/** Applies message records: local publishes, link batches and retained messages from anti-entropy. */
 export class Intake {
   readonly #options: IntakeOptions;
 
@@ -63,8 +63,8 @@ export class Intake {
   }
 
   /**
-   * All of a link's batch is taken, or nothing of it. A replay from a checkpoint may merge the stamped messages of a batch that
-   * was out of turn then: its peer sends them again, so they are only early.
+   * A link's batch is applied atomically. A replay may merge the retained messages of a batch that was out of order at the time,
+   * which is harmless because the peer resends them.
    */
   takeBatch(position: number, { messages, link }: BatchRecord, applied: Applied): void {
     if (link !== undefined && !this.#acceptFrom(link)) {
@@ -80,14 +80,14 @@ export class Intake {
         const { retained } = this.#options;
         const entry = { topic, payload: ownBytes(payload), qos, stampMs, stampBroker, properties };
         isLatest = retained.wins(entry);
-        // Beyond the bound it is not retained, and delivered all the same, as one that was published here.
+        // At the retained limit the message is still delivered, like a local one.
         retained.merge(entry);
         marks = { ...plain, retained: true };
       }
       const { sequence, shares, isForShareOnly } = rest;
       const place = { position, index, source, sequence };
       const message: Message = { ...place, topic, payload, qos, retain: false, isView: true, marks, properties };
-      // Subscribers have this one or a later one already, by a comparison or from another broker. Of a share nobody has it.
+      // Ordinary subscribers already have a stale retained message or a newer one; share members do not.
       if (isLatest && isForShareOnly !== true) this.#options.distribution.route(message, applied, rest.isFed === true);
       this.#options.distribution.share(message, shares, applied);
     }
@@ -106,8 +106,8 @@ export class Intake {
   }
 
   /**
-   * Whether a link's message is the next from its peer. It is not when the one before it could not be stored: then the peer
-   * sends both again, and taking the later one now would make the earlier look like a duplicate.
+   * Whether a link record continues its peer's stream. After a failed write, accepting a later record would make the resent
+   * earlier one look like a duplicate.
    */
   #acceptFrom({ peer, incarnation, position, previous }: LinkOrigin): boolean {
     const known = this.#options.accepted.get(peer);

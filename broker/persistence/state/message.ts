@@ -4,30 +4,30 @@ import { BATCH_MESSAGES_MAX } from './batch.ts';
 
 export type Qos = 0 | 1 | 2;
 
-/** A message as the broker holds it: one object, shared by every session that waits for it. */
+/** One object is shared by all sessions that queue the message. */
 export interface Message {
-  /** Position of its record in the journal; -1 for a volatile one, which is in no journal. */
+  /** Its record's journal position; -1 if not journalled. */
   readonly position: number;
-  /** Its place in the record, when that is a batch. */
+  /** Index within a batch record. */
   readonly index?: number;
   readonly topic: string;
-  /** A text only when it came in as one through the persistence port; MQTT itself carries bytes. */
+  /** A string only if enqueued as one through Aedes's persistence interface. */
   readonly payload: Buffer | string;
   readonly qos: Qos;
-  /** Sent with the retain flag: it answers a subscription. */
+  /** The outgoing retain flag, set when the message is sent for a new subscription. */
   readonly retain: boolean;
-  /** The payload is a view on bytes of many messages, which may be used again: whoever keeps the message copies it. */
+  /** The payload is a view of a reusable buffer; copy it with ownMessage() to keep it. */
   readonly isView?: boolean;
-  /** The stamp of Aedes; only messages enqueued through its persistence port have one. */
+  /** Aedes's message id, set only through its persistence interface. */
   readonly brokerId?: string | undefined;
   readonly brokerCounter?: number | undefined;
-  /** The broker and the life of it that published the message, when that was another one. */
+  /** The publishing broker and its incarnation, if remote. */
   readonly source?: string | undefined;
-  /** Which message of its source it is; see sequenceOf. */
+  /** The sequence at its source; see sequenceOf. */
   readonly sequence?: number | undefined;
   readonly marks?: MessageMarks | undefined;
   readonly properties?: MessageProperties | undefined;
-  /** The publisher's session key, for No Local. The fast path leaves it out. */
+  /** The publisher's session key, for No Local. The fast path omits it. */
   readonly publisher?: string | undefined;
 }
 
@@ -42,44 +42,44 @@ export function volatileMessage(
   return { position: -1, topic, payload, qos: 0, retain: false, properties, publisher, marks };
 }
 
-/** What subscribers of MQTT 3.1.1 are not told of a message, and bridges need to know; left out when there is nothing to say. */
+/** Optional routing metadata, for bridges and MQTT 5 subscription options. */
 export interface MessageMarks {
   /** It was published with the retain flag. */
   retained?: true;
   /** The filter of the new subscription that this retained message is sent for. */
   filter?: string;
-  /** The session of the bridge through which it came in, which therefore does not get it. */
+  /** The session of the bridge that imported it, which must not get it back. */
   via?: string;
-  /** The brokers that it had passed before that bridge, the first one first. */
+  /** The brokers passed before that bridge, in order. */
   path?: readonly string[];
-  /** The broker of this mesh from which it came over a link. */
+  /** The origin broker, if it arrived over a link. */
   origin?: string;
 }
 
-/** How a delivery of a message is named in acknowledgements: the same after every replay of the journal. */
+/** Identifies a delivery in acknowledgements; stable across journal replays. */
 export type DeliveryId = number | string;
 
-/** One message on its way to one session. */
+/** One message queued for one session. */
 export interface Delivery {
   id: DeliveryId;
   readonly message: Message;
-  /** The message's own topic, or the one inside a shard's space. */
+  /** The message's topic, possibly with a shard prefix. */
   readonly topic: string;
-  /** The lesser of what was published and what was granted (MQTT 3.1.1, 3.8.4). */
+  /** The lower of the published and the granted QoS (MQTT 3.1.1, 3.8.4). */
   readonly qos: Qos;
   readonly bytes: number;
   /** Order of arrival in its session. */
   order: number;
   messageId: number | undefined;
-  /** `released`: PUBREC has come, so PUBREL is owed and not the message. */
+  /** `released`: PUBREC was received, so only PUBREL remains to be sent. */
   phase: 'queued' | 'sent' | 'released';
-  /** The share filter that it is for: when the client goes, it is for another member. */
+  /** Its share filter. If the client leaves, the delivery is reassigned. */
   share: string | undefined;
-  /** Of one that came with a session from another broker; see identityOf. */
+  /** Set on a migrated delivery; see identityOf. */
   identity: string | undefined;
 }
 
-/** The message with bytes of its own, for whoever keeps it. */
+/** Copies the payload if it is a view. */
 export function ownMessage(message: Message): Message {
   if (message.isView !== true) return message;
   const { position, index = 0, topic, payload, qos, retain, source, sequence, marks, properties } = message;
@@ -97,14 +97,14 @@ export function ownMessage(message: Message): Message {
   };
 }
 
-/** A copy that keeps nothing else in memory; Node's pool would, in slabs of 64 KiB. */
+/** Copies outside Node's buffer pool, where a small copy would retain a 64 KiB slab. */
 export function ownBytes(bytes: Buffer): Buffer {
   const copy = Buffer.alloc(bytes.length);
   copy.set(bytes);
   return copy;
 }
 
-/** A plain delivery has an even id, one inside the shard's space the odd one next to it. */
+/** Even for a plain delivery; the next odd number for its shard-prefixed copy. */
 export function deliveryIdOf(
   { position, index = 0 }: Pick<Message, 'position' | 'index'>,
   sharded: boolean,
@@ -112,7 +112,7 @@ export function deliveryIdOf(
   return sequenceOf({ position, index }) * 2 + (sharded ? 1 : 0);
 }
 
-/** A session may get a message for itself and for a share. */
+/** Distinct from deliveryIdOf, because a session may get a message both directly and through a share. */
 export function shareIdOf(sequence: number, share: string): DeliveryId {
   return `${sequence}~${share}`;
 }
@@ -132,14 +132,14 @@ export function createDelivery(id: DeliveryId, message: Message, topic: string, 
   };
 }
 
-/** Which of its broker's messages a message is, for as long as its journal lives. */
+/** Unique among this broker's messages within one incarnation. */
 export function sequenceOf({ position, index = 0 }: Pick<Message, 'position' | 'index'>): number {
   return position * BATCH_MESSAGES_MAX + index;
 }
 
 /**
- * Which message a delivery brings, the same in every session and at every broker: `{origin}/{sequence}`, and for what this
- * broker published `={delivery id}`, so that its own incarnation need not be known here.
+ * A deduplication id, equal in every session: `{origin}/{sequence}`, or `={delivery id}` for a local message, because this module
+ * does not know the broker's incarnation.
  */
 export function identityOf({ id, identity, message, topic, share }: Delivery): string {
   if (identity !== undefined) return identity;
@@ -149,7 +149,7 @@ export function identityOf({ id, identity, message, topic, share }: Delivery): s
   return `${source}/${place}`;
 }
 
-/** The topic of a message inside its shard's space; undefined outside of the mesh. */
+/** The shard-prefixed topic; undefined for a non-mesh topic. */
 export function shardedTopic(topic: string): { shard: number; topic: string } | undefined {
   const shard = shardOfTopic(topic);
   return shard === undefined ? undefined : { shard, topic: shardTopic(shard, topic) };

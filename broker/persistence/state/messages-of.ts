@@ -3,15 +3,14 @@ import type { ShareTarget } from './batch.ts';
 import type { Qos } from './message.ts';
 import { decodeRecord } from './records.ts';
 
-/** A message that a local client gave to this broker. */
 export interface LocalMessage {
   topic: string;
-  /** A view on the record. */
+  /** A view of the record. */
   payload: Uint8Array;
   properties?: MessageProperties | undefined;
   qos: Qos;
   retain: boolean;
-  /** Stamp of a retained message, ms. */
+  /** Set for a retained message. */
   stampMs?: number;
   shares?: ShareTarget[];
   isForShareOnly?: true;
@@ -20,7 +19,7 @@ export interface LocalMessage {
 
 const NONE: readonly LocalMessage[] = [];
 
-/** The messages of local clients in a record of the journal, in order; none when it came over a link or is of another kind. */
+/** The locally published messages in a journal record; empty for any other record. */
 export function messagesOf(bytes: Uint8Array): readonly LocalMessage[] {
   const record = decodeRecord(bytes);
   if (record.kind !== 'publish' && record.kind !== 'batch') return NONE;

@@ -2,24 +2,23 @@ import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type MessageProperties, messagePropertiesSchema } from '../../properties/index.ts';
 
-/** One delivery of a session on its way to another broker. */
+/** One delivery of a migrating session. */
 export interface MovedDelivery {
-  /** Which message it is, the same at every broker that had it queued: a second one under this name is a duplicate. */
+  /** Mesh-wide deduplication id. */
   identity: string;
-  /** Under which the client gets it. */
+  /** The topic delivered to the client. */
   topic: string;
-  /** The message's own topic, where that is another one: the client gets it inside of a shard's space. */
+  /** The original topic, if `topic` has a shard prefix. */
   messageTopic?: string | undefined;
   payload: Buffer;
-  /** Whether the payload was given as a text (see Message). */
+  /** Whether the payload was a string (see Message). */
   isText: boolean;
   qos: 1 | 2;
   messageQos: 0 | 1 | 2;
   retain: boolean;
-  /** Packet id under which it was sent. */
+  /** The packet id, if already sent. */
   messageId?: number | undefined;
   phase: 'queued' | 'sent' | 'released';
-  /** The share filter through which the client gets it. */
   share?: string | undefined;
   properties?: MessageProperties | undefined;
   /** See MessageMarks. */
@@ -49,7 +48,7 @@ const headerSchema = z.strictObject({
   filter: topic.optional(),
 });
 
-/** What a session is beside its queue. */
+/** A session's state without its queue. */
 export const sessionImageSchema = z.object({
   username: z.string().optional(),
   subscriptions: z
@@ -64,11 +63,11 @@ export const sessionImageSchema = z.object({
       }),
     )
     .max(100_000),
-  /** Packet ids of the client's own QoS 2 messages that wait for PUBREL. */
+  /** Packet ids of incoming QoS 2 messages awaiting PUBREL. */
   incoming: z.array(packetId).max(65_535),
-  /** Packet ids under which messages are in flight to the client. */
+  /** Packet ids in flight to the client. */
   inflight: z.array(packetId).max(65_535),
-  /** Of a session that was itself on its way: identities of what the client has had there, and a third broker may still hold. */
+  /** For a session that was still migrating: ids of delivered messages that a third broker may still hold. */
   known: z.array(z.string().min(1).max(16_384)).max(65_536),
 });
 export type SessionImage = z.output<typeof sessionImageSchema>;
@@ -84,16 +83,16 @@ export function encodeMoved({ payload, ...rest }: MovedDelivery): Buffer {
   return encoded;
 }
 
-/** Reads deliveries out of a stream of bytes that comes in pieces of any size. */
+/** Decodes deliveries from arbitrarily split chunks. */
 export class MovedReader {
   #rest: Buffer = Buffer.alloc(0);
 
-  /** Whether nothing is left of a delivery that has begun. */
+  /** Whether no partial delivery is buffered. */
   get isAtEnd(): boolean {
     return this.#rest.length === 0;
   }
 
-  /** Those that are whole now; payloads are views on the bytes given. Throws LINK_PROTOCOL. */
+  /** Returns the completed deliveries, whose payloads are views of the input. Throws LINK_PROTOCOL. */
   push(bytes: Buffer): MovedDelivery[] {
     const all = this.#rest.length === 0 ? bytes : Buffer.concat([this.#rest, bytes]);
     const deliveries: MovedDelivery[] = [];
@@ -113,7 +112,7 @@ export class MovedReader {
   }
 }
 
-/** Cuts the bytes of many pieces into pages of pageBytes; the last may be shorter. None for nothing. */
+/** Rechunks buffers into pages of `pageBytes`; the last may be shorter. */
 export function* pagesOf(pieces: Iterable<Buffer>, pageBytes: number): Generator<Buffer> {
   let waiting: Buffer[] = [];
   let bytes = 0;
