@@ -268,7 +268,7 @@ export class FleetState {
   #tellPeers(): void {
     const { name, otherSites } = this.#options;
     const others = this.#members.filter((member) => member !== name);
-    // Until the membership is known, so is not the set of peers that must acknowledge changes.
+    // The peers that must acknowledge changes are unknown until the membership has loaded.
     if (this.#members.length > 0) this.shared.setPeers(this.#peers(), [...others, ...otherSites.map(siteName)]);
   }
 
