@@ -7,9 +7,8 @@ import type { Rewrites, TimeSeriesStore } from './types.ts';
 const MEASUREMENT = 'lattice_probe';
 const NS_PER_MS = 1_000_000n;
 
-/** One point of a series of its own, written twice with another value. */
+/** A test point in a unique series, written twice with different values. */
 export interface TwicePoint {
-  /** The value of its tag `run`. */
   run: string;
   first: Point;
   second: Point;
@@ -22,7 +21,7 @@ export function twicePoint(clock: Clock): TwicePoint {
   return { run, first: point(1), second: point(2) };
 }
 
-/** Writes a point twice; false when the store refuses it, and nothing can be learnt. */
+/** False if the store rejects the point, so that the probe is inconclusive. */
 export async function writeTwice(
   store: Pick<TimeSeriesStore, 'write'>,
   { first, second }: TwicePoint,
@@ -35,7 +34,7 @@ export async function writeTwice(
   return true;
 }
 
-/** What a store that knows InfluxQL does with a point that comes again; it keeps nothing of the trial. */
+/** Detects with InfluxQL how a store treats a repeated point, and deletes the test series. */
 export async function probeByQuery(
   store: Pick<TimeSeriesStore, 'write' | 'query'>,
   clock: Clock,
@@ -46,11 +45,11 @@ export async function probeByQuery(
   const name = quoteIdentifier(MEASUREMENT);
   const where = `WHERE "run" = '${twice.run}'`;
   const values = (await store.query(`SELECT "v" FROM ${name} ${where}`, signal)).flatMap((series) => series.values);
-  // Whoever may write need not be allowed to remove: then a series of one point stays.
+  // A user who may write may not be allowed to delete; the test point then stays.
   await store.query(`DROP SERIES FROM ${name} ${where}`, signal).catch(() => {});
   if (values.length > 1) return 'keeps-both';
   return values[0]?.[1] === 2 ? 'overwrites' : 'unknown';
 }
 
-/** The series of the trial as VictoriaMetrics names it, with the field as part of the name. */
+/** VictoriaMetrics appends the field to the metric name. */
 export const exportMatch = ({ run }: TwicePoint): string => `{__name__="${MEASUREMENT}_v",run="${run}"}`;

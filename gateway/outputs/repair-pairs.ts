@@ -2,7 +2,6 @@ import { Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/
 import { repairSide } from './create.ts';
 import type { RepairOptions, RepairSide } from './repair/index.ts';
 
-/** Stores of which the second is to have what the first has. */
 export interface StorePair extends Pick<RepairOptions, 'isDefaultOnly' | 'isWanted'> {
   from: RepairSide;
   to: RepairSide;
@@ -10,8 +9,8 @@ export interface StorePair extends Pick<RepairOptions, 'isDefaultOnly' | 'isWant
 }
 
 /**
- * What is to be compared: each store of a group with each other about the parts that are its own, whoever had them before; and what readings
- * are copied to with the store, where it can be asked.
+ * Pairs each group member with every other, for the data that it owns now, and the primary store with each extra output that can
+ * be queried.
  */
 export function repairPairs(
   store: StoreConfig,
@@ -30,7 +29,7 @@ export function repairPairs(
   }
   const whole = repairSide(store, deps);
   const others = copies.flatMap((copy) => repairSide(copy, deps) ?? []);
-  // Rollups are computed in the store alone.
+  // Only the primary store has rollups.
   if (whole !== undefined)
     for (const to of others) pairs.push({ from: whole, to, isDefaultOnly: true, isGroup: false });
   return { pairs, sides: [...members, ...others, ...(whole === undefined ? [] : [whole])] };

@@ -14,21 +14,20 @@ const usageSchema = z.object({
   pointsWritten: z.number(),
 });
 
-/** What became of a write. */
 export type WriteVerdict = { type: 'stored' } | { type: 'refused'; reason: string } | { type: 'noDatabase' };
 
 /**
- * Reads the answer to a write of `lineCount` lines. `refused` is final for a single line; more are to be sent again in halves.
- * Throws STORE_AUTH, STORE_MISCONFIGURED, STORE_UNREACHABLE, FENCED.
+ * Classifies the response to a write. `refused` is final for a single line; a larger request must be bisected. Throws STORE_AUTH,
+ * STORE_MISCONFIGURED, STORE_UNREACHABLE, FENCED.
  */
 export function writeVerdict(answer: Answer, lineCount: number): WriteVerdict {
-  // Every engine says 204; a 200 is somebody else's page, a proxy's for example.
+  // Every engine returns 204; a 200 comes from something else, such as a proxy.
   if (answer.status === 204) return { type: 'stored' };
   const reason = reasonOf(answer.body);
   if (answer.status === 401 || answer.status === 403) throw new LatticeError('STORE_AUTH', `${reason}.`);
   if (answer.status === 409 && codeIn(answer.body) === 'FENCED') throw new LatticeError('FENCED', `${reason}.`);
   if (answer.status === 404 && reason.startsWith('database not found')) return { type: 'noDatabase' };
-  // A proxy's size limit is a reason to send less at once, but never to give up a point.
+  // A proxy's size limit calls for smaller requests, but never for dropping a point.
   if (rejectsPoints(answer) || (answer.status === 413 && lineCount > 1)) return { type: 'refused', reason };
   if (answer.status >= 500 || answer.status === 408 || answer.status === 429 || answer.retryAfterMs !== undefined)
     throw unexpected(answer);
@@ -38,7 +37,7 @@ export function writeVerdict(answer: Answer, lineCount: number): WriteVerdict {
   );
 }
 
-/** Reads the answer to a query of one statement. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_AUTH, STORE_UNREACHABLE. */
+/** Parses the response to one statement. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_AUTH, STORE_UNREACHABLE. */
 export function querySeries(answer: Answer): QuerySeries[] {
   if (answer.status === 401 || answer.status === 403) throw new LatticeError('STORE_AUTH', `${reasonOf(answer.body)}.`);
   if (answer.status === 400) throw queryError(reasonOf(answer.body));
@@ -56,7 +55,7 @@ export function querySeries(answer: Answer): QuerySeries[] {
   });
 }
 
-/** Reads what our store tells at /health. Throws STORE_UNREACHABLE, and QUERY_UNSUPPORTED when it is another store. */
+/** Parses the embedded store's /health. Throws STORE_UNREACHABLE, or QUERY_UNSUPPORTED for another engine. */
 export function usageIn(answer: Answer): StoreUsage {
   if (answer.status !== 200) throw unexpected(answer);
   const usage = usageSchema.safeParse(tryParseJson(answer.body));
@@ -64,14 +63,14 @@ export function usageIn(answer: Answer): StoreUsage {
   throw new LatticeError('QUERY_UNSUPPORTED', 'This store does not report its usage at /health.');
 }
 
-/** When our store was started, by what it tells at /health; undefined for another store. */
+/** The start time in the embedded store's /health; undefined for another engine. */
 export function startedMsIn(answer: Answer): number | undefined {
   return answer.status === 200
     ? z.object({ startedMs: z.number() }).safeParse(tryParseJson(answer.body)).data?.startedMs
     : undefined;
 }
 
-/** Our store says `not supported by the embedded store`; influxd says that a function is undefined. */
+/** The embedded store reports `not supported`; influxd reports an undefined function. */
 const UNSUPPORTED = /not supported|undefined function|unsupported/i;
 
 function queryError(reason: string): LatticeError {
@@ -79,7 +78,7 @@ function queryError(reason: string): LatticeError {
   return new LatticeError(code, `${reason}.`);
 }
 
-/** STORE_UNREACHABLE with the server's reason, and the wait that it asks for. */
+/** STORE_UNREACHABLE with the server's reason and Retry-After. */
 export function unexpected({ status, body, retryAfterMs }: Answer): LatticeError {
   const detail = `The store returned HTTP ${status}: ${reasonOf(body)}.`;
   return retryAfterMs === undefined

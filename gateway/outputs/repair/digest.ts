@@ -6,23 +6,21 @@ export interface RepairField {
   type: 'float' | 'integer' | 'string' | 'boolean';
 }
 
-/** A measurement in a retention policy. */
 export interface RepairPlace {
   policy: string;
   measurement: string;
   fields: readonly RepairField[];
 }
 
-/** From one stamp up to and without another, ms. */
+/** A half-open time range. */
 export type Stretch = readonly [fromMs: number, toMs: number];
 
-/** What a store has of one device in one window of time: per field how many values, their sum, and the greatest there may be. */
+/** Per field, for one device and window: the count, the sum, and the largest magnitude. */
 export type Digest = readonly { count: number; sum: number; scale: number }[];
 
-/** Digests by window and device. */
+/** By `cellKey`. */
 export type Digests = ReadonlyMap<string, Digest>;
 
-/** The tag that series are grouped by. */
 const GROUP = 'device';
 
 export const cellKey = (windowMs: number, device: string): string => `${windowMs}/${device}`;
@@ -33,8 +31,8 @@ export function cellOf(key: string): { windowMs: number; device: string } {
 }
 
 /**
- * Both sides can be asked for this, whatever engine they are: InfluxQL has no hash, but sums, which differ when a value does. They are made of
- * some fields at a time, since a statement of a hundred is long enough.
+ * InfluxQL has no hash function, so digests use sums, which every engine supports. Callers pass a few fields at a time to keep
+ * statements short.
  */
 export function digestStatement(
   { policy, measurement, fields }: RepairPlace,
@@ -73,19 +71,19 @@ export function digestsIn(answer: readonly ExactSeries[], fields: readonly Repai
   return digests;
 }
 
-/** The cells of one side that the other has not, or not so. What the other has beyond them is none of it. */
+/** The keys of the cells that `other` lacks or has different values for. Extra data in `other` is ignored. */
 export function lackingIn(other: Digests, own: Digests): string[] {
   return [...own].flatMap(([key, digest]) => (isSame(digest, other.get(key)) ? [] : [key]));
 }
 
-/** Of the greatest value that a window may have, times its values: sums in another order differ in their last digits. */
+/** Relative tolerance, since floating-point sums depend on the order of addition. */
 const ROUNDING = 1e-13;
 
 function isSame(own: Digest, other: Digest | undefined): boolean {
   return own.every(({ count, sum, scale }, at) => {
     const there = other?.[at];
     if (there === undefined || there.count < count) return count === 0;
-    // It has more: what is here may be among it, and when it is not, the way back brings the rest.
+    // The other side has more points, which may include these. Repair in the opposite direction reveals any that are missing.
     if (there.count > count) return true;
     return Math.abs(there.sum - sum) <= ROUNDING * count * Math.max(scale, there.scale);
   });
@@ -95,7 +93,7 @@ function isNumeric(type: RepairField['type']): boolean {
   return type === 'float' || type === 'integer';
 }
 
-/** Points of some devices with all their tags; of all when none are named. */
+/** Selects the devices' points with all tags. An empty list selects all devices. */
 export function pointsStatement(
   { policy, measurement }: RepairPlace,
   [fromMs, toMs]: Stretch,

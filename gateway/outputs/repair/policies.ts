@@ -3,17 +3,16 @@ import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import { type Policy, readPolicies, settlePolicy } from '../policies.ts';
 import type { RepairSide } from './side.ts';
 
-/** A retention policy that two stores have, under a name on each side. */
+/** A retention policy, with its name in the source and in the target. */
 export interface RepairPolicy {
   name: string;
   other: string;
-  /** Readings are in it. */
   isDefault: boolean;
-  /** As long as both of them keep points. */
+  /** The shorter of the two retentions. */
   keepMs: number;
 }
 
-/** Makes the database and the policies on the other side that it lacks; one that is there stays as it is. */
+/** Creates the database and policies that the target lacks. Existing ones are not altered. */
 export async function settlePolicies(
   from: RepairSide,
   to: RepairSide,
@@ -35,7 +34,7 @@ async function policiesOrNone(side: RepairSide, signal: AbortSignal): Promise<Po
   try {
     return await readPolicies(side, database, signal);
   } catch (error) {
-    // `database not found`, as either engine says it.
+    // Both engines report `database not found` as a query error.
     if (codeOf(error) !== 'QUERY_SYNTAX') throw error;
     await side.query(`CREATE DATABASE ${quoteIdentifier(database)}`, signal);
     return readPolicies(side, database, signal);

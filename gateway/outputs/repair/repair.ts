@@ -19,56 +19,52 @@ import type { ExactSeries, RepairSide } from './side.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/** Days that are compared at once, and fields. */
+/** Days and fields per digest query. */
 const STRETCH_DAYS = 7;
 const FIELDS_PER_STATEMENT = 20;
-/** Of one answer; an hour that has more is taken in pieces. */
+/** Points per response; a larger hour is copied in pieces. */
 const POINTS_MAX = 20_000;
-/** Devices that are named in a statement; when more of them differ all are read. */
+/** If more devices differ, all devices are read. */
 const DEVICES_NAMED_MAX = 50;
 
 export interface RepairOptions {
-  /** In whose name points are written; nobody's when left out. */
   fence?: FencingToken;
   clock: Clock;
   signal: AbortSignal;
-  /** What is compared, ms; what comes just now is on its way to both. */
+  /** The range to compare. It should exclude recent points, which may still be in flight. */
   span: Stretch;
-  /** Readings alone, and not what is computed of them: for stores that have no rollups. */
+  /** Skips rollups, for a target that has none. */
   isDefaultOnly?: boolean;
-  /** Whether the other side is to have the points of a device, or, when that is empty, of a measurement. Default: all. */
+  /** Selects the devices to repair, or the measurements if `device` is empty. Default: all. */
   isWanted?: (device: string, measurement: string) => boolean;
-  /** Told of the time of each reading that was copied, ms. */
+  /** Called with the timestamp of each copied reading. */
   onCopied?: (atMs: number) => void;
-  /** Told whenever something was done. */
   onProgress?: (counts: Readonly<RepairCounts>) => void;
 }
 
 export interface RepairCounts {
-  /** Windows of time and device that both were asked for. */
+  /** Device windows compared. */
   compared: number;
-  /** Of those, the ones that were copied. */
   differed: number;
-  /** Points that were written; some of them may have been there. */
+  /** Points written, including any that the target already had. */
   copied: number;
   refused: number;
-  /** Up to where all is compared, from the newest day on, ms. */
+  /** How far back the comparison has progressed. */
   atMs: number;
 }
 
 /**
- * Gives a store what it lacks and another has. Both count and sum up what they have of each device by the day; where that differs, by the
- * hour; and the hours that differ are copied. Writing a point that is there changes nothing. Half of the time is left to those who write
- * and ask now. Rejects when a side does not answer; what was copied stays, and the next run finds it equal.
+ * Anti-entropy: compares per-device digests by day, then by hour, and copies the hours that differ. Runs at a 50% duty cycle to
+ * leave room for live traffic. Rejects if a store is unreachable; copying is idempotent, so a rerun is safe.
  */
 export async function repair(from: RepairSide, to: RepairSide, options: RepairOptions): Promise<RepairCounts> {
   return new Repair(from, to, options).run();
 }
 
-/** `other`: the policy that its points go to on the other side. */
+/** `other` is the policy's name in the target. */
 type Place = RepairPlace & Pick<RepairPolicy, 'other' | 'isDefault'>;
 
-/** Devices of which the other side lacks something, and how many points there are of them. */
+/** The devices for which the target lacks data, and their number of points. */
 interface Lack {
   devices: Set<string>;
   points: number;
@@ -91,7 +87,7 @@ class Repair {
     const { clock, span } = this.#options;
     const policies = await settlePolicies(this.#from, this.#to, this.#options);
     for (const policy of policies) {
-      // What is about to go is not brought back. Whole hours, since the store rolls up what it gets.
+      // Skips data that is about to expire. Aligned to whole hours, since the store rolls up what it receives.
       const oldestMs = Math.max(span[0], bucketStart(clock.wallMs() - policy.keepMs + DAY_MS, HOUR_MS));
       for (const place of await this.#places(policy)) {
         const bounds = await this.#boundsOf(place, [oldestMs, span[1]]);
@@ -115,7 +111,7 @@ class Repair {
     return places;
   }
 
-  /** From the first day with points to the last one; undefined when there are none. */
+  /** The time range that has points, if any. */
   async #boundsOf({ policy, measurement }: RepairPlace, [fromMs, toMs]: Stretch): Promise<Stretch | undefined> {
     const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
     const ends: bigint[] = [];
@@ -131,7 +127,7 @@ class Repair {
     return [Math.max(firstMs, Math.floor(fromMs)), Math.min(lastMs + 1, toMs)];
   }
 
-  /** The newest days first: they are asked for most. */
+  /** Newest days first, since they are queried most. */
   async #repairPlace(place: Place, [firstMs, endMs]: Stretch): Promise<void> {
     const firstDayMs = Math.floor(firstMs / DAY_MS) * DAY_MS;
     for (let toMs = endMs; toMs > firstDayMs; ) {
@@ -149,7 +145,7 @@ class Repair {
     }
   }
 
-  /** By the start of the window; windows in which nothing lacks are left out. */
+  /** The windows in which the target lacks data, by start time. */
   async #lacking(place: Place, stretch: Stretch, windowMs: number): Promise<Map<number, Lack>> {
     const { signal, isWanted = () => true } = this.#options;
     const found = new Map<number, Lack>();
@@ -214,7 +210,7 @@ class Repair {
   }
 }
 
-/** Hours that follow each other and lack the same devices, as one stretch: a store that has lost a day gets it in one go. */
+/** Merges consecutive hours that lack the same devices, so that a lost day is copied in one query. */
 function joined(hours: ReadonlyMap<number, Lack>): (Lack & { fromMs: number; toMs: number; windows: number })[] {
   const stretches: (Lack & { fromMs: number; toMs: number; windows: number })[] = [];
   for (const [fromMs, { devices, points }] of [...hours].sort(([a], [b]) => a - b)) {
@@ -237,7 +233,7 @@ function pointsOf({ measurement, fields }: RepairPlace, { tags, columns, rows }:
       const value = values[at];
       if (value === null || value === undefined) return [];
       const isWhole = types.get(name) === 'integer';
-      // It was read as it is written, which says nothing of its type.
+      // JSON does not distinguish an integer field from a float one.
       return [[name, isWhole ? BigInt(value) : typeof value === 'bigint' ? Number(value) : value]];
     });
     return { measurement, tags: present, fields: Object.fromEntries(known), timeNs };

@@ -1,16 +1,16 @@
 import type { FencingToken, Point } from '../../../core/protocol/index.ts';
 import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.ts';
 
-/** A store that others are repaired from, and that is repaired: an embedded one, or an InfluxDB. */
+/** A source or target of repair: an embedded store or InfluxDB. */
 export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'close'> {
   readonly database: string;
-  /** As query, with stamps in ns and whole numbers to the last digit. */
+  /** Like `query`, but with ns timestamps and exact integers. */
   readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]>;
-  /** When the store was started, by its own clock; undefined when it does not tell, as InfluxDB. */
+  /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
-  /** Tells a store of a group that it has all that the others have. */
+  /** Notifies a group member that it has caught up with the others. */
   noteComplete(signal?: AbortSignal): Promise<void>;
-  /** As write, into a policy, and in a leader's name when there is one. */
+  /** Like `write`, with an optional retention policy and fencing token. */
   writeTo(points: readonly Point[], options: RepairWriteOptions): Promise<WriteResult>;
 }
 
@@ -20,7 +20,7 @@ export interface RepairWriteOptions extends FencedWriteOptions {
 
 export interface ExactSeries {
   tags: Record<string, string>;
-  /** Those behind the time. */
+  /** Without the time column. */
   columns: string[];
   rows: { timeNs: bigint; values: (string | number | bigint | boolean | null)[] }[];
 }

@@ -4,7 +4,7 @@ import type { Limits } from './limits.ts';
 export interface Admitted {
   /** With numbers and booleans only. */
   point: Point;
-  /** How many of a device's text values were left out. */
+  /** The number of text values omitted. */
   texts: number;
 }
 
@@ -17,14 +17,13 @@ interface Slot {
 const NS_PER_MS = 1_000_000n;
 /** A sample this close to a limit may be past it when it arrives. */
 const MARGIN_MS = 60_000;
-/** `__name__` and `db`. */
 const OWN_LABELS = ['__name__', 'db'];
-/** Every reading has these; they are not what the device measured. */
+/** Metadata fields of every reading. */
 const READING_FIELDS = new Set(['boot', 'seq', 'tq']);
-/** At this limit all are forgotten, which can hide one collision for each series. */
+/** At this limit the cache is cleared, which can hide one collision per series. */
 const SLOTS_MAX = 200_000;
 
-/** Decides what VictoriaMetrics would drop or alter without saying so, before it is sent. */
+/** Detects, before sending, the points that VictoriaMetrics would silently drop or alter. */
 export class Admission {
   readonly #slots = new Map<string, Slot>();
 
@@ -65,7 +64,7 @@ export class Admission {
     return { point: admitted, texts };
   }
 
-  /** False if another point holds the interval for one of the fields. A point that is sent again holds it itself. */
+  /** False if another point holds the interval for one of the fields. A resent point keeps its own claim. */
   #claim({ measurement, tags, timeNs }: Point, fields: readonly string[], interval: number): boolean {
     const series = measurement + JSON.stringify(tags);
     let slot = this.#slots.get(series);
@@ -81,7 +80,7 @@ export class Admission {
   }
 }
 
-/** The numeric fields that tell a point from others: readings with different metrics may share a millisecond. */
+/** The numeric fields that distinguish a point, since readings with different metrics may share a millisecond. */
 export function measuredFields({ measurement, fields }: Point): string[] {
   const numeric = Object.keys(fields).filter((name) => typeof fields[name] !== 'string');
   const measured = measurement === MEASUREMENTS.reading ? numeric.filter((name) => !READING_FIELDS.has(name)) : numeric;

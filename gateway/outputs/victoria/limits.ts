@@ -1,6 +1,6 @@
 import { durationMs, type MetricsPage } from './metrics-page.ts';
 
-/** What decides whether VictoriaMetrics keeps a sample. It answers 204 either way. */
+/** The limits beyond which VictoriaMetrics drops a sample while still returning 204. */
 export interface Limits {
   /** Undefined if no process reports it, as vminsert does not. */
   retentionMs: number | undefined;

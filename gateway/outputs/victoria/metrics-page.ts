@@ -1,9 +1,9 @@
-/** What a VictoriaMetrics process reports about itself at /metrics. */
+/** A VictoriaMetrics process's /metrics. */
 export interface MetricsPage {
   /** Epoch seconds, by its own clock. */
   startedS: number;
   uptimeS: number;
-  /** Of a vminsert: how often a connection to a vmstorage broke. */
+  /** For a vminsert: the number of broken connections to vmstorage. */
   brokenConnections: number;
   /** Its command-line flags, with their defaults. */
   flags: ReadonlyMap<string, string>;

@@ -5,7 +5,7 @@ import type { FlushState, Volatility } from '../types.ts';
 import { type Limits, limitsOf } from './limits.ts';
 import { type MetricsPage, parseMetricsPage } from './metrics-page.ts';
 
-/** An older check is repeated before a write: a write counted to a generation that has ended would be sent twice. */
+/** An older check is repeated before a write, since a write attributed to an ended generation would be sent twice. */
 const FRESH_MS = 2_500;
 /** Start times are whole seconds, and the page is cached for one. */
 const YOUNG_WAIT_MS = 1_100;
@@ -17,7 +17,7 @@ interface Source {
   /** The last page that it served; its flags still hold while it is down. */
   page?: MetricsPage;
   isReadable: boolean;
-  /** All recent ones, so that several processes behind a load balancer do not look like endless restarts. */
+  /** Recently seen process identities, so that several processes behind a load balancer do not look like restarts. */
   marks: Set<string>;
 }
 
@@ -75,7 +75,7 @@ export class Monitor implements Volatility {
     if (!this.#sources.some(({ isReadable }) => isReadable)) this.#generation++;
   }
 
-  /** What keeps the gateway from vouching for this server, and what to do about it. */
+  /** The reasons why losses could go unnoticed, each with its remedy. */
   warnings(): string[] {
     if (this.#generation === 0) return [];
     const [first, ...others] = this.#sources;

@@ -57,13 +57,13 @@ export class VictoriaStore extends LineProtocolStore {
     });
   }
 
-  /** The admission has forgotten the sample that holds the interval, and a second write would replace it. */
+  /** The admission may have forgotten the sample that holds the interval, which a second write would replace. */
   async stillRejects(reason: string): Promise<boolean> {
     await this.volatility.current();
     return reason === collision(this.volatility.limits.dedupMs ?? 0);
   }
 
-  /** From its flags if it shows them: a trial write can take ten seconds to become searchable. */
+  /** Prefers the server's flags, since a test write can take ten seconds to become searchable. */
   override async probe(signal?: AbortSignal): Promise<Rewrites> {
     await this.volatility.check(signal);
     const { dedupMs } = this.volatility.limits;

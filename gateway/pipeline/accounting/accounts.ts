@@ -6,13 +6,11 @@ import { type DedupTotals, lostIn, missingIn } from './totals.ts';
 
 const NOTHING = sumAccounts([]);
 
-/** Of numbered readings. */
 function accountOf(totals: DedupTotals): ReadingAccount {
   const { sent, stored, rejected, buffered, dropped } = totals;
   return { ...NOTHING, sent, stored, rejected, buffered, dropped, missing: missingIn(totals), lost: lostIn(totals) };
 }
 
-/** The account of each of these shards. */
 export function shardAccounts(dedupIndex: DedupIndex, shards: Iterable<number>, delivery?: Delivery): ShardAccount[] {
   return [...shards].map((shard) => ({
     shard,
@@ -21,7 +19,7 @@ export function shardAccounts(dedupIndex: DedupIndex, shards: Iterable<number>, 
   }));
 }
 
-/** What a gateway accounts for whichever shards it owns: readings without a number, and what it counts by itself. */
+/** The accounting that does not belong to a shard: unnumbered readings, and the gateway's own counters. */
 export function ownAccount(
   dedupIndex: DedupIndex,
   tally: Tally,
@@ -42,7 +40,7 @@ export function ownAccount(
   return sumAccounts([unnumbered, counted, accountOf(dedupIndex.earlierTotals)]);
 }
 
-/** Of a gateway that owns the same shards for ever: all that it has ever taken is its own. */
+/** The accounting under static sharding, where all data in the index is this gateway's. */
 export function wholeAccount(
   dedupIndex: DedupIndex,
   tally: Tally,

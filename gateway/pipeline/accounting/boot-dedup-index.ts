@@ -2,23 +2,20 @@ import { z } from 'zod';
 import { IntervalSet } from './interval-set.ts';
 import { runMarksSchema, SequenceRun } from './sequence-run.ts';
 
-/** Ranges kept of one life of a device. A device that skips numbers all the time must not fill the ledger. */
+/** Ranges kept per boot, so that a device that keeps skipping numbers cannot exhaust memory. */
 const RANGES_MAX = 64;
 
-/**
- * A jump of more than this is no gap of so many readings: the gateway meets a device in the middle of its life, or the
- * device gives out other numbers. What lies between is not counted at all.
- */
+/** A larger jump is not a gap: the gateway joined mid-boot, or the device changed its numbering. The skipped numbers are not counted. */
 const GAP_MAX = 1_000_000;
 
 const ranges = z.array(z.tuple([z.int(), z.int()]));
 const belowSchema = z.object({ taken: z.int(), dropped: z.int(), stored: z.int(), rejected: z.int() });
 
-/** What is known of numbers at or below the floor, which are only counted any more. */
+/** Counts for the numbers at or below the floor, which are no longer tracked individually. */
 type Below = z.infer<typeof belowSchema>;
 const NOTHING_BELOW: Below = { taken: 0, dropped: 0, stored: 0, rejected: 0 };
 
-/** What became of the numbers of one life, as gateways tell each other: nothing in it is still to be done by anybody. */
+/** The settled outcomes of one boot's numbers, as exchanged between gateways. */
 export const bootFatesSchema = z.object({
   boot: z.string(),
   floor: z.int().min(0),
@@ -31,7 +28,7 @@ export const bootFatesSchema = z.object({
 });
 export type BootFates = z.infer<typeof bootFatesSchema>;
 
-/** `stored` and what follows is missing in what an earlier version saved; then it follows from what is still in the buffer. */
+/** Snapshots of an earlier version lack `stored` and the later fields, which are then derived from the buffer. */
 export const bootSnapshotSchema = z.object({
   boot: z.string(),
   taken: ranges,
@@ -61,11 +58,9 @@ export interface BootCount {
 }
 
 /**
- * The numbers of one life of one device: which were taken, which were declared dropped, and what became of those taken.
- *
- * `taken`, `stored`, `rejected` and `buffered` are each noted where it happens, and none follows from the others; so what was
- * taken and is in none of the three is lost. Sets, and not counts, because two gateways may write the same reading: what
- * another gateway has stored is united with what this one has.
+ * Tracks the sequence numbers of one boot of one device. `taken`, `stored`, `rejected` and `buffered` are recorded independently,
+ * so a taken number in none of the other three is lost. They are sets rather than counts, because two gateways may store the same
+ * reading.
  */
 export class BootDedupIndex {
   readonly run = new SequenceRun();
@@ -73,25 +68,25 @@ export class BootDedupIndex {
   #dropped = new IntervalSet();
   #stored = new IntervalSet();
   #rejected = new IntervalSet();
-  /** In the buffer of this gateway, and not yet settled by it. */
+  /** In this gateway's buffer, and not yet settled. */
   #buffered = new IntervalSet();
-  /** Numbers up to here are only counted any more: the oldest holes are given up at the bound, as missing. */
+  /** Numbers up to the floor are only counted. It rises at the range limit, leaving the oldest gaps as missing. */
   #floor = 0;
   #below: Below = { ...NOTHING_BELOW };
   #bufferedBelow = 0;
-  /** Numbers below the floor that were jumped over. */
+  /** Numbers below the floor that a jump skipped. */
   #skipped = 0;
 
   has(seq: number): boolean {
     return this.#taken.has(seq);
   }
 
-  /** Whether there is nothing to do about the number any more; also when it is too old to tell. */
+  /** Also true for a number at or below the floor. */
   isSettled(seq: number): boolean {
     return seq <= this.#floor || this.#stored.has(seq) || this.#rejected.has(seq) || this.#dropped.has(seq);
   }
 
-  /** False when the number was taken before, or is too old to tell. A new one is in the buffer from now on. */
+  /** Marks a new number as taken and buffered. False for a duplicate, or a number at or below the floor. */
   take(seq: number): boolean {
     if (seq <= this.#floor) return false;
     if (seq - this.#max() > GAP_MAX) this.#jumpTo(seq);
@@ -101,19 +96,18 @@ export class BootDedupIndex {
     return isNew;
   }
 
-  /** The number is (still) in the buffer; for what is counted again after damage. */
+  /** For recounting the buffer after damage. */
   noteBuffered(seq: number): void {
     if (seq > this.#floor) this.#buffered.add(seq);
     else this.#bufferedBelow++;
   }
 
-  /** The buffer does not hold anything (any more), whatever should be in it. */
+  /** Call when the buffer is empty; numbers still marked as buffered are lost. */
   noteDrained(): void {
     this.#buffered = new IntervalSet();
     this.#bufferedBelow = 0;
   }
 
-  /** The store has it, or has refused it for good. */
   settle(seq: number, fate: 'stored' | 'rejected'): void {
     if (seq <= this.#floor) {
       if (this.#bufferedBelow === 0) return;
@@ -126,7 +120,7 @@ export class BootDedupIndex {
     this.#keepBounds();
   }
 
-  /** It was taken and is given up at a bound of the buffer: it counts as dropped. False when somebody has settled it before. */
+  /** Counts a reading as dropped at a buffer limit. False if it was already settled. */
   giveUp(seq: number): boolean {
     if (seq <= this.#floor) {
       if (this.#bufferedBelow === 0) return false;
@@ -162,7 +156,7 @@ export class BootDedupIndex {
   count(): BootCount {
     const sent = this.#max() - this.#skipped;
     const taken = this.#below.taken + this.#taken.size;
-    // A reading that was declared dropped and came all the same counts as taken.
+    // A reading that was declared dropped but still arrived counts as taken.
     let dropped = this.#below.dropped;
     for (const [from, to] of this.#dropped.ranges) dropped += this.#taken.missingIn(from, to);
     return {
@@ -172,19 +166,19 @@ export class BootDedupIndex {
       missing: sent - taken - dropped,
       stored: this.#below.stored + this.#stored.size,
       rejected: this.#below.rejected + outside(this.#rejected, [this.#stored]),
-      // What another gateway has stored meanwhile waits here for nothing.
+      // Excludes readings that another gateway has settled meanwhile.
       buffered: this.#bufferedBelow + outside(this.#buffered, [this.#stored, this.#rejected]),
     };
   }
 
-  /** Whether numbers up to the floor still wait in the buffer: to tell of the floor would be to say that they are stored. */
+  /** Whether numbers up to the floor are still buffered. Sharing the floor would then claim that they are stored. */
   get isOpenBelow(): boolean {
     return this.#bufferedBelow > 0;
   }
 
   fates(boot: string): BootFates {
     const { dropped, stored, rejected } = this.#below;
-    // What is still to be settled here is told once it is.
+    // Buffered numbers are shared only once they are settled.
     const below = { taken: stored + rejected, dropped, stored, rejected };
     return {
       boot,
@@ -198,7 +192,7 @@ export class BootDedupIndex {
     };
   }
 
-  /** Takes over what another gateway knows. What it has stored counts as taken, whoever took it. */
+  /** Merges another gateway's outcomes. Its stored numbers count as taken. */
   merge(fates: BootFates): void {
     this.run.merge(fates.run);
     if (fates.floor >= this.#floor) this.#raiseFloor(fates.floor, fates);
@@ -235,7 +229,7 @@ export class BootDedupIndex {
     };
   }
 
-  /** Where the snapshot does not tell what was stored, all that was taken is, until it is found in the buffer. */
+  /** For an old snapshot without `stored`, taken numbers count as stored until they are found in the buffer. */
   static restore(snapshot: BootSnapshot): BootDedupIndex {
     const dedupIndex = new BootDedupIndex();
     const isOld = snapshot.stored === undefined;
@@ -257,7 +251,7 @@ export class BootDedupIndex {
     return dedupIndex;
   }
 
-  /** For a snapshot that did not tell what was stored: this was not. */
+  /** Corrects an old snapshot's assumption that the number was stored. */
   unsettle(seq: number): void {
     this.#stored.delete(seq);
     this.noteBuffered(seq);
@@ -267,19 +261,18 @@ export class BootDedupIndex {
     return Math.max(this.#floor, this.#taken.max, this.#dropped.max);
   }
 
-  /** Closes the books on everything before, and goes on with seq. */
   #jumpTo(seq: number): void {
     this.#raiseFloor(seq - 1);
   }
 
-  /** Of many ranges the lowest are given up, and the numbers in them only counted from there on. */
+  /** Raises the floor when a set has too many ranges. */
   #keepBounds(): void {
     for (const set of [this.#taken, this.#dropped, this.#stored, this.#rejected]) {
       if (set.ranges.length > RANGES_MAX) this.#raiseFloor((set.ranges[0] as readonly [number, number])[1]);
     }
   }
 
-  /** Numbers up to `floor` are counted, no more. Of two counts of them that of who has seen more is believed. */
+  /** Folds the numbers up to `floor` into counts. If `other` has counts too, the more complete ones win. */
   #raiseFloor(floor: number, other?: Pick<BootFates, 'below' | 'skipped'>): void {
     const max = this.#max();
     while ((this.#dropped.ranges[0]?.[0] ?? Number.POSITIVE_INFINITY) <= floor) this.#foldLowestDropped(floor);
@@ -299,7 +292,7 @@ export class BootDedupIndex {
     this.#bufferedBelow = 0;
   }
 
-  /** Its numbers, up to `floor`, are counted from here on, and not known one by one any more. */
+  /** Folds the lowest dropped range, up to `floor`, into the counts. */
   #foldLowestDropped(floor: number): void {
     const lowest = this.#dropped.shiftLowest();
     if (lowest === undefined) return;
@@ -314,7 +307,7 @@ function copy(set: IntervalSet): [number, number][] {
   return set.ranges.map(([from, to]) => [from, to]);
 }
 
-/** How many numbers of the set are in none of the others, which have none in common. */
+/** Counts the numbers in `set` that are in none of `others`, which must be disjoint. */
 function outside(set: IntervalSet, others: readonly IntervalSet[]): number {
   let count = set.size;
   for (const [from, to] of set.ranges) {
@@ -323,7 +316,6 @@ function outside(set: IntervalSet, others: readonly IntervalSet[]): number {
   return count;
 }
 
-/** How many numbers of the set above the floor are not in the other. */
 function outsideAbove(set: IntervalSet, other: IntervalSet, floor: number): number {
   let count = 0;
   for (const [from, to] of set.ranges) if (to > floor) count += other.missingIn(Math.max(from, floor + 1), to);

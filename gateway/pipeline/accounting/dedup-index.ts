@@ -3,25 +3,20 @@ import { deviceKey, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts
 import { BootDedupIndex, bootFatesSchema, bootSnapshotSchema } from './boot-dedup-index.ts';
 import { addTo, type DedupTotals, lostIn, missingIn, noTotals, totalsSchema } from './totals.ts';
 
-/** A device that restarts all the time must not fill the ledger; only its newest lives can still send duplicates. */
+/** Limits memory for a device that keeps restarting. Only its newest boots can still send duplicates. */
 const BOOTS_PER_DEVICE_MAX = 16;
-/** Lives whose numbers were given up are remembered by name, so that a late reading does not look like a new life. */
+/** Evicted boots are remembered by name, so that a late reading does not look like a new boot. */
 const CLOSED_BOOTS_PER_DEVICE_MAX = 64;
-/** Devices may be made up by anybody with an account; beyond this the oldest is only counted any more. */
+/** Any account can invent device names. Beyond this limit, the oldest device is folded into totals. */
 const DEVICES_MAX = 40_000;
 
 /**
- * The ledger of one gateway: which sequence numbers of which life of which device have been taken, which were declared
- * dropped, and what became of those taken. From it follow duplicates (a number taken before), gaps (numbers never seen) and
- * the account
+ * Tracks sequence numbers by device and boot, to detect duplicates and gaps. For each shard:
  *
- *     sent = taken + dropped + missing,  taken = stored + buffered + rejected by the store + lost to damage
+ *    sent = taken + dropped + missing,  taken = stored + buffered + rejected by the store + lost to damage
  *
- * by shard, since shards move: a gateway tells the account of those that it owns. What other gateways have stored of a device
- * they tell as `fates`, and it is united with what is known here.
- *
- * A pure fold: the caller feeds it what the buffer's log holds, in the log's order, and what became of it, and saves it as a
- * snapshot together with the positions up to which it has been fed.
+ * Gateways exchange settled outcomes as `fates`, since shards move. The index is a pure fold over the buffer's log; the caller
+ * snapshots it together with the log position.
  */
 export class DedupIndex {
   readonly #devices = new Map<string, DeviceEntry>();
@@ -31,20 +26,19 @@ export class DedupIndex {
     version: 0,
   }));
   #duplicates = 0;
-  /** Lives given up at a bound by a version that did not know of shards, and what it could not say of single numbers. */
+  /** Totals from an earlier format, which had no shards or per-number outcomes. */
   #earlier = noTotals();
 
-  /** Whether a reading with this number has been taken before, here or by another gateway that has said so. */
+  /** Whether this or another gateway has already taken the reading. */
   has(key: ReadingKey): boolean {
     return this.#find(key)?.has(key.seq) ?? false;
   }
 
-  /** Whether there is nothing to do about this number any more. */
   isSettled(key: ReadingKey): boolean {
     return this.#find(key)?.isSettled(key.seq) ?? false;
   }
 
-  /** Notes a reading as taken, and in the buffer; false when it had been. */
+  /** Marks a reading as taken and buffered; false for a duplicate. */
   take(key: ReadingKey): boolean {
     return this.bootOf(key)?.take(key.seq) ?? false;
   }
@@ -55,21 +49,21 @@ export class DedupIndex {
     this.#touch(device);
   }
 
-  /** A reading that was taken is given up at a bound of the buffer, and counts as dropped; false when it had been settled. */
+  /** Counts a reading as dropped at a buffer limit; false if it was already settled. */
   giveUp(key: ReadingKey): boolean {
     const isGivenUp = this.#find(key)?.giveUp(key.seq) ?? false;
     if (isGivenUp) this.touch(key);
     return isGivenUp;
   }
 
-  /** The reading is (still) in the buffer; for what is counted again. With `unsettle` it was held for stored without a proof. */
+  /** For recounting the buffer. `unsettle` corrects an old snapshot's assumption that the reading was stored. */
   noteBuffered(key: ReadingKey, { unsettle = false } = {}): void {
     const boot = this.#find(key);
     if (unsettle) boot?.unsettle(key.seq);
     else boot?.noteBuffered(key.seq);
   }
 
-  /** The buffer has nothing more to give: what should still be in it was damaged. */
+  /** Call when the buffer is empty; readings still marked as buffered are lost. */
   noteDrained(): void {
     for (const { boots } of this.#devices.values()) for (const boot of boots.values()) boot.noteDrained();
   }
@@ -78,12 +72,10 @@ export class DedupIndex {
     this.#duplicates++;
   }
 
-  /** Readings that came again and were left out. */
   get duplicates(): number {
     return this.#duplicates;
   }
 
-  /** Notes numbers as dropped on purpose by whoever declared it. */
   declareDropped(device: Omit<ReadingKey, 'seq'>, fromSeq: number, toSeq: number): void {
     this.bootOf(device)?.declareDropped(fromSeq, toSeq);
     this.touch(device);
@@ -128,17 +120,16 @@ export class DedupIndex {
     }
   }
 
-  /** Changes whenever something of the shard was settled here, which other gateways may not know. */
+  /** Changes whenever the shard has new outcomes to share with other gateways. */
   version(shard: number): number {
     return (this.#shards[shard] as ShardEntry).version;
   }
 
-  /** The devices that have been heard of, by this gateway or another. */
+  /** Includes devices known only from other gateways. */
   devicesIn(shard: number): number {
     return (this.#shards[shard] as ShardEntry).devices.size;
   }
 
-  /** The account of one shard. */
   shardTotals(shard: number): DedupTotals {
     const { devices, folded } = this.#shards[shard] as ShardEntry;
     const totals = { ...folded };
@@ -150,12 +141,12 @@ export class DedupIndex {
     return this.#shards.map((_, shard) => this.shardTotals(shard).stored);
   }
 
-  /** What cannot be told of single shards. */
+  /** Totals that belong to no shard. */
   get earlierTotals(): DedupTotals {
     return { ...this.#earlier };
   }
 
-  /** All shards together. `missing`: numbers that were skipped, on their way or lost. */
+  /** `missing` counts skipped numbers, which are in flight or lost. */
   totals(): DedupTotals & { missing: number } {
     const totals = this.earlierTotals;
     for (let shard = 0; shard < SHARD_COUNT; shard++) addTo(totals, this.shardTotals(shard));
@@ -172,7 +163,7 @@ export class DedupIndex {
     });
   }
 
-  /** Takes over what another gateway knows of devices of the shard; what is of other shards is passed over. */
+  /** Merges another gateway's outcomes, ignoring devices of other shards. */
   merge(shard: number, fates: readonly DeviceFates[]): void {
     for (const { key, boots } of fates) {
       const [site, device] = key.split('/');
@@ -208,7 +199,7 @@ export class DedupIndex {
     return dedupIndex;
   }
 
-  /** Sets right what a version that counted only said, and single numbers do not show. */
+  /** Adds totals from an earlier format that had only counts. */
   addEarlier(totals: DedupTotals): void {
     addTo(this.#earlier, totals);
   }
@@ -217,7 +208,7 @@ export class DedupIndex {
     return this.#devices.get(deviceKey(key.site, key.device))?.boots.get(key.boot);
   }
 
-  /** The life of a device, made when it is new; undefined when it is one whose numbers were given up. */
+  /** Creates the boot if it is new. Undefined for an evicted boot. */
   bootOf(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
     return this.bootAt({ key: deviceKey(key.site, key.device) }, key.boot);
   }
@@ -242,7 +233,7 @@ export class DedupIndex {
     return device;
   }
 
-  /** Maps and sets keep the order of insertion, so the first is the oldest. */
+  /** Maps and sets iterate in insertion order, so the first is the oldest. */
   #closeOldest({ boots, closed, shard }: DeviceEntry): void {
     const [name, boot] = boots.entries().next().value as [string, BootDedupIndex];
     boots.delete(name);
@@ -258,7 +249,7 @@ export class DedupIndex {
     for (const boot of boots.values()) this.#fold(shard, boot);
   }
 
-  /** What is still in the buffer of a life that is given up nobody will hear of when it is stored: it counts as stored. */
+  /** An evicted boot's buffered readings count as stored, since their outcome can no longer be recorded. */
   #fold(shard: number, boot: BootDedupIndex): void {
     const { buffered, stored, ...count } = boot.count();
     addTo((this.#shards[shard] as ShardEntry).folded, { ...count, stored: stored + buffered, buffered: 0 });
@@ -282,7 +273,7 @@ interface DeviceEntry {
 
 interface ShardEntry {
   devices: Map<string, DeviceEntry>;
-  /** Lives whose numbers were given up at a bound, as totals. */
+  /** Totals of evicted boots. */
   folded: DedupTotals;
   version: number;
 }

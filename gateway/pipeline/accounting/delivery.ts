@@ -26,13 +26,13 @@ type DeliverySnapshot = z.infer<typeof deliverySnapshotSchema>;
 export const lostJournalSchema = z.object({ journal: journalsSchema.element, gap: deliveryGapSchema });
 type LostJournal = z.infer<typeof lostJournalSchema>;
 
-/** At these limits the least recent entry goes; of gaps, an acknowledged one if there is any. Counts are not affected. */
+/** At these limits the least recent entry is evicted, preferring an acknowledged gap. Counts are not affected. */
 const DEVICE_OUTCOMES_MAX = 200;
 const GAPS_MAX = 256;
 const GAP_DEVICES_MAX = 20;
 const REASON_LENGTH_MAX = 200;
 
-/** Accounting from the brokers on: the counts of each journal, the devices behind them, and the losses. */
+/** Delivery accounting from the brokers to the store: counts per journal, affected devices, and losses. */
 export class Delivery {
   readonly journals: Journals;
   /** Grows with each change that only this gateway knows of, and that therefore needs a checkpoint soon. */
@@ -79,7 +79,7 @@ export class Delivery {
     return false;
   }
 
-  /** A dead letter was stored. One that only some of the stores rejected was never counted as rejected. */
+  /** Call when a dead letter was stored. A letter that only some stores rejected was never counted as rejected. */
   noteReplayed(rejectedBy: 'store' | 'gateway', letter: Pick<DeviceOutcome, 'site' | 'device' | 'code'>): void {
     const key = keyOf({ ...letter, outcome: 'rejected' });
     const listed = this.#devices.get(key);

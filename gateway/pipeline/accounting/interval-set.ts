@@ -1,6 +1,6 @@
 /**
- * A set of whole numbers kept as ranges, both ends included, in order and apart: [[1, 500], [503, 900]].
- * Sequence numbers mostly come in order, so a set of millions has one range.
+ * A set of integers as sorted, disjoint, inclusive ranges: [[1, 500], [503, 900]]. Sequence numbers mostly arrive in order, so
+ * one range can hold millions.
  */
 export class IntervalSet {
   readonly #ranges: [number, number][];
@@ -11,12 +11,11 @@ export class IntervalSet {
     this.#size = this.#ranges.reduce((total, [from, to]) => total + to - from + 1, 0);
   }
 
-  /** How many numbers are in the set. */
   get size(): number {
     return this.#size;
   }
 
-  /** The greatest number; 0 when empty. */
+  /** 0 when empty. */
   get max(): number {
     return this.#ranges.at(-1)?.[1] ?? 0;
   }
@@ -30,7 +29,7 @@ export class IntervalSet {
     return range !== undefined && range[0] <= value;
   }
 
-  /** Adds every number from `from` to `to`, both included; returns how many were new. */
+  /** Inclusive. Returns how many numbers were new. */
   addRange(from: number, to: number): number {
     const first = this.#indexAtOrAfter(from - 1);
     let start = from;
@@ -49,7 +48,7 @@ export class IntervalSet {
     return added;
   }
 
-  /** Adds one number; false when it was there. */
+  /** False if the number was already present. */
   add(value: number): boolean {
     const last = this.#ranges.at(-1);
     if (last !== undefined && value <= last[1]) return this.addRange(value, value) === 1;
@@ -59,13 +58,12 @@ export class IntervalSet {
     return true;
   }
 
-  /** Takes one number out; false when it was not there. */
+  /** False if the number was absent. */
   delete(value: number): boolean {
     const index = this.#indexAtOrAfter(value);
     const range = this.#ranges[index];
     if (range === undefined || range[0] > value) return false;
     const [from, to] = range;
-    // The lowest number goes first, mostly.
     if (from === to) this.#ranges.splice(index, 1);
     else if (value === from) range[0]++;
     else if (value === to) range[1]--;
@@ -77,7 +75,7 @@ export class IntervalSet {
     return true;
   }
 
-  /** Takes all numbers up to the value out; returns how many there were. */
+  /** Removes all numbers up to and including `upTo`; returns how many. */
   cut(upTo: number): number {
     const before = this.#size;
     while (this.#ranges[0] !== undefined && this.#ranges[0][0] <= upTo) {
@@ -93,7 +91,6 @@ export class IntervalSet {
     return before - this.#size;
   }
 
-  /** Takes the lowest range out; undefined when empty. */
   shiftLowest(): readonly [number, number] | undefined {
     const lowest = this.#ranges.shift();
     if (lowest !== undefined) this.#size -= lowest[1] - lowest[0] + 1;

@@ -18,9 +18,9 @@ export interface Journal {
   readonly broker: string;
   readonly epoch: string;
   state: OriginDelivery['state'];
-  /** When this gateway last read to the end, or else first saw it. If the journal is lost, the gap starts here. */
+  /** When this gateway last read to the end, or else first saw the journal. If it is lost, the gap starts here. */
   caughtUpMs: number | undefined;
-  /** When a poll at the end of a journal in this process ended, or is due to. A new message ends it at once. */
+  /** When a long poll of an in-process journal ended or will time out. A new message ends the poll at once. */
   polledMs?: number;
   readonly partitions: readonly Partition[];
 }
@@ -28,7 +28,6 @@ export interface Journal {
 /** Two long polls of another node's idle feed. */
 const CAUGHT_UP_MS = 12_000;
 
-/** Whether no backlog waits in the journal. */
 export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: number): boolean {
   return nowMs - Math.max(caughtUpMs, polledMs) < CAUGHT_UP_MS;
 }
@@ -36,7 +35,7 @@ export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: num
 /** Beyond this the oldest lost journal is forgotten, with its counts. */
 const LOST_MAX = 64;
 
-/** The brokers' journals that this gateway has seen. It remembers them, so that it notices when one is replaced. */
+/** The brokers' journals that this gateway has seen, remembered to detect when one is replaced. */
 export class Journals {
   readonly all: Journal[];
 
@@ -61,7 +60,7 @@ export class Journals {
     return journal;
   }
 
-  /** Takes another gateway's settled counts of a lost journal where they are further. A journal that is in use here is left alone. */
+  /** Merges another gateway's settled counts of a lost journal if they are newer. Ignores a journal that is live here. */
   mergeLost(saved: JournalsSnapshot[number]): void {
     let journal = this.all.find(({ broker, epoch }) => broker === saved.broker && epoch === saved.epoch);
     if (journal === undefined && this.all.filter(({ state }) => state === 'lost').length < LOST_MAX) {

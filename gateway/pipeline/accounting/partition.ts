@@ -5,11 +5,11 @@ const OUTCOMES = [
   'stored',
   'duplicates',
   'rejected',
-  /** At the buffer's limit. */
+  /** Dropped at the buffer's limit. */
   'dropped',
-  /** Gone from the broker's journal before a gateway read them. */
+  /** Removed from the broker's journal before a gateway read them. */
   'lost',
-  /** Parts of `stored`. */
+  /** Subsets of `stored`. */
   'overwritten',
   'plain',
   /** Numbered readings that another gateway, or this one before a restart, may have counted from an earlier copy. */
@@ -171,7 +171,7 @@ export class Partition {
     return { shard: this.shard, offset: this.#settled.offset, counts: withoutZeros(this.#settled.counts) };
   }
 
-  /** The best known outcomes. `lost` includes what the journal has dropped ahead of this gateway, if it `isOwner`. */
+  /** The best known outcomes. With `isOwner`, `lost` includes unread messages that the journal has dropped. */
   totals(isOwner: boolean): {
     counts: DeliveryCounts;
     lost: number;

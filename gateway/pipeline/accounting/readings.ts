@@ -7,7 +7,7 @@ export interface Account {
   tally: Tally;
 }
 
-/** Counts a reading that has entered the buffer. Returns false for a probe's, and for one that was counted before. */
+/** Counts a buffered reading. Returns false for a probe or a duplicate. */
 export function takeReading({ dedupIndex, tally }: Account, batch: ReadingBatch, index: number): boolean {
   const { device } = batch.shapes[index] as Shape;
   if (device.isProbe) return false;
@@ -21,7 +21,7 @@ export function takeReading({ dedupIndex, tally }: Account, batch: ReadingBatch,
   return boot === undefined || boot.take(seq) || !boot.has(seq);
 }
 
-/** Counts a reading that enough stores have decided on. It must not be a probe's. */
+/** Counts a reading that enough stores have accepted or rejected. It must not be a probe. */
 export function settleReading(
   { dedupIndex, tally }: Account,
   batch: ReadingBatch,

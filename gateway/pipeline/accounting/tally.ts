@@ -1,16 +1,16 @@
-/** What became of readings that have no number, and so cannot be told from each other: counted where it happens. */
+/** Counts for readings without a sequence number. */
 export interface UnnumberedCounts {
   taken: number;
   stored: number;
   rejected: number;
   buffered: number;
-  /** Given up at a bound of the buffer. */
+  /** Dropped at a buffer limit. */
   dropped: number;
 }
 
-/** What this gateway has done itself, whoever owns the devices now. It only grows, but for what is buffered. */
+/** This gateway's own counters, regardless of shard ownership. All but `buffered` only grow. */
 export class Tally {
-  /** Readings that it wrote to the store, and that the store refused for good; each as often as it was written. */
+  /** Readings stored and permanently rejected; each write counts. */
   readonly written: { stored: number; rejected: number };
   readonly unnumbered: UnnumberedCounts;
 
@@ -31,7 +31,7 @@ export class Tally {
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }
 
-  /** Takes over a plain reading from the cursors' counts, which cover only those that are stored. */
+  /** Moves a plain reading here from the cursors' counts, which cover only stored readings. */
   addUnstored(outcome: 'rejected' | 'dropped'): void {
     this.unnumbered.taken++;
     this.unnumbered[outcome]++;
@@ -48,16 +48,16 @@ export class Tally {
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }
 
-  /** What a store had refused was written again, and taken. */
+  /** Call when a replayed dead letter was stored. */
   storeRejected(isNumbered: boolean): void {
     this.written.stored++;
-    // Where another store had taken it, it counts as stored already.
+    // If another store had accepted it, it already counts as stored.
     if (isNumbered || this.unnumbered.rejected === 0) return;
     this.unnumbered.rejected--;
     this.unnumbered.stored++;
   }
 
-  /** The buffer has nothing more to give: what should still be in it was damaged. */
+  /** Call when the buffer is empty; readings still counted as buffered are lost. */
   noteDrained(): void {
     this.unnumbered.buffered = 0;
   }

@@ -3,18 +3,18 @@ import type { BootCount } from './boot-dedup-index.ts';
 
 const count = z.int().default(0);
 
-/** The account of numbered readings: sent = taken + dropped + missing, taken = stored + rejected + buffered + lost. */
+/** For numbered readings: sent = taken + dropped + missing, taken = stored + rejected + buffered + lost. */
 export const totalsSchema = z.object({
-  /** Readings that devices have numbered, as far as has been heard. */
+  /** Inferred from the highest sequence numbers seen. */
   sent: count,
-  /** Distinct readings that are in the buffer or beyond it, here or at another gateway that has said so. */
+  /** Distinct readings that this or another gateway has buffered. */
   taken: count,
   /** Declared dropped by the device or its shim. */
   dropped: count,
   stored: count,
-  /** Refused by the store for good. */
+  /** Permanently rejected by the store. */
   rejected: count,
-  /** In the buffer of this gateway, and stored by nobody yet. */
+  /** In this gateway's buffer, and not yet stored by any gateway. */
   buffered: count,
 });
 export type DedupTotals = z.infer<typeof totalsSchema>;
@@ -30,9 +30,9 @@ export function addTo(totals: DedupTotals, more: DedupTotals | BootCount): void 
   totals.buffered += more.buffered;
 }
 
-/** Numbers that were skipped: on their way, or lost. */
+/** Skipped numbers, which are in flight or lost. */
 export const missingIn = ({ sent, taken, dropped }: DedupTotals): number => sent - taken - dropped;
 
-/** Taken, and neither settled nor in the buffer: what damage has cost. */
+/** Readings lost to damage: taken, but neither settled nor buffered. */
 export const lostIn = ({ taken, stored, rejected, buffered }: DedupTotals): number =>
   Math.max(0, taken - stored - rejected - buffered);

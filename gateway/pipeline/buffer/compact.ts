@@ -3,20 +3,20 @@ import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from 
 import { Column, FLAGS, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
 /*
- * Readings and gaps in half the bytes of their JSON, and in less time. Numbers are varints; `text` is UTF-8 behind its length.
+ * A binary format for readings and gaps, half the size of JSON and faster. Numbers are varints; text is length-prefixed UTF-8.
  *
- *   reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   [shard]   number of metrics   (name   value)…
- *            flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain, 64 shard
- *            name: its place in NAMES from 1 on, or 0 and a text
- *            value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
- *   gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
+ *    reading  1   flags   site   device   [boot]   [seq]   ms   [tie break]   [shard]   number of metrics   (name   value)…
+ *             flags: 1 boot, 2 seq, 4 tie break, the time quality times 8, 32 plain, 64 shard
+ *             name: its 1-based index in NAMES, or 0 and a text
+ *             value: kind, then 0 a text, 1 false, 2 true, 3 a double, or 4 + 2 * decimals + (1 if negative) and the digits
+ *    gap      2   site   device   ms   boot   fromSeq   toSeq - fromSeq   count or 0   cause
  *
- * JSON begins with a brace, so the two are told apart by the first byte.
+ * The first byte distinguishes these from JSON records, which begin with a brace.
  */
 export const READING_MARK = 1;
 export const GAP_MARK = 2;
 
-/** Names that take one byte. Only ever add at the end: what is on disks counts on their places. */
+/** Names that take one byte. Append only: stored records refer to them by index. */
 const NAMES = [
   ...['temperature', 'humidity', 'pressure', 'illuminance', 'battery', 'voltage', 'current', 'power', 'uptime'],
   ...[
@@ -40,7 +40,7 @@ const PLAIN = 32;
 const HAS_SHARD = 64;
 const DECIMALS_MAX = 4;
 const POWERS = Array.from({ length: DECIMALS_MAX + 1 }, (_, decimals) => 10 ** decimals);
-/** Beyond it a varint is no shorter than a double. */
+/** Above this, a varint is no shorter than a double. */
 const DIGITS_MAX = 2 ** 49;
 const TEXT_BYTES_MAX = 64 * 1024;
 
@@ -97,7 +97,7 @@ export function writeReadingAt(into: ByteWriter, batch: ReadingBatch, index: num
   }
 }
 
-/** Throws when the bytes are no reading. */
+/** Throws on invalid bytes. */
 export function decodeReading(bytes: Buffer): StampedReading {
   const reader = new ByteReader(bytes, fault, 1);
   const flags = reader.byte();
@@ -153,7 +153,7 @@ export function encodeGap({ site, device, atMs, gap }: DeclaredGap): Uint8Array 
   return writer.copy();
 }
 
-/** Throws when the bytes are no gap. */
+/** Throws on invalid bytes. */
 export function decodeGap(bytes: Buffer): DeclaredGap {
   const reader = new ByteReader(bytes, fault, 1);
   const [site, device, atMs] = [reader.text(TEXT_BYTES_MAX), reader.text(TEXT_BYTES_MAX), reader.varint()];
@@ -168,7 +168,7 @@ export function decodeGap(bytes: Buffer): DeclaredGap {
 /** Takes the number by its index, since V8 allocates a double that is passed to a function. */
 function writeNumber(into: ByteWriter, values: Float64Array, at: number): void {
   const value = values[at] as number;
-  // Sensors send few decimals: 21.5 is 215 tenths, in three bytes and not nine.
+  // Sensors send few decimals: 21.5 is stored as 215 tenths, in three bytes instead of nine.
   const size = Math.abs(value);
   for (let decimals = 0; decimals <= DECIMALS_MAX; decimals++) {
     const power = POWERS[decimals] as number;
@@ -194,7 +194,6 @@ function readValue(reader: ByteReader): MetricValue {
   return (kind - VALUE.decimal) % 2 === 1 ? -size : size;
 }
 
-/** The caller only wants to know that it is none, thousands of times perhaps: no trace is made. */
 function fault(detail: string): Error {
   return new RangeError(detail);
 }

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import type { LogOptions } from '../../../core/wal/index.ts';
 
 const MIB = 1024 * 1024;
-/** So that a part of a small buffer can be given up, and not half of it. */
+/** So that trimming one segment drops only a small part of the buffer. */
 const SEGMENTS_MIN = 16;
 
 export const bufferConfigSchema = z.strictObject({
@@ -43,18 +43,17 @@ export const bufferConfigSchema = z.strictObject({
 });
 export type BufferConfig = z.output<typeof bufferConfigSchema>;
 
-/** Of the files, as they come out. */
 export const segmentBytesOf = ({ bytesMax, segmentBytes }: Pick<BufferConfig, 'bytesMax' | 'segmentBytes'>): number =>
   Math.min(segmentBytes, Math.floor(bytesMax / SEGMENTS_MIN));
 
 /**
- * How long records gather before they are synced. A page of 4 KiB is what a disk writes at least, and a card erases far more for it, so it is the
- * number of syncs that wears it. A backlog fills 32 KiB at once, and does not wait.
+ * Group commit. Flash wear depends on the number of syncs, since each writes at least a 4 KiB page and erases far more. A backlog
+ * reaches 32 KiB at once and is not delayed.
  */
 const gatheringOf = ({ wear }: Pick<BufferConfig, 'wear'>): Pick<LogOptions, 'groupDelayMs' | 'groupDelayBytesMax'> =>
   wear === 'low' ? { groupDelayMs: 500, groupDelayBytesMax: 32 * 1024 } : {};
 
-/** Of the buffer's log, but for its folder. What goes at a bound that is not `reject` the gateway itself gives up, since the log cannot tell what it is. */
+/** The log always rejects at its limit. The gateway applies the other policies itself, since the log cannot interpret records. */
 export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'> => ({
   atBound: 'reject',
   bytesMax: config.bytesMax,
@@ -62,12 +61,11 @@ export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'
   ...gatheringOf(config),
 });
 
-/** For `RecordBuffer`. A group is a fraction of a segment, so that the limits can act between two. */
+/** A sync group is a fraction of a segment, so that limits are enforced between groups. */
 export const syncOptionsOf = (config: BufferConfig): { syncMs: number; groupBytesMax: number } => ({
   syncMs: config.wear === 'low' ? 10_000 : 5_000,
   groupBytesMax: segmentBytesOf(config) / 4,
 });
 
-/** What low wear costs and risks, for the log. */
 export const LOW_WEAR =
   'buffer.wear is low: readings are fetched every 2 s and synced every 10 s; the brokers keep them until they are stored';

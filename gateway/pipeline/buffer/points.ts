@@ -10,7 +10,6 @@ import type { Readable } from './record.ts';
 
 const NS_PER_MS = 1_000_000n;
 
-/** The point of the time-series store that a buffered record becomes. */
 export function recordPoint(record: Readable): Point {
   switch (record.type) {
     case 'reading':
@@ -46,7 +45,7 @@ function linkGapPoint(site: string, { node, to, cause, count, fromMs, toMs }: Li
   };
 }
 
-/** The measurement and the device of a record's point, by which it is placed among several stores; without making the point. */
+/** The placement key of a record's point, without building the point. */
 export function recordPlace(record: Readable): { measurement: string; device?: string } {
   switch (record.type) {
     case 'reading':
@@ -72,7 +71,7 @@ function gatewayPoint(site: string, health: GatewayHealth): Point {
   });
 }
 
-/** A broker's links are summed, since a point has no lists. That it drains shows in its weight, which is 0 then. */
+/** Links are summed, since a point cannot hold lists. A draining broker shows as weight 0. */
 function brokerPoint(site: string, health: BrokerHealth): Point {
   const { kind: _kind, node, atMs, links, streams, bridges, urls: _urls, isDraining: _isDraining, ...fields } = health;
   const sum = (of: (link: BrokerHealth['links'][number]) => number): number =>

@@ -17,11 +17,11 @@ interface Kept extends Omit<Block, 'run'> {
   bytes: number;
 }
 
-/** Of encoded records; their columns take about twice as much. */
+/** Counts encoded bytes; the decoded columns take about twice as much. */
 const BYTES_MAX = 3 * 1024 * 1024;
 const BLOCKS_MAX = 512;
 
-/** The newest records of the buffer as they were appended, for the outputs that keep up. At a limit the oldest are forgotten. */
+/** Caches the buffer's newest records for outputs that keep up. The oldest are evicted at a limit. */
 export class RecentRecords {
   readonly #blocks: Kept[] = [];
   #bytes = 0;
@@ -35,12 +35,12 @@ export class RecentRecords {
     while (this.#bytes > BYTES_MAX || this.#blocks.length > BLOCKS_MAX) this.#dropOldest();
   }
 
-  /** Every output has what is below. */
+  /** Call once every output has the records below the position. */
   forgetBelow(position: number): void {
     while (this.#blocks[0] !== undefined && this.#blocks[0].span.to <= position) this.#dropOldest();
   }
 
-  /** Of the blocks that begin at the position or later. */
+  /** The size of the blocks that begin at or after the position. */
   bytesFrom(position: number): number {
     return this.#blocks.reduce((sum, { span, bytes }) => (span.from >= position ? sum + bytes : sum), 0);
   }

@@ -10,13 +10,13 @@ export interface RecordBufferOptions {
   syncMs?: number;
   /** The most that one sync writes. Lazy appends wait once this much is unsynced. Default 4 MiB. */
   groupBytesMax?: number | undefined;
-  /** Called with each sync, for what is to be synced at the same pace. Never rejects. */
+  /** Called with each sync, for other state that is synced at the same pace. Never rejects. */
   onSync?: () => Promise<void>;
 }
 
 interface Unsynced {
   run: RecordRun;
-  /** Gives it its position; undefined once it has one. */
+  /** Assigns the run's position; undefined once it has one. */
   place: (() => void) | undefined;
   error?: unknown;
 }
@@ -27,11 +27,11 @@ const SYNC_SHARE = 0.25;
 /**
  * The gateway's buffer: a write-behind cache over its log.
  *
- *     log.firstPosition ... log.durablePosition ... end
+ *    log.firstPosition ... log.durablePosition ... end
  *
- * A lazy append gets its position at once, so outputs can take it before it is on disk. The position never changes: after a failed write
- * the records stay queued, and nothing passes them. A crash loses them and gives their positions again, so whatever outlives the process
- * and relies on them, such as a broker's cursor, has to wait for `sync`.
+ * A lazy append gets its position at once, so outputs can read it before it is on disk. After a failed write the records stay
+ * queued in order. A crash loses them and reuses their positions, so external state that depends on them, such as a broker's
+ * cursor, must wait for `sync`.
  */
 export class RecordBuffer {
   readonly log: DurableLog;
@@ -43,7 +43,7 @@ export class RecordBuffer {
   refusal: unknown;
   readonly #options: RecordBufferOptions;
   readonly #waiters = new Waiters();
-  /** Those with a position come first. */
+  /** Runs that have a position come first. */
   #queue: Unsynced[] = [];
   #queuedBytes = 0;
   #end: number;

@@ -16,23 +16,23 @@ import type { RecordRun } from '../../../core/wal/index.ts';
 import { DeviceRow, ReadingBatch } from '../../series/index.ts';
 import { decodeGap, decodeReading, encodeGap, GAP_MARK, READING_MARK, writeReadingAt } from './compact.ts';
 
-/** What a gateway keeps on disk until the store has it: readings, declared gaps, and the mesh's own health and gaps. */
+/** A record that stays on disk until the store has it. */
 export type BufferRecord =
   | { type: 'reading'; reading: StampedReading }
   | { type: 'gap'; site: string; device: string; atMs: number; gap: Gap }
   | { type: 'health'; site: string; health: Health }
   | { type: 'linkgap'; site: string; gap: LinkGap }
-  /** Bytes that passed the log's checksum and are no record of this version; kept so that they can be told of. */
+  /** Bytes with a valid checksum that this version cannot decode; kept so that they can be reported. */
   | { type: 'unreadable'; bytes: Uint8Array };
 
 export type Readable = Exclude<BufferRecord, { type: 'unreadable' }>;
 
-/** Whether a record is part of the account: a reading of the fleet, not a probe's. */
+/** Whether a record counts in the delivery accounting. */
 export function isCounted(record: BufferRecord): record is Extract<BufferRecord, { type: 'reading' }> {
   return record.type === 'reading' && !isProbe(record.reading.device);
 }
 
-/** Records as JSON with short keys: for people, for what is rare, and on disk in buffers of earlier versions. */
+/** The JSON form, used for display, for rare records, and in the buffers of earlier versions. */
 const stored = z.union([
   z.object({
     r: z.tuple([
@@ -51,7 +51,7 @@ const stored = z.union([
   z.object({ l: z.string(), linkGap: linkGapSchema }),
 ]);
 
-/** The form on disk: compact for readings and gaps, of which there are many, and JSON for the rest. */
+/** Readings and gaps use the compact format, and other records JSON. */
 export function encodeRecord(record: Readable): Uint8Array {
   if (record.type === 'gap') return encodeGap(record);
   if (record.type !== 'reading' || record.reading.tsMs < 0) return Buffer.from(recordText(record));
@@ -79,7 +79,7 @@ export function encodeRecords(batch: ReadingBatch, others: readonly Readable[]):
   return { bytes: writer.copy(), offsets };
 }
 
-/** The record as JSON; decodeRecord reads that too. */
+/** decodeRecord can read this form too. */
 export function recordText(record: Readable): string {
   return JSON.stringify(toStored(record));
 }

@@ -8,16 +8,15 @@ export interface ScrubberOptions {
   log: Pick<DurableLog, 'read' | 'firstPosition' | 'durablePosition' | 'gaps'>;
   clock: Clock;
   bytesPerSecond: number;
-  /** Told once of each damage that was not known when the log was opened, whoever came upon it. */
+  /** Called once for each damaged range found since the log was opened, by any reader. */
   onDamage: (gap: LogGap) => void;
-  /** Told when the disk refuses to be read; the next step tries again. */
+  /** Called on a read error; the next step retries. */
   onError: (error: unknown) => void;
 }
 
 /**
- * Reads the whole log again and again, slowly: reading checks every checksum, so damage is told and counted while the stand-by or a device may still
- * have what is lost, and not when a store asks for it. What the system still has in its memory is checked there; the disk's turn comes
- * when the memory was needed for something else.
+ * Slowly rereads the log to verify its checksums, so that damage is found while a standby or device may still have the data.
+ * Reads may be served from the page cache, so the disk is checked only for evicted pages.
  */
 export class Scrubber {
   readonly #options: ScrubberOptions;
@@ -26,7 +25,7 @@ export class Scrubber {
   #roundStartMs = Number.NEGATIVE_INFINITY;
   readonly #stopped = new AbortController();
   #running: Promise<void> | undefined;
-  /** Times that the log was read to its end. */
+  /** Completed passes. */
   rounds = 0;
 
   constructor(options: ScrubberOptions) {
@@ -38,13 +37,13 @@ export class Scrubber {
     if (this.#options.bytesPerSecond > 0) this.#running ??= this.#run();
   }
 
-  /** Resolves when it reads no more: the log may be closed then. */
+  /** Resolves when the log may be closed. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#running;
   }
 
-  /** Reads what a second may cost. */
+  /** Reads one second's budget. */
   async step(): Promise<void> {
     const { log, clock, bytesPerSecond } = this.#options;
     const isBetween = this.#position >= log.durablePosition;

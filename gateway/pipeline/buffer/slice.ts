@@ -2,7 +2,7 @@ import type { LogRecord } from '../../../core/wal/index.ts';
 import { ReadingBatch, type SeriesTable } from '../../series/index.ts';
 import { type BufferRecord, decodeRecord } from './record.ts';
 
-/** Positions from `from` on, below `to`. */
+/** A half-open range of buffer positions. */
 export interface Span {
   from: number;
   to: number;
@@ -13,12 +13,12 @@ export interface LocatedRecord {
   record: BufferRecord;
 }
 
-/** The records in a span of the buffer. A position that was damaged has none. */
+/** The records in a span of the buffer, except damaged ones. */
 export interface Slice {
   span: Span;
   /** Shared between outputs, so it must not be changed. */
   batch: ReadingBatch;
-  /** Of the batch's readings, which are all in the span. */
+  /** The position of each reading in the batch. */
   positions: number[];
   /** Everything but readings. */
   others: LocatedRecord[];

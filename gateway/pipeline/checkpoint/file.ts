@@ -9,24 +9,23 @@ export const PROGRESS_VERSIONS = [1, 2, 3];
 
 const count = z.int().min(0);
 
-/** What every version has saved: records of the log below this position are in the ledger. */
+/** In every version: the dedup index covers the records below this position. */
 const positions = { takenPosition: count };
-/** Of the time when there was one store: records below this position are in it. */
+/** In the single-store versions: the store has the records below this position. */
 const inOneStore = { replicatedPosition: count };
 
 /**
- * What a gateway knows beside its buffer's log, saved every few seconds. After a crash the log is read again from
- * `takenPosition` on, and what `replication` does not cover is written to the stores again, where it changes nothing.
+ * A gateway's checkpoint, saved every few seconds. After a crash the log is replayed from `takenPosition`, and records that
+ * `replication` does not cover are written again, which is idempotent.
  */
 const progressSchema = z.object({
   version: z.literal(3),
   ...positions,
   replication: replicationProgressSchema,
   ledger: dedupSnapshotSchema,
-  /** What this gateway itself has written to the store. */
   written: z.object({ stored: count, rejected: count }),
   unnumbered: z.object({ taken: count, stored: count, rejected: count, buffered: count, dropped: count.default(0) }),
-  /** Minutes of which readings were stored, and the site does not know yet. */
+  /** Minutes with newly stored readings that are not yet reported for rollups. */
   touched: spansSchema.default([]),
   delivery: deliverySnapshotSchema.optional(),
 });
@@ -39,7 +38,7 @@ const secondProgressSchema = progressSchema
     return { ...rest, version: 3, replication: progressBelow(replicatedPosition) };
   });
 
-/** Before it was known of each number what became of it. */
+/** Version 1 had no per-number outcomes. */
 const firstProgressSchema = z.object({
   version: z.literal(1),
   ...positions,
@@ -51,14 +50,14 @@ const firstProgressSchema = z.object({
 });
 export type FirstProgress = z.output<typeof firstProgressSchema>;
 
-/** Resolves with its length. */
+/** Resolves with the length of the saved text. */
 export async function saveProgress(path: string, progress: GatewayProgress): Promise<number> {
   const text = JSON.stringify(progress);
   await writeMirrored(path, text);
   return text.length;
 }
 
-/** The saved progress; undefined on the first start. Throws PROGRESS_DAMAGED when the file and its mirror are damaged. */
+/** Undefined on the first start. Throws PROGRESS_DAMAGED if both the file and its mirror are damaged. */
 export async function loadProgress(
   path: string,
   log?: MirrorOptions['log'],

@@ -15,9 +15,8 @@ const READ_BYTES = 1024 * 1024;
 interface Folded {
   dedupIndex: DedupIndex;
   tally: Tally;
-  /** Every record of the log below this position is in the ledger. */
+  /** The dedup index covers every record below this position. */
   takenPosition: number;
-  /** What the stores have. */
   replication: ReplicationProgress;
   touched: TouchedMinutes;
 }
@@ -33,7 +32,7 @@ interface Replayed extends Folded {
   hasUncheckedTail: boolean;
 }
 
-/** What a gateway knew when it stopped or was killed: the saved progress, and the log's records since then. */
+/** Restores a gateway's state from its checkpoint and the later log records. */
 export async function recover(progressFile: string, buffer: DurableLog, log: Logger): Promise<Recovered> {
   const progress = await loadProgress(progressFile, log).catch(async (error: unknown) => {
     if (!(error instanceof LatticeError)) throw error;
@@ -57,11 +56,11 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
   if (takenPosition <= buffer.durablePosition) {
     const { floor } = replication.settled;
     const isHoled = buffer.gaps.some((gap) => gap.toPosition >= floor && gap.fromPosition < takenPosition);
-    // What waited in the hole waits no more: it is lost.
+    // Buffered records in a damaged range are lost, so recount.
     return replay(buffer, isHoled ? { ...start, recount: start.recount ?? 'buffered' } : start);
   }
-  // The log ends before what was in it: its tail was damaged, or its folder removed. What was buffered is read again from
-  // what is there, and the account shows the rest as lost; the positions that come next must not be taken for known.
+  // The log is shorter than the checkpoint: its tail was damaged, or its folder removed. Recount what is left, so that the rest
+  // shows as lost and reused positions do not count as known.
   const { durablePosition: end } = buffer;
   log.error(
     { code: 'BUFFER_DAMAGED', fromPosition: end, toPosition: takenPosition - 1 },
@@ -76,13 +75,13 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
 }
 
 interface Start extends Folded {
-  /** What is in the buffer has to be counted again; `stored`: and was held for stored until it is found there. */
+  /** Whether to recount the buffer. With `stored`, its records were assumed to be stored, and are corrected. */
   recount: 'buffered' | 'stored' | undefined;
-  /** To be called behind it. */
+  /** Called after the replay. */
   finish: () => void;
 }
 
-/** Without progress what the store has is not known: everything that is still there is written again. */
+/** Without a checkpoint, everything in the buffer is written again. */
 function startOf(progress: GatewayProgress | FirstProgress | undefined): Start {
   const finish = (): void => {};
   if (progress === undefined) {
@@ -103,7 +102,7 @@ function startOf(progress: GatewayProgress | FirstProgress | undefined): Start {
   return { dedupIndex, tally: new Tally(progress), takenPosition, replication, touched, recount: undefined, finish };
 }
 
-/** What the first version counted only is taken for stored, but what is found in the buffer; its other counts are kept beside. */
+/** Migrates version 1, which had only counts: readings count as stored unless they are found in the buffer. */
 function firstStart(
   progress: FirstProgress,
   dedupIndex: DedupIndex,

@@ -5,8 +5,8 @@ import { errnoOf } from '../../../core/errors/index.ts';
 const BYTES_MIN = 16 * 1024;
 
 /**
- * Room on the disk that is kept for a file that is replaced as a whole: another file, twice as large, that goes when the disk is full. Without it a
- * buffer could not let go of what is stored once somebody has filled the disk, since it has to be saved first that it is.
+ * Reserves disk space for replacing a file, with a ballast file of twice its size. Without it a full disk would deadlock the
+ * buffer, which must save a checkpoint before it can trim.
  */
 export class Reserve {
   readonly #path: string;
@@ -16,7 +16,7 @@ export class Reserve {
     this.#path = path;
   }
 
-  /** Does it, on a full disk once more in the room that was kept. */
+  /** Runs `write`; on a full disk, frees the reserve and retries once. */
   async use<T>(write: () => Promise<T>): Promise<T> {
     try {
       return await write();
@@ -29,12 +29,12 @@ export class Reserve {
     }
   }
 
-  /** Keeps room for so many bytes, if there is any; to be called after each write. */
+  /** Best effort; call after each write. */
   async keep(bytes: number): Promise<void> {
     if (this.#bytes >= bytes) return;
     const reserved = Math.max(BYTES_MIN, 2 * bytes);
     try {
-      // Random, since some file systems keep no room for zeros.
+      // Random, since some file systems allocate no space for zeros.
       await writeFile(this.#path, randomBytes(reserved));
       this.#bytes = reserved;
     } catch {

@@ -5,13 +5,10 @@ import type { RecordBuffer } from '../buffer/index.ts';
 import { type GatewayProgress, saveProgress } from './file.ts';
 import { Reserve } from './reserve.ts';
 
-/** A save tells of every device, and holds all else up while it is put together: of ten thousand devices that takes its time. */
+/** The share of time spent on checkpoints. Serializing every device blocks the event loop, noticeably at 10,000 devices. */
 const COST_SHARE_MAX = 0.02;
 
-/**
- * Saves what a gateway knows, one save at a time, and lets the buffer forget what the saved progress covers: it is in the
- * ledger and in every store, and is not needed again.
- */
+/** Saves checkpoints one at a time, and trims the buffer records that a checkpoint covers. */
 export class ProgressSaver {
   readonly #path: string;
   readonly #reserve: Reserve;
@@ -19,10 +16,10 @@ export class ProgressSaver {
   readonly #current: () => GatewayProgress;
   readonly #log: Logger;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** Before this it is not worth its time again. */
+  /** The earliest time for the next periodic save. */
   #nextMs = Number.NEGATIVE_INFINITY;
   #saving: Promise<void> = Promise.resolve();
-  /** What changed last, as text. */
+  /** A fingerprint of the last saved state. */
   #saved: string | undefined;
   #isCheckpointAhead: boolean;
 
@@ -44,12 +41,12 @@ export class ProgressSaver {
     this.#log = options.log;
   }
 
-  /** For every few seconds: saves more seldom where that takes long. What is not saved is read from the log again after a crash. */
+  /** The periodic save, throttled by COST_SHARE_MAX. After a crash, unsaved progress is replayed from the log. */
   saveNowAndThen(): Promise<void> {
     return this.#clock.monotonicMs() < this.#nextMs ? this.#saving : this.save();
   }
 
-  /** Makes the next save write, for a change of the dedup index alone. */
+  /** Forces the next save, after a change that affects only the dedup index. */
   invalidate(): void {
     this.#saved = undefined;
   }
@@ -64,7 +61,7 @@ export class ProgressSaver {
     const startMs = this.#clock.monotonicMs();
     const progress = this.#current();
     const { takenPosition, replication, written, delivery } = progress;
-    // Dead letters that were written again change what is written alone.
+    // Replaying dead letters changes only `written`.
     const state = JSON.stringify([takenPosition, replication, written, delivery]);
     if (state === this.#saved) return;
     try {

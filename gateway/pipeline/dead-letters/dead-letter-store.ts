@@ -7,14 +7,12 @@ import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 import { IntervalSet } from '../accounting/index.ts';
 import { decodeRecord, type Readable, recordText, unknownRecordFormat } from '../buffer/index.ts';
 
-/** A record that a store refused for good, until somebody has it written again or lets it go. */
+/** A record that a store permanently rejected, kept until it is replayed or discarded. */
 export interface RecordLetter {
-  /** Greater with each letter of this gateway. */
+  /** Increasing within a gateway. */
   id: number;
   atMs: number;
-  /** Name of the store. */
   store: string;
-  /** In the store's words. */
   reason: string;
   record: Readable;
 }
@@ -22,7 +20,7 @@ export interface RecordLetter {
 const messageSchema = z.object({
   code: z.string(),
   topic: z.string(),
-  /** Cut to MESSAGE_BYTES_MAX. */
+  /** Truncated to MESSAGE_BYTES_MAX. */
   payloadBase64: z.string(),
   payloadBytes: z.int(),
   tieBreak: z.int(),
@@ -50,11 +48,11 @@ const READ_BYTES = 256 * 1024;
 export interface DeadLetterStoreOptions {
   directory: string;
   clock: Clock;
-  /** At the bound the oldest go. Default 64 MiB. */
+  /** At the limit the oldest letters are dropped. Default 64 MiB. */
   bytesMax?: number;
 }
 
-/** What stores refused, on disk: it can be read, written again when the cause is gone, or let go. */
+/** Keeps rejected records and messages on disk for listing, replaying and discarding. */
 export class DeadLetterStore {
   readonly #log: DurableLog;
   readonly #gone: IntervalSet;
@@ -96,7 +94,7 @@ export class DeadLetterStore {
     return durablePosition > firstPosition ? this.#gone.missingIn(firstPosition, durablePosition - 1) : 0;
   }
 
-  /** Resolves when they are on the disk. */
+  /** Resolves once the letters are durable. */
   async add(letters: readonly (Omit<RecordLetter, 'id'> | Omit<MessageLetter, 'id'>)[]): Promise<void> {
     await Promise.all(
       letters.map((letter) => {
@@ -108,7 +106,7 @@ export class DeadLetterStore {
     );
   }
 
-  /** The oldest from an id on. */
+  /** Oldest first, starting at `fromId`. */
   async list(fromId: number, most: number): Promise<StoredDeadLetter[]> {
     const letters: StoredDeadLetter[] = [];
     if (most <= 0) return letters;
@@ -121,7 +119,7 @@ export class DeadLetterStore {
     return letters;
   }
 
-  /** Resolves when it is on the disk that they are gone. */
+  /** Resolves once the deletion is durable. */
   async letGo(ids: readonly number[]): Promise<void> {
     const still = new IntervalSet(this.#gone.ranges);
     const gone = new IntervalSet();
@@ -149,7 +147,7 @@ function letterOf(
 
 interface Entry {
   id: number;
-  /** Undefined for what cannot be read. */
+  /** Undefined for an unreadable entry. */
   entry: z.output<typeof entrySchema> | undefined;
 }
 

@@ -10,21 +10,20 @@ export interface DeadLettersOptions {
   clock: Clock;
   log: Logger;
   publish: (topic: string, payload: string) => Promise<void>;
-  /** Told of each, by the site that it came from. */
   onLetter: (site: string) => void;
 }
 
-/** Tells what was refused and why, in the log and under the `deadletter` of the device that it came from. */
+/** Logs rejections, and publishes them to the source device's `deadletter` topic. */
 export class DeadLetters {
   readonly #options: DeadLettersOptions;
-  /** Letters that could not be published, since the broker was away. They stand in the log all the same. */
+  /** Letters that were only logged, because the broker was unreachable. */
   unpublished = 0;
 
   constructor(options: DeadLettersOptions) {
     this.#options = options;
   }
 
-  /** A message that is no reading. */
+  /** Reports an invalid message. */
   refused({ topic, payload, error }: { topic: string; payload: Uint8Array; error: LatticeError }): void {
     const { site, device } = parseMeshTopic(topic) ??
       parseMetricTopic(topic) ?? { site: this.#options.site, device: this.#options.gatewayId };
@@ -32,7 +31,7 @@ export class DeadLetters {
     this.#publish(site, device, topic, payload, error);
   }
 
-  /** A record that the store does not take. */
+  /** Reports a record that the store rejected. */
   rejected(record: Readable, reason: string): void {
     const error = new LatticeError('STORE_REJECTED', reason);
     const { site, device } = sourceOf(record);
@@ -41,7 +40,7 @@ export class DeadLetters {
     this.#publish(site, device, topic, Buffer.from(recordText(record)), error);
   }
 
-  /** Bytes in the buffer that are no record of this version. */
+  /** Reports a buffer record that this version cannot decode. */
   unreadable(bytes: Uint8Array): void {
     const { site, gatewayId, log } = this.#options;
     const error = new LatticeError('BUFFER_UNREADABLE', `Cannot decode a buffer record of ${bytes.byteLength} bytes.`);

@@ -5,7 +5,7 @@ import type { DeadLetterStore, MessageLetter, StoredDeadLetter } from './dead-le
 export interface ReplayOptions {
   letters: Pick<DeadLetterStore, 'list' | 'letGo'>;
   stores: readonly TimeSeriesStore[];
-  /** Told of each record that a store has taken after all. */
+  /** Called for each record that a store now accepts. */
   onStored: (record: Readable) => void;
   /** Decodes a rejected message again. Resolves with the reason if it is still rejected. */
   ingest?: (letter: MessageLetter) => Promise<string | undefined>;
@@ -13,20 +13,19 @@ export interface ReplayOptions {
   amend?: ((letter: StoredDeadLetter) => StoredDeadLetter) | undefined;
 }
 
-/** Which letters are meant: these, or all that there are. */
 export type Choice = readonly number[] | 'all';
 
 export interface ReplayResult {
   stored: number;
-  /** Refused again, with the store's newest reason. */
+  /** Rejected again, with the latest reason. */
   refused: { id: number; reason: string }[];
-  /** Of stores that are not configured any more. */
+  /** Letters for stores that are no longer configured. */
   withoutStore: number;
 }
 
 const PAGE = 1_000;
 
-/** Writes letters again to the stores that refused them, and forgets those that are taken. Rejects with STORE_UNREACHABLE. */
+/** Retries letters at the stores that rejected them, and deletes those that succeed. Rejects with STORE_UNREACHABLE. */
 export async function replay(options: ReplayOptions, choice: Choice): Promise<ReplayResult> {
   const { letters, stores, onStored, amend } = options;
   const result: ReplayResult = { stored: 0, refused: [], withoutStore: 0 };
@@ -77,7 +76,7 @@ async function replayMessages(
   result.stored += taken.length;
 }
 
-/** Lets letters go without writing them; says how many. */
+/** Resolves with the number of letters deleted. */
 export async function discard(letters: Pick<DeadLetterStore, 'list' | 'letGo'>, choice: Choice): Promise<number> {
   let count = 0;
   for await (const page of pagesOf(letters, choice)) {

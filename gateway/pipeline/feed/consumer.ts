@@ -36,7 +36,6 @@ export class FeedConsumer {
   readonly #running: Promise<void>[] = [];
   readonly #stopped = new AbortController();
   #gainedMs = 0;
-  /** Ends the wait of an idle consumer. */
   #wake: () => void = () => {};
 
   constructor(options: FeedConsumerOptions) {
@@ -125,7 +124,7 @@ export class FeedConsumer {
     this.#running.push(reader.run(this.#stopped.signal));
   }
 
-  /** Commits, and polls for what nobody reports: new origins, lost commits, and the cursors of other gateways. */
+  /** Commits, and polls for changes that are not pushed: new origins, lost commits, and other gateways' cursors. */
   async #runRounds(): Promise<void> {
     const { clock, client } = this.#options;
     const { signal } = this.#stopped;

@@ -21,18 +21,17 @@ export interface OriginReaderOptions {
   delivery: Delivery;
   intake: Pick<Intake, 'takeBatch' | 'forget'>;
   buffer: Pick<RecordBuffer, 'end'>;
-  /** Between two fetches once the reader has caught up. Each batch costs a sync of the store. */
+  /** The fetch interval once the reader has caught up. Each batch costs a sync of the store. */
   intervalMs: number;
   owns: (shard: number) => boolean;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
   /** Called with the messages that waited in shards taken over from another gateway. */
   onInherited: (messages: number) => void;
-  /** Called when a batch has arrived. */
   onBatch: () => void;
 }
 
-/** Short, since a request or its response may be lost on the way. */
+/** The long poll is short, since a request or its response may be lost. */
 const WAIT_MS = 5_000;
 /** Doubles with each timeout, so that a batch gets through a slow link. */
 const TIMEOUT_MS = { min: 5_000, max: 160_000 };

@@ -1,7 +1,7 @@
 import type { FeedMessages } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
-/** A round this large has paid for its syncs, and still fits the broker's backlog window, so no publisher is throttled. */
+/** A round of this size amortizes its syncs, and still fits the broker's backlog window, so no publisher is throttled. */
 const ROUND = { messages: 1_500, bytes: 256 * 1_024 };
 const HALVINGS_MAX = 4;
 
@@ -10,7 +10,7 @@ export class FetchPacer {
   readonly #clock: Clock;
   readonly #intervalMs: number;
   #sinceMs: number;
-  /** Fetched since then, in rounds. */
+  /** The load fetched since `#sinceMs`, in rounds. */
   #load = 0;
 
   constructor(clock: Clock, intervalMs: number) {
@@ -26,7 +26,7 @@ export class FetchPacer {
   /** Ends a round. */
   pauseMs(): number {
     const nowMs = this.#clock.monotonicMs();
-    // A burst after a long silence is no low rate.
+    // Do not average a burst over a long preceding silence.
     const roundsPerInterval = this.#load * Math.max(1, this.#intervalMs / Math.max(1, nowMs - this.#sinceMs));
     const halvings = Math.min(HALVINGS_MAX, Math.ceil(Math.log2(Math.max(1, roundsPerInterval))));
     const periodMs = this.#intervalMs / 2 ** halvings;

@@ -14,7 +14,7 @@ import { keyOf } from './classifier.ts';
 
 const RETRY_MS = 250;
 
-/** What goes into the buffer. The appender may keep the batch. */
+/** The appender may keep a reference to the batch. */
 export interface Appendable {
   batch: ReadingBatch;
   /** Gap, health and link gap records. Their order relative to the readings does not matter. */
@@ -37,11 +37,11 @@ export interface AppenderOptions {
   dedupIndex: DedupIndex;
   tally: Tally;
   observer?: { buffered(record: Readable, position: number): void };
-  /** Called once readings are in the buffer. Probes, and those that the account already had, have `FLAGS.known`. */
+  /** Called once readings are in the buffer. Probes and already counted readings have `FLAGS.known`. */
   onBuffered?: (batch: ReadingBatch, from: number, to: number) => void;
 }
 
-/** Appends batches to the buffer and feeds them to the account. */
+/** Appends batches to the buffer and updates the delivery accounting. */
 export class Appender {
   readonly #options: AppenderOptions;
   readonly #stalled = new Map<object, unknown>();
@@ -133,7 +133,7 @@ function blocksOf(taken: Appendable, bytesMax: number): Block[] {
   return blocks;
 }
 
-/** Feeds a buffer record to the account, also during recovery. */
+/** Applies a buffer record to the delivery accounting, also during recovery. */
 export function noteRecord(
   { dedupIndex, tally }: { dedupIndex: DedupIndex; tally: Tally },
   record: BufferRecord,

@@ -37,11 +37,11 @@ type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 
 /** A message with its time and identity, which alone decide its points. */
 export interface Arrival extends RuledMessage {
-  /** Of the feed. */
+  /** The feed's shard. */
   shard?: number;
   /** The broker whose feed brought it. */
   origin?: string;
-  /** Of `receivedMs`, unless that broker's clock is beyond doubt. */
+  /** The clock era of `receivedMs`; undefined if the broker's clock is trusted. */
   era?: ClockEra | undefined;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
@@ -70,7 +70,6 @@ export interface Decoded extends Appendable, Taken {
   refusals: Refusal[];
 }
 
-/** What one message gave. */
 export interface DecodedMessage {
   records: Readable[];
   refusals: Refusal[];
@@ -105,7 +104,7 @@ export interface DecoderOptions {
 }
 
 const TIE_BREAKS = 1_000_000;
-/** Spreads the readings of one message, so that they do not meet those of the next 100 messages. */
+/** Spaces the tie breaks of one message's readings, so that they do not collide with those of the next 100 messages. */
 const READING_STRIDE = 101;
 const REMOVALS_MAX = 1_000;
 const NO_HISTORY = new RuleHistory();
@@ -115,7 +114,7 @@ export class Decoder {
   readonly counters = { received: 0, refused: 0 };
   /** The added input rules in force, as last heard from a broker. Dead letters are replayed under them. */
   addedRules = NO_RULES;
-  /** Those under which the plans were made. */
+  /** The rules for which the cached plans were built. */
   #planRules = NO_RULES;
   readonly #options: DecoderOptions;
   readonly #classifier: Classifier;
@@ -127,7 +126,7 @@ export class Decoder {
   #nowMs = 0;
   /** Live state has the batch's readings below this index. */
   #noted = 0;
-  /** Of the message being decoded, while a trace runs. */
+  /** The current message's duplicates, collected only during a trace. */
   #duplicates: StampedReading[] | undefined;
 
   constructor(options: DecoderOptions) {
@@ -299,7 +298,7 @@ export class Decoder {
     }
   }
 
-  /** One by one, so that a rejected reading costs no other. */
+  /** Handles updates one by one, so that a rejected reading does not affect the others. */
   #decodeUpdates(message: Arrival, isBackfill: boolean): DeviceUpdate | undefined {
     this.counters.received++;
     // After a step backwards, devices that follow mesh time are ahead for a while. `#checkFuture` refuses the others.
@@ -361,7 +360,7 @@ export class Decoder {
     checkStamp(tsMs, Math.max(receivedMs, this.#nowMs));
   }
 
-  /** Classifies and counts the batch's last reading, and takes it back if it is a duplicate. */
+  /** Classifies and counts the batch's last reading, and removes it if it is a duplicate. */
   #takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, { counts, resumedMs }: Counting): void {
     const { batch, eras } = this.#decoded;
     const { device: row } = batch.shapes[index] as Shape;

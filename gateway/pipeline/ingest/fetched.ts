@@ -9,13 +9,12 @@ export interface Fetched {
   eras: readonly ClockEra[] | undefined;
   /** The origin's added input rules. Default: none. */
   rules?: RuleHistory;
-  /** By shard. */
   shards: readonly ShardProgress[];
-  /** A message that was received until then comes from a backlog. */
+  /** Messages received before this time come from a backlog. */
   backlogEndMs: number;
 }
 
-/** What the reader knows of a shard; see `Arrival`. */
+/** The reader's progress in a shard; see `Arrival`. */
 export interface ShardProgress {
   counts: Outcomes;
   /** Offsets below it may be replays. */
