@@ -4,7 +4,7 @@ import type { Clock } from '../core/time/index.ts';
 import type { DevicePlan } from './plan.ts';
 import type { SimDevice } from './sim-device.ts';
 
-/** Lets a simulated device answer calls as a real one does, so far as it has what they are about. */
+/** Serves the built-in device methods that a simulated device can support. */
 export function answerCalls(
   { id: device, meta }: Pick<DevicePlan, 'id' | 'meta'>,
   simulated: Pick<SimDevice, 'values'>,

@@ -24,10 +24,9 @@ import { SimDevice } from './sim-device.ts';
 import type { FleetStats } from './summary/index.ts';
 import { SimUpdates } from './updates/index.ts';
 
-/** What the devices of a fleet have in common. */
 export interface Shared {
   scenario: Scenario;
-  /** In this process. */
+  /** The number of devices in this process. */
   devices: number;
   clock: Clock;
   random: Random;
@@ -35,7 +34,7 @@ export interface Shared {
   stats: FleetStats;
   clocks: FleetClocks;
   gate: ConnectGate;
-  /** Undefined for the real one. */
+  /** Undefined for the real network. */
   network: Network | undefined;
   mayProduce: () => boolean;
   onProduced: () => void;
@@ -49,14 +48,14 @@ export interface ConnectedDevice {
   plan: DevicePlan;
   link: Link;
   device: SimDevice;
-  /** Undefined where devices get no releases. */
+  /** Undefined unless the scenario simulates updates. */
   updates: SimUpdates | undefined;
 }
 
 const READINGS_OF_FLEET_MAX = 200_000;
 const READINGS_OF_DEVICE = { min: 100, max: 5_000 } as const;
 
-/** One device with its connection, and with what it does for those who speak to it. Nothing is sent before it is started. */
+/** Wires up one device with its connection, shadow, methods and updates. Nothing is sent until it is started. */
 export function connectedDevice(plan: DevicePlan, index: number, shared: Shared): ConnectedDevice {
   const { scenario, clock, stats, clocks, onProblem } = shared;
   const random = shared.random.fork(plan.id);
@@ -150,6 +149,6 @@ function linkOf(
 function queueReadingsMax(scenario: Scenario, devices: number): number {
   const { min, max } = READINGS_OF_DEVICE;
   const share = Math.min(max, Math.max(min, Math.floor(READINGS_OF_FLEET_MAX / devices)));
-  // A queue has to hold the window and one more, since what was under way is not dropped.
+  // The queue must exceed the window, since in-flight readings are never dropped.
   return Math.max(scenario.queueReadingsMax ?? share, scenario.windowMax + 1);
 }

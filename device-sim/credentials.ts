@@ -8,13 +8,13 @@ export interface Credentials {
   password?: string;
 }
 
-/** Who a device is to the brokers: whoever the scenario says, or itself, with the password that follows from the site's key. */
+/** The scenario's shared account, or else the device's own login derived from the site key. */
 export function deviceCredentials(scenario: Scenario, device: string, hasDialect = false): Credentials {
   // A derived login has no ACL for another firmware's topics.
   return common(scenario) ?? (hasDialect ? scenario.dialectLogin : undefined) ?? derived(scenario, 'device', device);
 }
 
-/** Its credentials and release keys. They follow a rotation of the site key for as long as the simulator runs. */
+/** A device's credentials and release keys, which follow site key rotations while the simulator runs. */
 export function deviceLogin(scenario: Scenario, device: string, hasDialect: boolean): DeviceLogin {
   const { siteKey, updates } = scenario;
   const ofSite = updates && siteKey !== undefined ? [siteArtifactKey(siteKey).publicKey] : [];
@@ -22,7 +22,7 @@ export function deviceLogin(scenario: Scenario, device: string, hasDialect: bool
   return new DeviceLogin({ ...deviceCredentials(scenario, device, hasDialect), releaseKeys });
 }
 
-/** Whoever may hear all devices. */
+/** A login that may subscribe to all devices. */
 export function subscriberCredentials(scenario: Scenario, name: string): Credentials {
   return common(scenario) ?? derived(scenario, 'console', name);
 }

@@ -12,12 +12,12 @@ export interface DryReading {
   payload: string;
 }
 
-/** 2026-01-01, at which a dry run starts when nobody says another time, so that two runs are equal byte for byte. */
+/** 2026-01-01: a fixed default start, so that two runs are byte-identical. */
 const START_WALL_MS = 1_767_225_600_000;
 
 /**
- * The readings of a scenario in virtual time, without a network, in the order in which they would be made. Everything
- * follows from the seed, boot ids too. Ends at the scenario's stop condition; without one it goes on for ever.
+ * Yields a scenario's readings in order, in virtual time and without a network. Everything, including boot ids, derives from the
+ * seed. Runs forever without a stop condition.
  */
 export async function* dryRun(
   scenario: Scenario & { seed: string | number },
@@ -33,7 +33,7 @@ export async function* dryRun(
     }),
   );
   for (const truth of truthOfClocks(scenario.site, plans, startWallMs)) onTruth(truth);
-  // Who follows the mesh is taken to know the time.
+  // Devices that sync to the mesh are assumed to have the exact time.
   const stampOf = ({ clockFault }: DevicePlan, dueMs: number): Stamp => {
     const tsMs = startWallMs + dueMs;
     if (clockFault === undefined || scenario.time === 'mesh') return { tsMs, timeQuality: 'sync' };
@@ -44,7 +44,7 @@ export async function* dryRun(
   for (let made = 0; made < readingsMax; ) {
     const { stream, topic, plan } = queue.first;
     const dueMs = stream.nextDueMs;
-    // The last devices may have died.
+    // The due time is infinite once every device is dead.
     if (dueMs > endMs || dueMs === Number.POSITIVE_INFINITY) return;
     for (const { payload, copies } of stream.take(stampOf(plan, dueMs))) {
       for (let copy = 0; copy < copies; copy++) yield { topic, payload };
@@ -60,7 +60,7 @@ interface VirtualDevice {
   topic: string;
 }
 
-/** Devices by when their next reading is due: a binary heap, ties in order of topic so that the order is total. */
+/** A binary heap of devices by next due time. Ties break by topic, for determinism. */
 class DueQueue {
   readonly #heap: VirtualDevice[];
 
@@ -73,7 +73,7 @@ class DueQueue {
     return this.#heap[0] as VirtualDevice;
   }
 
-  /** To be called when the first has moved on to its next reading. */
+  /** Call after the first device's due time has advanced. */
   settleFirst(): void {
     this.#sink(0);
   }

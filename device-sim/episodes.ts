@@ -1,12 +1,12 @@
 import type { Random } from '../core/random/index.ts';
 
-/** A time in which something is so: a fault, or an event. In ms after the fleet's start: from fromMs until just before toMs. */
+/** The period [fromMs, toMs) of a fault or event, in ms after the fleet's start. */
 export interface Episode {
   fromMs: number;
   toMs: number;
 }
 
-/** The episodes of one kind on one device, in order, without end or with one. */
+/** One device's episodes of one kind, in order; possibly infinite. */
 export type Episodes = Iterator<Episode, undefined>;
 
 export interface EpisodeTimes {
@@ -15,7 +15,7 @@ export interface EpisodeTimes {
   durationS: number;
 }
 
-/** By chance every so often, with times between that are exponentially distributed; or once. */
+/** Yields one episode at `atS`, or recurring ones with exponentially distributed gaps. */
 export function* episodes({ everyS, atS, durationS }: EpisodeTimes, random: Random): Generator<Episode, undefined> {
   const durationMs = durationS * 1_000;
   if (atS !== undefined) yield { fromMs: atS * 1_000, toMs: atS * 1_000 + durationMs };
@@ -27,7 +27,7 @@ export function* episodes({ everyS, atS, durationS }: EpisodeTimes, random: Rand
   }
 }
 
-/** Walks along episodes as time passes, which must not go back. */
+/** Steps through episodes; time must not go backwards. */
 export class EpisodeTrack {
   readonly #episodes: Episodes;
   #next: Episode | undefined;
@@ -37,7 +37,7 @@ export class EpisodeTrack {
     this.#next = all.next().value;
   }
 
-  /** The episode that holds now; undefined between them. The same object as long as it is the same episode. */
+  /** The current episode, if any. Its identity is stable while it lasts. */
   at(elapsedMs: number): Episode | undefined {
     while (this.#next !== undefined && this.#next.toMs <= elapsedMs) this.#next = this.#episodes.next().value;
     return this.#next !== undefined && this.#next.fromMs <= elapsedMs ? this.#next : undefined;

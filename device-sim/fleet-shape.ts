@@ -11,7 +11,6 @@ export const nameSchema = z
   .refine(isMeshName, 'a name must be 1 to 64 letters, digits, dots, dashes or underscores');
 const qos = z.union([z.literal(0), z.literal(1)]).default(1);
 
-/** What every kind of fleet has. */
 const common = {
   dialect: z.enum(DIALECT_NAMES).default('lattice').describe('Firmware whose topics and payloads the devices use.'),
   qos: qos.describe('MQTT QoS of readings.'),
@@ -89,19 +88,17 @@ export const fleetSchema = z.discriminatedUnion('kind', [
   moteReplayFleetSchema,
   csvReplayFleetSchema,
 ]);
-/** What a scenario says of a fleet. */
 export type FleetShape = z.infer<typeof fleetSchema>;
 
 const ID_DIGITS_MIN = 3;
 
-/** The devices of a fleet, in order. */
 export function deviceIds(fleet: FleetShape): string[] {
   if (fleet.kind === 'mote-replay') return Array.from({ length: MOTE_COUNT }, (_, i) => `${fleet.prefix}-${i + 1}`);
   const digits = Math.max(ID_DIGITS_MIN, String(fleet.count).length);
   return Array.from({ length: fleet.count }, (_, i) => `${fleet.prefix}-${String(i + 1).padStart(digits, '0')}`);
 }
 
-/** The metrics of a fleet; undefined where only its file knows. */
+/** Undefined for a CSV replay, whose metrics come from its file. */
 export function metricsOf(fleet: FleetShape): string[] | undefined {
   switch (fleet.kind) {
     case 'simulated':

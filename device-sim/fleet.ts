@@ -17,20 +17,20 @@ import { type Truth, truthOfClocks, truthOfFault } from './truth/index.ts';
 
 export interface FleetDeps {
   clock?: Clock;
-  /** For boot ids and the jitter of reconnects; the values of the devices come from the scenario's seed. */
+  /** For boot ids and reconnect jitter; device values come from the scenario's seed. */
   random?: Random;
-  /** PEM of the authority of mqtts brokers. */
+  /** CA certificate for mqtts brokers, as PEM. */
   ca?: string | undefined;
-  /** PEM of a client certificate for all connections, and of its key. */
+  /** Client certificate and key for all connections, as PEM. */
   cert?: string | undefined;
   key?: string | undefined;
-  /** Told when a connection is lost or cannot be made. */
+  /** Called when a connection is lost or fails. */
   onProblem?: (device: string, error: LatticeError) => void;
-  /** Which part of the devices is to run here, counted from 0. Default: all. */
+  /** This process's share of the devices, indexed from 0. Default: all. */
   part?: Part | undefined;
   /** Compares what a subscriber receives with what was sent. Default false. */
   isChecked?: boolean | undefined;
-  /** Told what goes wrong on purpose, and how wrong clocks are. */
+  /** Receives the ground truth: injected faults and clock errors. */
   onTruth?: (truth: Truth) => void;
   /** Replaces the network in tests. */
   createLink?: (plan: DevicePlan, events: DeviceLinkEvents) => Link;
@@ -41,33 +41,31 @@ export interface Part {
   of: number;
 }
 
-/** A fleet of devices, made by createFleet. */
 export interface Fleet {
   readonly devices: readonly string[];
-  /** Whether any device ever had a connection. */
   readonly wasEverUp: boolean;
   start(): void;
   /** Resolves when the scenario's stop condition is met; never without one. */
   readonly finished: Promise<void>;
-  /** Makes no more readings. Resolves when nothing is outstanding, or after the time: then the counts are those of the end. Safe twice. */
+  /** Stops producing readings. Resolves when none is outstanding, or after the timeout; the counts are then final. Idempotent. */
   end(timeoutMs: number): Promise<void>;
-  /** Ends, says `offline`, disconnects. Safe twice. */
+  /** Ends, publishes `offline` and disconnects. Idempotent. */
   stop(): Promise<void>;
   summary(): Summary;
-  /** The same, to be merged with those of other processes. */
+  /** Raw counts, for merging with other processes'. */
   snapshot(): StatsSnapshot;
 }
 
-/** For who stops without having ended. */
+/** Used when stop() is called without end(). */
 const END_TIMEOUT_MS = 3_000;
 const DRAIN_POLL_MS = 20;
-/** How long what was acknowledged may take to a subscriber, once nothing more is sent. */
+/** How long to wait for acknowledged readings to reach the subscriber after the run. */
 const ARRIVAL_TIMEOUT_MS = 1_500;
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
-/** Thousands of devices take longer to say that they go; for those that have not by then their wills do. */
+/** Limits the wait for `offline` messages; last wills cover the remaining devices. */
 const LEAVE_TIMEOUT_MS = 1_000;
 
-/** Plans the devices of a scenario; nothing is sent before start(). The seed, if the scenario has none, is drawn here. */
+/** Plans a scenario's devices, with a random seed if it has none. Nothing is sent before start(). */
 export async function createFleet(scenario: Scenario, deps: FleetDeps = {}): Promise<Fleet> {
   const clock = deps.clock ?? systemClock;
   const random = deps.random ?? systemRandom();
@@ -88,7 +86,7 @@ class RunningFleet implements Fleet {
   readonly #links: ReadonlyMap<string, Link>;
   readonly #devices: readonly ConnectedDevice[];
   readonly #finish = Promise.withResolvers<void>();
-  /** Only where a phase makes it worse: it costs a little for every byte. */
+  /** Only created if a phase degrades the network, since it adds a cost per byte. */
   readonly #network: Network | undefined;
   readonly #phases: Phases;
   readonly #subscriber: Subscriber | undefined;
@@ -96,7 +94,6 @@ class RunningFleet implements Fleet {
   #startedMs: number;
   #endedMs: number | undefined;
   #stopped: Promise<void> | undefined;
-  /** Nothing more is waited for. */
   #isSettled = false;
 
   constructor(
@@ -191,7 +188,7 @@ class RunningFleet implements Fleet {
 
   async #beginChecked(subscriber: Subscriber): Promise<void> {
     const isHeard = await subscriber.start(SUBSCRIBE_TIMEOUT_MS);
-    // What it cannot hear from the beginning on it cannot check.
+    // Without a subscription from the start, arrivals cannot be checked.
     if (!isHeard) this.#stats.arrivals = undefined;
     if (this.#endedMs === undefined) this.#begin();
   }
@@ -214,7 +211,7 @@ class RunningFleet implements Fleet {
     return this.#stats.snapshot();
   }
 
-  /** From now on there are no new readings; those that are there are still sent, over a network that is well. */
+  /** Stops producing readings and restores the network, so that queued readings drain. */
   #makeNoMore(): void {
     if (this.#endedMs !== undefined) return;
     this.#endedMs = this.#deps.clock.monotonicMs();

@@ -5,7 +5,7 @@ import type { SimUpdates } from './updates/index.ts';
 
 const INTERVAL_MS = { min: 10, max: 86_400_000 } as const;
 
-/** Lets a simulated device do what its shadow says: how often it has a reading and, where it has updates, which release it runs. */
+/** Applies a simulated device's shadow: its reporting interval and, if updates are enabled, its release. */
 export function followShadow(
   device: Pick<SimDevice, 'intervalMs' | 'setInterval'>,
   link: Pick<Link, 'publish'>,

@@ -3,9 +3,9 @@ import { runLive } from './run/live.ts';
 import { type RunSimOptions, scenarioOf } from './run/options.ts';
 
 /**
- * Runs a fleet until its stop condition, SIGINT, SIGTERM, or the end of the parent. Resolves with the exit code: 0 when
- * every reading arrived and every budget was kept, 1 when not, 3 when no device ever had a connection.
- * Throws CONFIG_UNREADABLE or SCENARIO_INVALID; AUTH_FAILED when a broker refuses the credentials from the start.
+ * Runs a fleet until its stop condition, a signal or the parent's exit. Exit codes: 0 if every reading arrived within the
+ * budgets, 1 if not, 3 if no device ever connected. Throws CONFIG_UNREADABLE, SCENARIO_INVALID, or AUTH_FAILED if the credentials
+ * never worked.
  */
 export async function runSim(options: RunSimOptions = {}): Promise<number> {
   const scenario = scenarioOf(options);

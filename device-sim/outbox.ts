@@ -3,30 +3,25 @@ import type { MadeReading } from './reading-stream.ts';
 import type { Counted } from './summary/index.ts';
 
 export interface OutboxEntry extends MadeReading {
-  /** What it is counted in. */
   readonly counted: Counted;
-  /** Monotonic ms of the first time that it was put on a wire; undefined as long as it never was. */
+  /** Monotonic time of the first publish, if any. */
   firstSentMs: number | undefined;
   isAcknowledged: boolean;
 }
 
 /**
- * A device's readings that are not acknowledged yet, in order: first those under way on the present connection, then those
- * that wait. When the connection is lost all of them wait again, and go out once more with the same bytes.
+ * A device's unacknowledged readings in order: in flight first, then queued. After a lost connection all are resent unchanged.
  *
- * At the bound the oldest reading that was never put on a wire is dropped, and told as a gap. One that was under way may
- * have arrived, so declaring it lost could be untrue; there are at most a window of those.
+ * When full, it drops the oldest reading that was never sent, and reports a gap. A sent reading may have arrived, so it is never
+ * declared lost.
  */
 export class Outbox {
   readonly #readingsMax: number;
   readonly #boot: string;
   #entries: OutboxEntry[] = [];
-  /** How many of the first entries are under way. */
+  /** The number of leading entries that are in flight. */
   #underWay = 0;
-  /**
-   * Dropped ranges that are still to be declared. Two ranges that do not touch have a reading between them that was put
-   * on a wire and is still here, so there are at most as many as the window has places, and one.
-   */
+  /** Dropped ranges not yet declared. Sent readings separate them, so there are at most window size + 1. */
   #gaps: Gap[] = [];
 
   constructor(options: { readingsMax: number; boot: string }) {
@@ -45,14 +40,14 @@ export class Outbox {
     return this.#underWay;
   }
 
-  /** Takes a reading. Returns the one that was dropped for it. */
+  /** Returns the reading dropped to make room, if any. */
   push({ seq, payload, copies }: MadeReading, counted: Counted): OutboxEntry | undefined {
     const dropped = this.#entries.length >= this.#readingsMax ? this.#dropOldest() : undefined;
     this.#entries.push({ seq, payload, copies, counted, firstSentMs: undefined, isAcknowledged: false });
     return dropped;
   }
 
-  /** The next reading to publish, which counts as under way from now on; undefined when all are. */
+  /** Marks the next queued reading as in flight and returns it. */
   takeNext(nowMs: number): OutboxEntry | undefined {
     const entry = this.#entries[this.#underWay];
     if (entry === undefined) return undefined;
@@ -61,10 +56,9 @@ export class Outbox {
     return entry;
   }
 
-  /** The broker has answered for a reading. */
   acknowledge(entry: OutboxEntry): void {
     entry.isAcknowledged = true;
-    // Brokers may answer out of order; the places of the answered are freed from the front.
+    // PUBACKs may arrive out of order; slots are freed only from the front.
     let done = 0;
     while (this.#entries[done]?.isAcknowledged) done++;
     if (done === 0) return;
@@ -72,13 +66,13 @@ export class Outbox {
     this.#underWay -= done;
   }
 
-  /** The connection is lost: what was under way waits again, in order, except what was acknowledged. */
+  /** Requeues the unacknowledged readings after a lost connection. */
   rewind(): void {
     this.#entries = this.#entries.filter((entry) => !entry.isAcknowledged);
     this.#underWay = 0;
   }
 
-  /** The dropped ranges to declare now. Each stays until `declared` is called with it. */
+  /** Undeclared dropped ranges. Each stays until it is passed to `declared`. */
   gaps(): readonly Gap[] {
     return [...this.#gaps];
   }

@@ -6,11 +6,11 @@ import type { FleetStats } from './summary/index.ts';
 export interface PhasesDeps {
   clock: Clock;
   stats: FleetStats;
-  /** Undefined when no phase makes it worse. */
+  /** Undefined if no phase degrades the network. */
   network: Network | undefined;
 }
 
-/** Leads a run through its phases: what is made is counted in the present one, and the network is as that one says. */
+/** Steps a run through its phases, switching the statistics and network conditions. */
 export class Phases {
   readonly #scenario: Pick<Scenario, 'phases' | 'brokers'>;
   readonly #deps: PhasesDeps;
@@ -25,7 +25,7 @@ export class Phases {
     this.#enter(0);
   }
 
-  /** The network is well again, so that what is left can be sent. */
+  /** Restores the network, so that queued readings can drain. */
   stop(): void {
     this.#timer?.cancel();
     this.#deps.network?.set(undefined);

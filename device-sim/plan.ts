@@ -18,36 +18,34 @@ import { type Recording, readRecording, replayTimes, replayValues } from './repl
 import { labelledSpells, loadMotes, MOTE_INTERVAL_MS, type MoteRecording, replay } from './replay/motes.ts';
 import type { Scenario } from './scenario.ts';
 
-/** One device, ready to run: on the network or in virtual time. */
+/** One device's plan, for a live or a dry run. */
 export interface DevicePlan {
   id: string;
-  /** When it comes up, ms after the fleet's start. */
+  /** Connection time, in ms after the fleet's start. */
   startMs: number;
-  /** When its first reading is due, ms after the fleet's start. */
+  /** Time of the first reading, in ms after the fleet's start. */
   firstDueMs: number;
   intervalMs: number;
-  /** Where readings do not come at one interval: when each is due, in ms after the first; counted from 0. */
+  /** For irregular intervals: the time of each reading (indexed from 0), in ms after the first. */
   dueMs?: ((reading: number) => number) | undefined;
-  /** Sizes that payloads are filled up to. */
+  /** Payloads are padded to a size in this range. */
   payloadBytes?: { min: number; max: number; random: Random } | undefined;
   qos: 0 | 1;
-  /** Undefined for Lattice's own. */
+  /** Undefined for Lattice's own format. */
   dialect?: Dialect | undefined;
   meta: DeviceMeta;
-  /** What is wrong with its clock; nothing when left out. */
   clockFault?: ClockFault | undefined;
-  /** What goes wrong on purpose; nothing when left out. */
   faults?: { list: readonly Fault[]; random: Random } | undefined;
-  /** What really happened beside a sensor whose readings are replayed. Stateful. */
+  /** The labelled events of a replayed recording. Stateful. */
   events?: Iterator<Episode, undefined> | undefined;
-  /** Stateful: one run each. */
+  /** Stateful, so valid for one run only. */
   generator: Generator;
 }
 
 const RAMP_UP_MS_PER_DEVICE = 5;
 const RAMP_UP_MS_MAX = 20_000;
 
-/** Expands a scenario into its devices. Deterministic: the same scenario and stream give the same plan and values. */
+/** Expands a scenario into device plans, deterministically for a given random stream. */
 export async function planDevices(scenario: Scenario, random: Random, onWarning = printWarning): Promise<DevicePlan[]> {
   const total = scenario.fleets.reduce((sum, fleet) => sum + deviceIds(fleet).length, 0);
   const rampStepMs = (scenario.rampUpMs ?? Math.min(total * RAMP_UP_MS_PER_DEVICE, RAMP_UP_MS_MAX)) / total;
@@ -67,10 +65,10 @@ export async function planDevices(scenario: Scenario, random: Random, onWarning 
 
 interface Place {
   id: string;
-  /** In its fleet, from 0. */
+  /** Index in its fleet. */
   index: number;
   startMs: number;
-  /** The device's own stream. */
+  /** The device's own random stream. */
   device: Random;
 }
 
@@ -142,7 +140,7 @@ function moteDevice(
   { startMs, device }: Place,
 ): Omit<DevicePlan, Common> {
   const intervalMs = MOTE_INTERVAL_MS / fleet.speed;
-  // The motes were not in step either.
+  // A random phase, since the real motes were not synchronized.
   const firstDueMs = startMs + device.next() * intervalMs;
   return {
     firstDueMs,

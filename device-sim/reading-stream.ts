@@ -4,17 +4,16 @@ import { type Episode, EpisodeTrack } from './episodes.ts';
 import { DeviceFaults, type FaultNote } from './faults/index.ts';
 import type { DevicePlan } from './plan.ts';
 
-/** A reading as it leaves the device. */
 export interface MadeReading {
   seq: number;
   payload: string;
-  /** 2 where a fault sends it twice. */
+  /** 2 if a fault duplicates the reading. */
   copies: 1 | 2;
 }
 
 const NONE: readonly MadeReading[] = [];
 
-/** The readings of one device one after another, with when each is due. The same on the network and in virtual time. */
+/** One device's readings and their due times, for both live and dry runs. */
 export class ReadingStream {
   readonly #plan: DevicePlan;
   readonly #boot: string;
@@ -24,15 +23,15 @@ export class ReadingStream {
   #event: Episode | undefined;
   #seq = 0;
   #values: Readonly<Record<string, MetricValue>> = {};
-  /** Readings that were due so far, those among them that a fault left out. */
+  /** Readings due so far, including those that a fault skipped. */
   #due = 0;
-  /** One that the next is to overtake. */
+  /** A reading held back until after the next one. */
   #late: MadeReading | undefined;
   #nextDueMs: number;
-  /** Since when readings have had this interval: which was the first, and its nominal time. */
+  /** The current interval, with the number and nominal time of its first reading. */
   #pace: { intervalMs: number; first: number; firstMs: number };
 
-  /** noteFault is told of each fault and each recorded event once, with its first reading. */
+  /** `noteFault` is called once per fault episode or recorded event, at its first reading. */
   constructor(plan: DevicePlan, boot: string, noteFault: (note: FaultNote) => void = () => {}) {
     this.#plan = plan;
     this.#boot = boot;
@@ -43,12 +42,12 @@ export class ReadingStream {
     this.#pace = { intervalMs: plan.intervalMs, first: 1, firstMs: plan.firstDueMs };
   }
 
-  /** When the next reading is due, ms after the fleet's start; infinite when the device is dead. */
+  /** In ms after the fleet's start; infinite once the device is dead. */
   get nextDueMs(): number {
     return this.#nextDueMs;
   }
 
-  /** Those of the newest reading. */
+  /** The newest reading's values. */
   get values(): Readonly<Record<string, MetricValue>> {
     return this.#values;
   }
@@ -57,7 +56,7 @@ export class ReadingStream {
     return this.#pace.intervalMs;
   }
 
-  /** From the next reading on, which is due in that time at the latest. */
+  /** Takes effect at the next reading, which is due within `intervalMs`. */
   setInterval(intervalMs: number, elapsedMs: number): void {
     if (this.#nextDueMs === Number.POSITIVE_INFINITY || this.#plan.dueMs !== undefined) return;
     const first = this.#due + 1;
@@ -65,9 +64,9 @@ export class ReadingStream {
     this.#nextDueMs = Math.min(this.#nextDueMs, elapsedMs + intervalMs);
   }
 
-  /** Makes the reading that is due: one, none, or with it the one that it overtakes. */
+  /** Returns the due reading, unless a fault skips or delays it, followed by any held-back reading. */
   take({ tsMs, timeQuality }: Stamp): readonly MadeReading[] {
-    // Values follow the nominal time, so that they depend on the seed alone and not on how late a timer was.
+    // Values use the nominal time, so that timer delays do not affect them.
     const nominalMs = this.#nominalMs(++this.#due);
     const metrics = this.#plan.generator(nominalMs);
     this.#nextDueMs =
@@ -92,8 +91,8 @@ export class ReadingStream {
   }
 
   /**
-   * Leaves out what the process could not make in time (it was suspended, say), instead of making it up in one burst with
-   * stamps that would all be now. A recording is given in full all the same.
+   * Skips readings missed while the process was suspended, instead of sending a burst with equal timestamps. Timed recordings are
+   * never skipped.
    */
   skipBefore(elapsedMs: number): void {
     if (this.#plan.dueMs !== undefined) return;
@@ -113,7 +112,7 @@ export class ReadingStream {
     this.#event = event;
   }
 
-  /** JSON may end in blanks. */
+  /** Pads with spaces, which JSON allows. */
   #filledUp(text: string): string {
     const { payloadBytes } = this.#plan;
     if (payloadBytes === undefined) return text;
@@ -137,7 +136,7 @@ function isEmpty(metrics: object): boolean {
 const BOOT_ALPHABET = 'abcdefghijklmnopqrstuvwxyz0123456789';
 const BOOT_LENGTH = 8;
 
-/** An id for one life of a device. */
+/** A random id for one boot of a device. */
 export function bootId(random: { below(bound: number): number }): string {
   return Array.from({ length: BOOT_LENGTH }, () => BOOT_ALPHABET[random.below(BOOT_ALPHABET.length)]).join('');
 }

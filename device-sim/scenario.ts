@@ -13,7 +13,7 @@ const phaseSchema = z.strictObject({
   network: networkSchema.optional().describe('Network impairment during the phase. Default: none.'),
 });
 
-/** Lets a check of some parts run whatever is wrong with the others, so that every fault is told at once. */
+/** Runs a refinement if its own fields are valid, so that all errors are reported at once. */
 const whenSound = (...parts: string[]): z.core.$ZodSuperRefineParams => ({
   when: ({ issues }) => !issues.some(({ path }) => path?.length === 0 || parts.includes(String(path?.[0]))),
 });
@@ -126,18 +126,18 @@ export const scenarioSchema = z
 export type Scenario = z.infer<typeof scenarioSchema>;
 export type ScenarioInput = z.input<typeof scenarioSchema>;
 
-/** When a run ends by itself, in seconds after its start; infinite when it does not. */
+/** The run's duration in seconds; infinite without a time limit or phases. */
 export function endS({ stop, phases }: Pick<Scenario, 'stop' | 'phases'>): number {
   const phasesS = phases.reduce((sum, { durationS }) => sum + durationS, 0);
   return Math.min(stop.afterS ?? Number.POSITIVE_INFINITY, phasesS === 0 ? Number.POSITIVE_INFINITY : phasesS);
 }
 
-/** Reads a scenario file. Throws CONFIG_UNREADABLE, or SCENARIO_INVALID naming every fault with its path. */
+/** Throws CONFIG_UNREADABLE, or SCENARIO_INVALID listing every error with its path. */
 export function loadScenario(file: string): Scenario {
   return loadConfig(file, scenarioSchema, 'SCENARIO_INVALID');
 }
 
-/** Checks a scenario that was put together in memory. Throws SCENARIO_INVALID naming every fault with its path. */
+/** Throws SCENARIO_INVALID listing every error with its path. */
 export function parseScenario(input: unknown): Scenario {
   const result = scenarioSchema.safeParse(input);
   if (result.success) return result.data;

@@ -13,20 +13,20 @@ export interface SimDeviceOptions {
   boot: string;
   link: Link;
   clock: Clock;
-  /** What its clock says now. */
+  /** Reads the device's clock. */
   stamp: () => Stamp;
   stats: FleetStats;
   queueReadingsMax: number;
   windowMax: number;
-  /** Asked before each reading; false ends the device's readings. */
+  /** Called before each reading; false stops the device's readings. */
   mayProduce: () => boolean;
-  /** Told after each reading that was due. */
+  /** Called after each due reading. */
   onProduced: () => void;
-  /** Told of what goes wrong on purpose, with its first reading. */
+  /** Called at the first reading of each injected fault. */
   onFault: (note: FaultNote) => void;
 }
 
-/** One device of a fleet: makes its readings when they are due, and sees each through to its PUBACK. */
+/** One simulated device: produces readings on schedule and tracks each until its PUBACK. */
 export class SimDevice {
   readonly #options: SimDeviceOptions;
   readonly #stream: ReadingStream;
@@ -44,7 +44,7 @@ export class SimDevice {
     this.#outbox = new Outbox({ readingsMax: options.queueReadingsMax, boot: options.boot });
   }
 
-  /** fleetStartMs: the fleet's start in monotonic ms. */
+  /** `fleetStartMs` is monotonic. */
   start(fleetStartMs: number): void {
     const { clock, plan, link } = this.#options;
     this.#fleetStartMs = fleetStartMs;
@@ -54,13 +54,13 @@ export class SimDevice {
     });
   }
 
-  /** Makes no more readings; those that it has are still sent. */
+  /** Stops producing readings; queued ones are still sent. */
   pause(): void {
     this.#isPaused = true;
     this.#timer?.cancel();
   }
 
-  /** Readings that brokers have taken, at QoS 0 those that were sent. */
+  /** Readings acknowledged by a broker, or sent at QoS 0. */
   get acknowledged(): number {
     return this.#acknowledged;
   }
@@ -69,7 +69,7 @@ export class SimDevice {
     return this.#stream.intervalMs;
   }
 
-  /** What it measured last. */
+  /** The latest measured values. */
   get values(): Readonly<Record<string, MetricValue>> {
     return this.#stream.values;
   }
@@ -131,7 +131,7 @@ export class SimDevice {
     stats.arrivals?.dropped(plan.id, dropped.seq);
   }
 
-  /** Its battery is empty: it says nothing any more. */
+  /** Simulates a dead battery. */
   #die(): void {
     const { link, stats } = this.#options;
     this.#isPaused = true;
@@ -142,7 +142,7 @@ export class SimDevice {
   #pump(): void {
     const { link, windowMax, clock } = this.#options;
     if (!link.isUp) return;
-    // Before the readings: acknowledgements come in order, so a gap is known before what follows it counts.
+    // Gaps go first, so that they are acknowledged before the readings that follow them.
     this.#declareGaps();
     while (this.#outbox.underWay < windowMax) {
       const entry = this.#outbox.takeNext(clock.monotonicMs());
@@ -154,7 +154,7 @@ export class SimDevice {
   #send(entry: OutboxEntry): void {
     const { link, plan, clock, stats } = this.#options;
     if (plan.qos === 0) {
-      // Nothing comes back for QoS 0: it is done once it is written.
+      // QoS 0 has no acknowledgement, so a reading is done once written.
       if (!link.publish('state', entry.payload, { qos: 0 })) return;
       this.#acknowledged++;
       for (const counts of entry.counted) counts.unconfirmed++;

@@ -6,10 +6,10 @@ import { type Clock, delay } from '../core/time/index.ts';
 
 export interface SubscriberOptions {
   site: string;
-  /** Filters besides that of the site's readings. */
+  /** Topic filters in addition to the site's readings. */
   filters?: readonly string[];
   brokers: readonly string[];
-  /** Name of its session; no two may have the same. */
+  /** Must be unique. */
   clientId: string;
   username?: string | undefined;
   password?: string | undefined;
@@ -23,13 +23,13 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const END_TIMEOUT_MS = 500;
 
 /**
- * Receives every reading of a site, to compare it with what was sent. Its session is kept by the brokers, so nothing passes by while
- * it goes from one that is lost to another; at the end it is forgotten.
+ * Receives all of a site's readings, for comparison with those sent. A persistent session prevents loss during failover, and is
+ * deleted at the end.
  */
 export class Subscriber {
   readonly #options: SubscriberOptions;
   readonly #stopping = new AbortController();
-  /** Whether it may hear the readings is known. */
+  /** Resolves once the subscription is granted or refused. */
   readonly #answered = Promise.withResolvers<void>();
   #client: MqttClient | undefined;
   #running: Promise<void> | undefined;
@@ -40,14 +40,14 @@ export class Subscriber {
     this.#options = options;
   }
 
-  /** Resolves when nothing passes by any more: false when that takes more than timeoutMs. */
+  /** Resolves true once subscribed, or false on refusal or timeout. */
   async start(timeoutMs: number): Promise<boolean> {
     this.#running ??= this.#run();
     await Promise.race([this.#answered.promise, delay(this.#options.clock, timeoutMs, this.#stopping.signal)]);
     return this.#hasSession;
   }
 
-  /** Takes at most a second. Safe twice. */
+  /** Takes at most a second. Idempotent. */
   async stop(): Promise<void> {
     if (this.#stopping.signal.aborted) return this.#running;
     this.#stopping.abort();
@@ -73,7 +73,7 @@ export class Subscriber {
       this.#client = client;
       client.on('message', onMessage);
       client.on('error', (error) => {
-        // Who is not let in now will not be in a second.
+        // A refused login will not succeed on retry.
         if (connectError(error, '').code !== 'UNREACHABLE') this.#answered.resolve();
         client.end(true);
       });
@@ -91,7 +91,7 @@ export class Subscriber {
     });
   }
 
-  /** A clean session takes the place of the one that was kept. */
+  /** Connecting with a clean session deletes the persistent one. */
   async #forget(): Promise<void> {
     const client = this.#connect({ clean: true });
     client.on('error', () => {});
@@ -109,14 +109,14 @@ export class Subscriber {
 
   #connect({ clean }: Pick<IClientOptions, 'clean'>): MqttClient {
     const { brokers, clientId, username, password, tls } = this.#options;
-    // Each attempt goes to the next broker; the session is forgotten where it was last.
+    // Attempts rotate through the brokers; the clean connect goes to the last one used.
     const broker = brokers[(clean ? Math.max(0, this.#attempts - 1) : this.#attempts++) % brokers.length] as string;
     const options: IClientOptions = {
       clientId,
       protocolVersion: 4,
       reconnectPeriod: 0,
       connectTimeout: CONNECT_TIMEOUT_MS,
-      // See DeviceLink: 10 MB, and for all clients of the process.
+      // The write cache would cost 10 MB, and affect every client in the process. See DeviceLink.
       writeCache: false,
       ...(clean === undefined ? {} : { clean }),
       ...(username === undefined ? {} : { username }),

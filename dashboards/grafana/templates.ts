@@ -7,7 +7,7 @@ export function interpolate(text: string, values: Readonly<Record<string, string
   });
 }
 
-/** A variable's choices: the texts that match its regex, or what the regex captures of them. */
+/** A variable's choices: the values that match its regex, or the regex's capture from each. */
 export function choicesOf(texts: readonly string[], regex: string | undefined): string[] {
   const pattern = new RegExp(/^\/(.*)\/$/s.exec(regex ?? '')?.[1] ?? '');
   const matches = texts.map((text) => pattern.exec(text)).filter((match) => match !== null);

@@ -6,7 +6,7 @@ export function formatOf({ symbol, decimals }: Metric): { unit: string; decimals
   return { unit: symbol === '' ? 'none' : `suffix:${symbol}`, decimals };
 }
 
-/** A unit cannot be a variable, so these give a series the unit of the metric that ends its name, as `metricOf` would. */
+/** Grafana units cannot be variables, so these overrides pick a series' unit from the metric that ends its name, like `metricOf`. */
 export function metricOverrides(): FieldConfigSource['overrides'] {
   const groups = new Map<string, string[]>();
   for (const [name, metric] of Object.entries(METRICS)) {

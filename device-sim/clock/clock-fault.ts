@@ -2,7 +2,6 @@ import { z } from 'zod';
 import { PPM } from '../../core/clock-sync/mesh-time/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 
-/** What is wrong with a device's clock; its plan keeps it, so the truth can be told from its stamps. */
 export const clockFaultSchema = z.strictObject({
   offsetMs: z.number().min(-1e12).max(1e12).default(0).describe('Initial wall clock offset; positive is ahead.'),
   ppm: z.number().min(-300).max(300).default(0).describe('Drift; positive is fast. Crystals stay within 100.'),
@@ -19,13 +18,13 @@ export const clockFaultSchema = z.strictObject({
 });
 export type ClockFault = z.infer<typeof clockFaultSchema>;
 
-/** What a wall clock with the fault is ahead after so long, in ms. */
+/** How far the faulty wall clock is ahead after `elapsedMs`. */
 export function aheadMs({ offsetMs, ppm, jumps = [] }: ClockFault, elapsedMs: number): number {
   const jumpedMs = jumps.reduce((sum, { atS, byMs }) => (atS * 1_000 <= elapsedMs ? sum + byMs : sum), 0);
   return offsetMs + jumpedMs + elapsedMs * ppm * PPM;
 }
 
-/** A machine's clocks with a fault. Timers go by the truth: nobody sees the difference. */
+/** A clock with offset, drift and jumps. Timers still run on true time; the difference is negligible. */
 export class FaultyClock implements Clock {
   readonly #clock: Clock;
   readonly #fault: ClockFault;
@@ -37,7 +36,7 @@ export class FaultyClock implements Clock {
     this.#startedMs = clock.monotonicMs();
   }
 
-  /** What is to happen to it so long after the start happens so long after now. */
+  /** Restarts the fault's timeline from now. */
   start(): void {
     this.#startedMs = this.#clock.monotonicMs();
   }

@@ -10,28 +10,28 @@ export interface Stamp {
 }
 
 export interface FleetClocksOptions {
-  /** `system`: devices stamp by their own clocks; `mesh`: they follow the gateways' time. */
+  /** `system`: devices use their own clocks; `mesh`: they sync to the gateways' time. */
   time: 'system' | 'mesh';
   plans: readonly { id: string; clockFault?: ClockFault | undefined }[];
   clock: Clock;
   random: Random;
-  /** Publishes to the topic `time` of a device, if it is connected. */
+  /** Publishes to a device's `time` topic, if it is connected. */
   publish: (device: string, payload: string) => void;
 }
 
-/** So many devices ask for all whose clocks are well: they share one clock, that of this process. */
+/** At most this many devices send time requests for the shared clock. */
 const CARRIERS_MAX = 4;
 
 /**
- * The clocks of a fleet. Devices with a fault have clocks of their own, and follow the mesh by themselves; all others share one, and
- * one follower, so that a thousand of them ask no more than one.
+ * A fleet's clocks. Each device with a clock fault has its own clock and time sync client. All others share one, to keep time
+ * requests few.
  */
 export class FleetClocks {
   readonly #clock: Clock;
   readonly #time: FleetClocksOptions['time'];
-  /** Of devices with a fault. */
+  /** Clocks of the devices with a fault. */
   readonly #own = new Map<string, FaultyClock>();
-  /** Who asks and hears, and for which follower. */
+  /** Time sync clients, by the device that carries their messages. */
   readonly #followers = new Map<string, MqttTime>();
   #shared: MqttTime | undefined;
 
@@ -56,12 +56,11 @@ export class FleetClocks {
     for (const id of carriers) this.#followers.set(id, this.#shared);
   }
 
-  /** The fleet begins. */
   start(): void {
     for (const own of this.#own.values()) own.start();
   }
 
-  /** Kinds of its topics that a device has to subscribe to. */
+  /** The topic kinds that a device must subscribe to. */
   hears(device: string): TopicKind[] {
     return this.#followers.has(device) ? ['now'] : [];
   }

@@ -3,18 +3,18 @@ import type { Random } from '../../core/random/index.ts';
 import { type Episode, EpisodeTrack, episodes } from '../episodes.ts';
 import type { Fault } from './schema.ts';
 
-/** How a reading leaves the device. */
+/** How a reading is sent. */
 export type Delivery =
   | 'once'
   | 'twice'
-  /** After the next one. */
+  /** After the next reading. */
   | 'late'
-  /** It is not made. */
+  /** The reading is skipped. */
   | 'never'
-  /** Neither is any other. */
+  /** The device sends no more readings. */
   | 'dead';
 
-/** What was wrong, for the truth; told once for each episode, with its first reading. */
+/** A ground truth record, reported once per episode, at its first reading. */
 export interface FaultNote extends Episode {
   kind: string;
   metric?: string | undefined;
@@ -24,7 +24,7 @@ interface Track {
   fault: Fault;
   episodes: EpisodeTrack;
   random: Random;
-  /** The episode that was told, and what belongs to it: the value that is stuck, the sign of a spike, the charge at its start. */
+  /** The last reported episode. `held` is its state: the stuck value, the spike's sign or the initial charge. */
   episode: Episode | undefined;
   held: MetricValue | undefined;
 }
@@ -32,12 +32,12 @@ interface Track {
 const MS_PER_HOUR = 3_600_000;
 const DECIMALS = 1e6;
 
-/** What goes wrong on one device. Stateful, as a generator is: times must not go back. */
+/** Injects one device's faults. Stateful: time must not go backwards. */
 export class DeviceFaults {
   readonly #tracks: Track[];
   readonly #note: (note: FaultNote) => void;
   #isDead = false;
-  /** Whether the reading before was late: then this one is the one that overtakes it. */
+  /** The previous reading was delayed, so this one must overtake it. */
   #wasLate = false;
 
   constructor(faults: readonly Fault[], random: Random, note: (note: FaultNote) => void) {
@@ -51,13 +51,13 @@ export class DeviceFaults {
     });
   }
 
-  /** Changes the values of the reading that is due, and says how it leaves. */
+  /** Mutates the due reading's values, and returns how to send it. */
   apply(elapsedMs: number, metrics: Record<string, MetricValue>): Delivery {
     if (this.#isDead) return 'dead';
     let delivery: Delivery = 'once';
     for (const track of this.#tracks) {
       const episode = track.episodes.at(elapsedMs);
-      // An empty battery is not charged again.
+      // A dead battery does not recover.
       if (track.fault.kind === 'battery-death' && track.episode !== undefined && episode !== track.episode) {
         this.#isDead = true;
         return 'dead';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** When a fault comes, and upon which devices of the fleet. */
+/** When a fault occurs, and on what share of the devices. */
 const common = {
   everyS: z.number().positive().optional().describe('Mean gap between occurrences (Poisson process).'),
   atS: z.number().min(0).optional().describe('Time of a single occurrence, instead of `everyS`.'),
@@ -8,7 +8,6 @@ const common = {
   share: z.number().min(0).max(1).default(1).describe('Fraction of the devices affected.'),
 };
 
-/** Faults of a value name their metric. */
 const valued = { ...common, metric: z.string().describe('Metric affected.') };
 
 const faultSchema = z.discriminatedUnion('kind', [
@@ -33,7 +32,7 @@ const faultSchema = z.discriminatedUnion('kind', [
 ]);
 export type Fault = z.infer<typeof faultSchema>;
 
-/** What goes wrong on purpose in a fleet. */
+/** Faults to inject into a fleet. */
 export const faultsSchema = z
   .array(faultSchema)
   .max(20)

@@ -5,25 +5,23 @@ import type { CoupledShape, MetricShape, MetricShapes } from './metrics.ts';
 import { autoregressive, autoregressiveAt } from './noise.ts';
 import { batteryPercent, diurnal, hoursOf, randomWalk } from './shapes.ts';
 
-/**
- * The values of one device: called once per reading with the time since the fleet's start, which must not go back.
- */
+/** Produces one device's values, once per reading. `elapsedMs` must not decrease. */
 export type Generator = (elapsedMs: number) => Record<string, MetricValue>;
 
 export interface GeneratorInput {
   metrics: MetricShapes;
   intervalMs: number;
-  /** Hour of the day at the fleet's start, since values must follow from the seed and not from when it is run. */
+  /** Hour of day at the fleet's start, so that values depend on the seed and not on the real time. */
   startHour: number;
-  /** The device's own stream. */
+  /** The device's own random stream. */
   device: Random;
-  /** A stream that is the same for every device of the room. */
+  /** A random stream that is identical for all devices in the room. */
   room: Random;
 }
 
 type Source = (elapsedMs: number) => number;
 
-/** Builds a device's generator. Pure: the same input gives the same values. */
+/** Deterministic: the same input gives the same values. */
 export function buildGenerator(input: GeneratorInput): Generator {
   const independent: [string, Source, MetricShape][] = [];
   const coupled: [string, (other: number) => number, CoupledShape, number][] = [];

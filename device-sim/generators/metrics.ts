@@ -88,7 +88,7 @@ export const metricsSchema = z.record(z.string(), metricSchema).superRefine((met
 });
 export type MetricShapes = z.infer<typeof metricsSchema>;
 
-/** What a device has when a scenario names no metrics: an indoor climate sensor on a battery. */
+/** A battery-powered indoor climate sensor. */
 export const DEFAULT_METRICS: MetricShapes = metricsSchema.parse({
   temperature: {
     kind: 'diurnal',

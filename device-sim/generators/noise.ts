@@ -1,7 +1,7 @@
 import type { Random } from '../../core/random/index.ts';
 
 export interface NoiseShape {
-  /** Standard deviation of the values. */
+  /** Standard deviation. */
   sd: number;
   /** Correlation time τ in seconds: after τ, 37 % of a deviation is left. */
   timeS: number;
@@ -12,8 +12,7 @@ export interface NoiseShape {
  *
  *     x' = φ·x + sd·√(1 − φ²)·N(0, 1),   φ = exp(−Δt / τ)
  *
- * It starts from its own stationary distribution, so the first values are no different from the later ones.
- * Each call gives the value one step of stepMs later.
+ * It starts in its stationary distribution, so it needs no warm-up. Each call advances by stepMs.
  */
 export function autoregressive(random: Random, shape: NoiseShape, stepMs: number): () => number {
   const phi = Math.exp(-stepMs / (shape.timeS * 1_000));
@@ -27,8 +26,8 @@ export function autoregressive(random: Random, shape: NoiseShape, stepMs: number
 }
 
 /**
- * The same process as a function of time (elapsedMs must not go back), straight lines between its steps. Devices of one
- * room walk a copy each from the same seed, so they agree without sharing state, whatever the order they are asked in.
+ * AR(1) noise as a function of non-decreasing time, interpolated linearly. Devices in a room each run a copy with the same seed,
+ * so they match without shared state.
  */
 export function autoregressiveAt(random: Random, shape: NoiseShape, stepMs: number): (elapsedMs: number) => number {
   const next = autoregressive(random, shape, stepMs);

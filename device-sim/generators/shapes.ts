@@ -3,7 +3,7 @@ import type { Random } from '../../core/random/index.ts';
 const MS_PER_HOUR = 3_600_000;
 const HOURS_PER_DAY = 24;
 
-/** A day's swing: a cosine around the mean with its maximum at peakHour. */
+/** A daily cosine around the mean, peaking at peakHour. */
 export function diurnal(shape: { mean: number; amplitude: number; peakHour: number }, hourOfDay: number): number {
   return shape.mean + shape.amplitude * Math.cos((2 * Math.PI * (hourOfDay - shape.peakHour)) / HOURS_PER_DAY);
 }
@@ -14,13 +14,13 @@ export function hoursOf(elapsedMs: number): number {
 
 export interface WalkShape {
   start: number;
-  /** Standard deviation of the change in one minute; it grows with the root of time. */
+  /** Standard deviation of the change per minute; it scales with the square root of time. */
   sdPerMinute: number;
   min: number;
   max: number;
 }
 
-/** A random walk between two walls that reflect it. Each call gives the value one step of stepMs later. */
+/** A random walk with reflecting bounds. Each call advances by stepMs. */
 export function randomWalk(random: Random, shape: WalkShape, stepMs: number): () => number {
   const stepSd = shape.sdPerMinute * Math.sqrt(stepMs / 60_000);
   let value = shape.start;
@@ -31,17 +31,13 @@ export function randomWalk(random: Random, shape: WalkShape, stepMs: number): ()
   };
 }
 
-/** Folds a value back into [min, max], as a ball between two walls. */
 function reflect(value: number, min: number, max: number): number {
   const span = max - min;
   const folded = Math.abs(value - min) % (2 * span);
   return min + (folded > span ? 2 * span - folded : folded);
 }
 
-/**
- * Charge left of a battery in %, from startPercent to 0 over lifetimeH: even in the middle and faster at the end, since a
- * converter draws more current as the voltage falls.
- */
+/** Charge from startPercent to 0 over lifetimeH. It falls faster near the end, since a converter draws more current at lower voltage. */
 export function batteryPercent(shape: { startPercent: number; lifetimeH: number }, elapsedMs: number): number {
   const used = Math.min(1, hoursOf(elapsedMs) / shape.lifetimeH);
   return shape.startPercent * (1 - (0.8 * used + 0.2 * used ** 4));

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** How the network between devices and brokers is; all of it shared by all connections, as one uplink is. */
+/** Simulated network conditions, shared by all connections like a single uplink. */
 export const networkSchema = z.strictObject({
   delayMs: z.number().min(0).max(60_000).default(0).describe('One-way latency.'),
   jitterMs: z.number().min(0).max(60_000).default(0).describe('Largest random extra latency; order is kept.'),

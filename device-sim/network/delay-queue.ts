@@ -2,10 +2,10 @@ import type { Random } from '../../core/random/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';
 
-/** One direction of the network: what all connections share of it. */
+/** One direction of the shared uplink. */
 export interface Line {
   conditions: NetworkConditions | undefined;
-  /** When it has sent the last byte that it was given, at bytesPerSecondMax. */
+  /** When the line finishes sending its queued bytes at bytesPerSecondMax. */
   freeAtMs: number;
 }
 
@@ -14,7 +14,7 @@ interface Held {
   dueMs: number;
 }
 
-/** One direction of one connection: gives bytes on when they are due, in order. */
+/** Delays one direction of one connection, preserving order. */
 export class DelayQueue {
   readonly #line: Line;
   readonly #clock: Clock;
@@ -47,7 +47,7 @@ export class DelayQueue {
     this.settle();
   }
 
-  /** Gives on what is due. To be called when the line goes on after a stall. */
+  /** Delivers the due chunks. Call when a stall ends. */
   settle(): void {
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -6,7 +6,7 @@ import type { Clock } from '../../core/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';
 import { DelayQueue, type Line } from './delay-queue.ts';
 
-/** Bytes that one connection may have under way; beyond it its sender waits, as it would for a full pipe. */
+/** In-flight bytes per connection before backpressure applies. */
 const HELD_BYTES_MAX = 256 * 1024;
 
 interface Way {
@@ -15,12 +15,12 @@ interface Way {
   connections: Set<Connection>;
 }
 
-/** The network of a fleet inside of its process: connections to brokers, made worse on purpose. TCP only; TLS runs on top. */
+/** In-process network impairment for a fleet's broker connections. It wraps TCP; TLS runs on top. */
 export class Network {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #ways = new Map<string, Way>();
-  /** What holds on the way to every broker that has no conditions of its own. */
+  /** Conditions for brokers that have none of their own. */
   #everywhere: NetworkConditions | undefined;
   #opened = 0;
 
@@ -29,7 +29,7 @@ export class Network {
     this.#random = deps.random;
   }
 
-  /** From now on; undefined for a good network. `broker` is the URL of the only one that is concerned. */
+  /** Undefined conditions restore a healthy network. A `broker` URL limits the conditions to that broker. */
   set(conditions: NetworkConditions | undefined, broker?: string): void {
     this.#everywhere = broker === undefined ? conditions : undefined;
     if (broker !== undefined) this.#way(broker);
@@ -70,12 +70,12 @@ function addressOf(broker: string): string {
   return new URL(broker).host;
 }
 
-/** A connection of a device, both of its directions through lanes. */
+/** A device's connection, with a delay queue in each direction. */
 class Connection extends Duplex {
   readonly #socket: Socket;
   readonly #up: DelayQueue;
   readonly #down: DelayQueue;
-  /** Waits for room in the lane. */
+  /** Resumes a write blocked by backpressure. */
   #onRoom: (() => void) | undefined;
   #onEmpty: (() => void) | undefined;
 

@@ -5,14 +5,14 @@ import type { Scenario } from '../scenario.ts';
 import type { StatsSnapshot } from '../summary/index.ts';
 import type { Truth } from '../truth/index.ts';
 
-/** What the process that leads says to one that has a part of the devices. */
+/** Messages from the parent to a worker process. */
 export type ToPart =
   | { type: 'plan'; scenario: Scenario; part: Part; isChecked: boolean; tls: DeviceTls }
   | { type: 'start' }
   | { type: 'end'; timeoutMs: number }
   | { type: 'stop' };
 
-/** What that one says. */
+/** Messages from a worker process to the parent. */
 export type FromPart =
   | { type: 'planned'; devices: string[] }
   | { type: 'failed'; code: ErrorCode; message: string }
@@ -21,5 +21,5 @@ export type FromPart =
   | { type: 'counts'; snapshot: StatsSnapshot }
   | { type: 'finished' }
   | { type: 'ended' }
-  /** Its last message. */
+  /** The worker's last message. */
   | { type: 'stopped'; snapshot: StatsSnapshot };

@@ -4,10 +4,7 @@ import { repeat, systemClock, type Timer } from '../../core/time/index.ts';
 import { createFleet, type Fleet } from '../fleet.ts';
 import type { FromPart, ToPart } from './messages.ts';
 
-/*
- * A process with a part of a fleet. It does what the process that started it says, and ends with it; Ctrl-C at a terminal reaches both,
- * and is for that one alone.
- */
+/* A worker process that runs part of a fleet and exits with its parent. It ignores Ctrl-C, which the parent handles. */
 const COUNTS_INTERVAL_MS = 1_000;
 
 // As in run/live.ts.

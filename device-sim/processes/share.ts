@@ -1,14 +1,14 @@
 import type { Part } from '../fleet.ts';
 import type { Scenario } from '../scenario.ts';
 
-/** A scenario for one of several processes: what all devices have together is divided among them. */
+/** One worker's scenario, with the fleet-wide limits divided among the workers. */
 export function shareOf(scenario: Scenario, { index, of }: Part): Scenario {
   const { stop, connectConcurrencyMax, phases } = scenario;
   const { afterReadings } = stop;
   return {
     ...scenario,
     connectConcurrencyMax: Math.max(1, Math.floor(connectConcurrencyMax / of)),
-    // The first ones take what cannot be divided.
+    // The first workers take the remainder.
     stop:
       afterReadings === undefined
         ? stop

@@ -10,12 +10,12 @@ import type { FromPart, ToPart } from './messages.ts';
 import { shareOf } from './share.ts';
 
 const PART = new URL('part.ts', import.meta.url);
-/** Longer than a part takes that is well. */
+/** Longer than a healthy worker takes to stop. */
 const STOP_TIMEOUT_MS = 3_800;
 
 type SharedDeps = Pick<FleetDeps, 'ca' | 'cert' | 'key' | 'isChecked' | 'onProblem' | 'onTruth'>;
 
-/** A fleet whose devices are divided among processes; for whoever runs it, one like any other. */
+/** A Fleet whose devices are split across worker processes. */
 export async function createSharedFleet(scenario: Scenario, processes: number, deps: SharedDeps): Promise<Fleet> {
   const seeded = { ...scenario, seed: scenario.seed ?? systemRandom().below(2 ** 31) };
   const parts = Array.from({ length: processes }, () => new PartProcess(deps));
@@ -80,7 +80,7 @@ class SharedFleet implements Fleet {
   }
 }
 
-/** One of the processes, as the one that leads sees it. */
+/** The parent's handle on a worker process. */
 class PartProcess {
   readonly #child: ChildProcess;
   readonly #planned = Promise.withResolvers<void>();

@@ -5,7 +5,7 @@ import type { CsvReplayFleet } from '../fleet-shape.ts';
 
 /** A table of numbers over time, a column per metric. */
 export interface Recording {
-  /** Ms after the first row, in order; undefined when the file tells no time. */
+  /** Each row's time after the first, ascending; undefined if the file has no timestamps. */
   elapsedMs: Float64Array | undefined;
   metrics: Map<string, Float64Array>;
   rows: number;
@@ -77,8 +77,8 @@ async function recordingOf(table: Table, { device, timeColumn }: CsvReplayFleet)
 }
 
 /**
- * When readings come, in ms from the first of them, which are counted from 0. They start at firstRow, and with the first row again
- * after the last, intervalMs later. Undefined when the file tells no time.
+ * Maps a reading's index to its time after the first reading. Replay starts at firstRow and wraps around intervalMs after the
+ * last row. Undefined if the file has no timestamps.
  */
 export function replayTimes(
   { elapsedMs, rows }: Recording,
@@ -90,7 +90,7 @@ export function replayTimes(
   return (reading) => rowMs(firstRow + reading) - rowMs(firstRow);
 }
 
-/** The values row by row, from firstRow on. */
+/** Returns one row per call, from firstRow on, wrapping around. */
 export function replayValues({ metrics, rows }: Recording, firstRow: number): () => Record<string, MetricValue> {
   let row = firstRow;
   return () => {

@@ -6,21 +6,20 @@ import type { Episode } from '../episodes.ts';
 import { MOTE_COUNT } from '../fleet-shape.ts';
 
 /**
- * The recorded readings of four real TelosB motes, two indoors and two outdoors, a reading every 5 s for some six hours,
- * with the times marked when somebody made an event (a kettle beside the sensor). Suthaharan, Alzahrani, Rajasegarar,
- * Leckie and Palaniswami, "Labelled data collection for anomaly detection in wireless sensor networks", ISSNIP 2010.
- * Data ODC-By 1.0, contents CC BY 4.0.
+ * Recordings of four real TelosB motes (two indoors, two outdoors), every 5 s for about six hours, with labelled events (a kettle
+ * beside the sensor). Suthaharan, Alzahrani, Rajasegarar, Leckie and Palaniswami, "Labelled data collection for anomaly detection
+ * in wireless sensor networks", ISSNIP 2010. Data ODC-By 1.0, contents CC BY 4.0.
  */
 export const MOTE_INTERVAL_MS = 5_000;
 
-/** One mote's recording, a column per value: 18,914 objects would take ten times the memory. */
+/** Columnar, since 18,914 row objects would take ten times the memory. */
 export interface MoteRecording {
   /** 1 to 4. */
   mote: number;
   isIndoor: boolean;
   temperatureCel: Float64Array;
   humidityPercent: Float64Array;
-  /** 1 where an event was made on purpose. */
+  /** 1 during a staged event. */
   label: Uint8Array;
 }
 
@@ -52,7 +51,7 @@ export async function loadMotes(): Promise<MoteRecording[]> {
   });
 }
 
-/** Gives one row per call, and the first again after the last. */
+/** Returns one row per call, wrapping around. */
 export function replay(recording: MoteRecording, withLabel: boolean): () => Record<string, MetricValue> {
   const { temperatureCel, humidityPercent, label } = recording;
   let row = 0;
@@ -67,13 +66,13 @@ export function replay(recording: MoteRecording, withLabel: boolean): () => Reco
   };
 }
 
-/** When the events of a recording happen in its replay, which starts again at its end. */
+/** The labelled events of a looping replay. */
 export function* labelledSpells(
   { label }: Pick<MoteRecording, 'label'>,
   { firstDueMs, intervalMs }: { firstDueMs: number; intervalMs: number },
 ): Generator<Episode, undefined> {
   if (!label.includes(1)) return;
-  // From half an interval before the first reading that is labelled to half of one after the last.
+  // An episode extends half an interval beyond its first and last labelled readings.
   const startOf = (row: number): number => firstDueMs + (row - 0.5) * intervalMs;
   for (let pass = 0; ; pass += label.length) {
     for (let from = label.indexOf(1); from >= 0; ) {

@@ -8,7 +8,7 @@ import { openTruthFile } from './truth-file.ts';
 const SEED = 1;
 const DURATION_S = 60;
 
-/** Prints the readings of a scenario, or the SHA-256 of what it would print. */
+/** Prints a scenario's readings, or their SHA-256. */
 export async function runDry(scenario: Scenario, { hash, json, truth }: RunSimOptions): Promise<number> {
   const isEndless = !Number.isFinite(endS(scenario)) && scenario.stop.afterReadings === undefined;
   const stop = isEndless ? { afterS: DURATION_S } : scenario.stop;

@@ -11,17 +11,17 @@ import { Problems } from './problems.ts';
 import { showProgress } from './progress.ts';
 import { openTruthFile } from './truth-file.ts';
 
-/** When a run has met its own end there is no hurry, and a broker may be on its way back. */
+/** Drain timeout after a normal end; long enough for a broker to restart. */
 const FINISHED_END_MS = 10_000;
-/** A process that is told to stop has four seconds. */
+/** Drain timeout after a stop signal, which allows the process four seconds. */
 const TOLD_TO_STOP_END_MS = 2_000;
 const EXIT_UNREACHABLE = 3;
 
-/** Runs a fleet against brokers, and ends with its summary. */
+/** Runs a fleet against real brokers and prints its summary. */
 export async function runLive(scenario: Scenario, options: RunSimOptions): Promise<number> {
-  // V8's nursery as small as it starts: it grows under load, and a fleet of 1,000 by 60 MB with it (measured).
+  // Stops V8's nursery from growing, which costs 60 MB with 1,000 devices (measured).
   setFlagsFromString('--semi-space-growth-factor=1');
-  // Garbage of a quarter of the heap at most: 10,000 devices stay below 500 MB (measured).
+  // Limits garbage to a quarter of the heap: 10,000 devices stay below 500 MB (measured).
   setFlagsFromString('--heap-growing-percent=25');
   const tls = readDeviceTls(options);
   const problems = new Problems();
@@ -46,13 +46,13 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
     tell(fleet.summary(), scenario, options);
     return code;
   } finally {
-    // Last: thousands of devices take longer to say that they go than whoever stopped the run may wait for its summary.
+    // After the summary, because disconnecting thousands of devices can outlast the stop deadline.
     await fleet.stop();
     truth.close();
   }
 }
 
-/** Until the run has met its end, or is told to stop. Resolves with the exit code. */
+/** Runs until the stop condition or a signal. Resolves with the exit code. */
 function host(fleet: Fleet, scenario: Scenario, problems: Problems): Promise<number> {
   return hostService(async () => {
     fleet.start();
@@ -82,6 +82,6 @@ function tell(summary: Summary, { budgets }: Scenario, { check, json }: RunSimOp
 function exitCodeOf(fleet: Fleet, { budgets }: Scenario): number {
   if (!fleet.wasEverUp) return EXIT_UNREACHABLE;
   const summary = fleet.summary();
-  // Whoever states what may be lost means that; otherwise nothing may.
+  // No loss is allowed unless the scenario sets a budget.
   return exceededBudgets({ lossMax: 0, ...budgets }, summary).length > 0 ? 1 : 0;
 }

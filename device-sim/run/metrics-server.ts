@@ -5,10 +5,10 @@ import { listenError } from '../../core/process/index.ts';
 import type { Fleet } from '../fleet.ts';
 import { fillMetrics } from '../summary/index.ts';
 
-/** It has no accounts, so it is for programs of this machine. */
+/** Loopback only, since there is no authentication. */
 const HOST = '127.0.0.1';
 
-/** Serves /metrics for Prometheus until it is closed. Throws PORT_TAKEN. */
+/** Serves Prometheus /metrics. Throws PORT_TAKEN. */
 export async function serveMetrics(fleet: Fleet, port: number): Promise<{ close(): void }> {
   const page = metricsPage((registry) => fillMetrics(registry, fleet.summary()));
   const server = createServer((request, response) => {

@@ -1,45 +1,43 @@
 import { loadScenario, parseScenario, type Scenario } from '../scenario.ts';
 
 export interface RunSimOptions {
-  /** Without a file: `devices` simulated devices. What is given beside a file overrides it. */
+  /** Other options override the file. Without a file, `devices` simulated devices run. */
   scenarioFile?: string | undefined;
   brokers?: string[] | undefined;
   site?: string | undefined;
-  /** One account for all devices; or siteKey, and each device has its own. */
+  /** One account for all devices. With `siteKey` instead, each device has its own. */
   username?: string | undefined;
   password?: string | undefined;
   siteKey?: string | undefined;
   dialectLogin?: Scenario['dialectLogin'];
-  /** A further public key that simulated updates trust. */
+  /** An extra public key that simulated updates trust. */
   releaseKey?: string | undefined;
   seed?: string | number | undefined;
-  /** Stops after so long. */
   durationS?: number | undefined;
-  /** Stops after so many readings of the whole fleet. */
+  /** Stops after this many readings across the fleet. */
   readings?: number | undefined;
-  /** Devices of the scenario's first simulated fleet; 0 leaves that fleet out. Default without a file: 20. */
+  /** Size of the first simulated fleet; 0 omits it. Default without a file: 20. */
   devices?: number | undefined;
-  /** Of every simulated fleet. */
+  /** Applies to every simulated fleet. */
   intervalMs?: number | undefined;
-  /** Of every replay. */
+  /** Applies to every replay fleet. */
   speed?: number | undefined;
   /** Prints the readings as NDJSON in virtual time instead of sending them. */
   dryRun?: boolean | undefined;
-  /** With dryRun: prints the SHA-256 of what it would print. */
+  /** With dryRun: prints only the output's SHA-256. */
   hash?: boolean | undefined;
   /** Compares what a subscriber receives with what was sent. */
   check?: boolean | undefined;
-  /** File for what went wrong on purpose and how wrong clocks were, as NDJSON. */
+  /** NDJSON output file for injected faults and clock errors. */
   truth?: string | undefined;
-  /** Serves metrics for Prometheus while it runs, on this machine alone. */
+  /** Loopback port for Prometheus metrics. */
   metricsPort?: number | undefined;
   /** Processes that share the devices. Default 1. */
   processes?: number | undefined;
-  /** Prints the summary as JSON. */
   json?: boolean | undefined;
-  /** PEM file of the authority that signed the brokers' certificates. */
+  /** PEM file of the brokers' CA. */
   caFile?: string | undefined;
-  /** The same as PEM text; `caFile` wins. */
+  /** The CA as PEM text; `caFile` takes precedence. */
   ca?: string | undefined;
   /** PEM files of a client certificate and its key, which every connection presents. */
   certFile?: string | undefined;
@@ -48,7 +46,7 @@ export interface RunSimOptions {
 
 const DEFAULT_DEVICES = 20;
 
-/** The file or the default scenario, with the options over it. */
+/** The scenario file or the default scenario, with the options applied. */
 export function scenarioOf(options: RunSimOptions): Scenario {
   const base =
     options.scenarioFile === undefined
@@ -65,7 +63,7 @@ export function scenarioOf(options: RunSimOptions): Scenario {
       : { ...fleet, ...given({ speed: options.speed }) },
   );
   const { username, password, siteKey } = options;
-  // One kind of credentials replaces the other: a file's user name must not win over a site key that was given.
+  // A site key in the options replaces the file's username and password.
   const credentials = siteKey === undefined ? given({ username, password }) : { siteKey, username, password };
   return parseScenario({
     ...given({ dialectLogin: options.dialectLogin }),
@@ -79,7 +77,7 @@ export function scenarioOf(options: RunSimOptions): Scenario {
   });
 }
 
-/** The fields that have a value. */
+/** Drops undefined fields. */
 function given<T extends object>(fields: T): Partial<T> {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<T>;
 }

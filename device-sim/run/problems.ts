@@ -1,13 +1,13 @@
 import type { LatticeError } from '../../core/errors/index.ts';
 
-/** The last thing that went wrong, and whether a broker refused the credentials or has an invalid certificate. */
+/** Tracks the last error, and any authentication or certificate failure. */
 export class Problems {
   readonly #refused = Promise.withResolvers<void>();
   #isFatal: () => boolean = () => false;
   last: string | undefined;
   refusal: LatticeError | undefined;
 
-  /** Resolves when credentials are refused while isFatal holds: later a broker that is up may have its own reasons. */
+  /** Resolves on such a failure while `isFatal` is true; later ones may be transient. */
   refused(isFatal: () => boolean): Promise<void> {
     this.#isFatal = isFatal;
     return this.#refused.promise;

@@ -7,7 +7,7 @@ import type { Problems } from './problems.ts';
 const TTY_MS = 1_000;
 const LOG_MS = 10_000;
 
-/** A line on stderr now and then: each second for a person who watches, seldom for a log. */
+/** Prints progress to stderr: every second on a terminal, otherwise every LOG_MS. */
 export function showProgress(fleet: Fleet, problems: Problems): { cancel(): void } {
   const isTty = process.stderr.isTTY === true;
   let lastMs = systemClock.monotonicMs();

@@ -2,13 +2,13 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Truth } from '../truth/index.ts';
 
-/** Where the truth of a run goes, a line each; there are few, so each is written at once. */
+/** The ground truth file, as NDJSON. Records are few, so writes are synchronous. */
 export interface TruthFile {
   write(truth: Truth): void;
   close(): void;
 }
 
-/** Without a path nothing is kept. Throws CONFIG_UNREADABLE when the file cannot be written. */
+/** Discards records if there is no path. Throws CONFIG_UNREADABLE if the file cannot be written. */
 export function openTruthFile(path: string | undefined): TruthFile {
   if (path === undefined) return { write: () => {}, close: () => {} };
   let file: number;

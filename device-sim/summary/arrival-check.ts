@@ -1,13 +1,13 @@
 import { identityOf, parseMeshTopic } from '../../core/protocol/index.ts';
 import type { Counted } from './reading-counts.ts';
 
-/** Readings on their way that are remembered; those beyond it are not checked. */
+/** In-flight readings beyond this are not checked. */
 const UNDER_WAY_MAX = 1_000_000;
 
 interface UnderWay {
   counted: Counted;
   madeMs: number;
-  /** The broker has it, so that it has to arrive. */
+  /** The broker accepted the reading, so it must arrive. */
   isTaken: boolean;
 }
 
@@ -19,8 +19,8 @@ interface Source {
 }
 
 /**
- * Compares what devices send with what a subscriber receives. It remembers what is on its way and nothing else, so it costs
- * little, and knows of each reading which phase it belongs to and how long it took, whatever is wrong with the device's clock.
+ * Compares sent readings with those that a subscriber receives. It keeps only in-flight readings, with their phase and send time,
+ * so latency is independent of device clocks.
  */
 export class ArrivalCheck {
   readonly #site: string;
@@ -51,13 +51,13 @@ export class ArrivalCheck {
     for (const counts of reading.counted) counts.lost++;
   }
 
-  /** The device has dropped it on purpose. */
+  /** Forgets a reading that the device dropped from its queue. */
   dropped(device: string, seq: number): void {
     this.#underWay.delete(`${device}/${seq}`);
     this.#sources.get(device)?.payloads?.delete(seq);
   }
 
-  /** Takes a message of the subscriber; `now` counts what cannot be said to belong to a phase. */
+  /** Records a received message. Duplicates count toward `now`, the current phase. */
   arrived(topic: string, payload: Uint8Array, nowMs: number, now: Counted): void {
     const parsed = parseMeshTopic(topic);
     const isOwn = parsed?.kind === 'state' && parsed.site === this.#site;

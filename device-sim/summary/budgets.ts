@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import type { Summary } from './fleet-stats.ts';
 
-/** What a run may cost. Beyond it the exit code is 1. */
+/** Limits for a run; exceeding one gives exit code 1. */
 export const budgetsSchema = z.strictObject({
   lossMax: z.number().min(0).max(1).optional().describe('Fraction of readings that may be lost or dropped.'),
   latencyP99MsMax: z.number().positive().optional().describe('p99 latency to the subscriber, else to the broker.'),
 });
 export type Budgets = z.infer<typeof budgetsSchema>;
 
-/** What was exceeded, in words; nothing when all is well. */
+/** A message for each exceeded budget. */
 export function exceededBudgets({ lossMax, latencyP99MsMax }: Budgets, summary: Summary): string[] {
   const exceeded: string[] = [];
   const lost = summary.outstanding + summary.dropped + (summary.received?.lost ?? 0);

@@ -10,39 +10,36 @@ export interface Summary extends ReadingSummary {
   devices: number;
   connected: number;
   reconnects: number;
-  /** Since the start. */
   durationS: number;
-  /** Readings made per second, since the start. */
+  /** Average over the whole run. */
   ratePerS: number;
-  /** By the phase in which a reading was made. */
+  /** Readings count toward the phase in which they were produced. */
   phases: PhaseSummary[];
 }
 
 const CONNECTIONS = ['connected', 'connects', 'reconnects'] as const;
 
-/** What one process of several has counted. */
+/** One worker process's counts. */
 export interface StatsSnapshot extends Record<(typeof CONNECTIONS)[number], number> {
   isChecked: boolean;
   total: CountsSnapshot;
   phases: { name: string; counts: CountsSnapshot }[];
 }
 
-/** What a fleet counts while it runs. */
 export class FleetStats {
   readonly total = new ReadingCounts();
   readonly #phases: { name: string; counts: ReadingCounts }[] = [];
-  /** Whoever looks at what arrives; nobody without a subscriber. */
+  /** Undefined without a subscriber. */
   arrivals: ArrivalCheck | undefined;
-  /** Of merged counts: whether all were checked. */
+  /** For merged counts: whether every process checked arrivals. */
   #isChecked = false;
-  /** Where a reading that is made now is counted. */
+  /** The counters for readings produced now. */
   now: Counted = [this.total];
   connected = 0;
-  /** Connections made so far, by all devices. */
+  /** Total connections by all devices. */
   connects = 0;
   reconnects = 0;
 
-  /** The counts of several processes as those of one. */
   static merged(snapshots: readonly StatsSnapshot[]): FleetStats {
     const stats = new FleetStats();
     stats.#isChecked = snapshots.length > 0 && snapshots.every(({ isChecked }) => isChecked);

@@ -3,7 +3,6 @@ import { addCounter, addGauge } from '../../core/net/http/index.ts';
 import type { Summary } from './fleet-stats.ts';
 import type { Percentiles } from './latencies.ts';
 
-/** What a fleet tells Prometheus while it runs. */
 export function fillMetrics(registry: Registry, summary: Summary): void {
   const { devices, connected, reconnects, received } = summary;
   const gauge = addGauge(registry, 'lattice_sim_devices', 'Simulated devices', ['state']);

@@ -1,33 +1,33 @@
 import { Latencies, type Percentiles } from './latencies.ts';
 
-/** What became of readings. sent = acknowledged + unconfirmed + outstanding + dropped, at every moment. */
+/** Invariant: sent = acknowledged + unconfirmed + outstanding + dropped. */
 export interface ReadingSummary {
-  /** Readings that devices have made. */
+  /** Readings produced, whether or not published yet. */
   sent: number;
-  /** QoS 1 readings whose PUBACK has come. */
+  /** QoS 1 readings with a PUBACK. */
   acknowledged: number;
-  /** QoS 0 readings that were written; nobody confirms those. */
+  /** QoS 0 readings written. */
   unconfirmed: number;
-  /** Readings that wait, or are under way. */
+  /** Readings queued or in flight. */
   outstanding: number;
-  /** Dropped at a queue's bound, and declared in gap records. */
+  /** Dropped from a full queue, and declared in gap records. */
   dropped: number;
-  /** From the first publish of a reading to its PUBACK, lost connections included. */
+  /** From a reading's first publish to its PUBACK, including reconnects. */
   latencyMs: Percentiles;
-  /** What the subscriber saw; left out where none checks. */
+  /** Absent without a checking subscriber. */
   received?: ReceivedSummary;
 }
 
 export interface ReceivedSummary {
-  /** Each counted once. */
+  /** Excludes duplicates. */
   readings: number;
   /** Acknowledged, or written at QoS 0, and not received yet. */
   lost: number;
-  /** Came again. Those of QoS 1 may, after a lost connection. */
+  /** QoS 1 allows duplicates after a lost connection. */
   duplicated: number;
-  /** Came after a later one of their device. */
+  /** Arrived after a later reading of the same device. */
   reordered: number;
-  /** From the making of a reading to its arrival. */
+  /** From production to arrival. */
   latencyMs: Percentiles;
 }
 
@@ -42,13 +42,13 @@ const COUNTS = [
   'reordered',
 ] as const;
 
-/** All that was counted, for another process. */
+/** Serializable counts, for merging across processes. */
 export type CountsSnapshot = Record<(typeof COUNTS)[number], number> & {
   acknowledgement: string;
   arrival: string;
 };
 
-/** Counts the readings of a run, or of one phase of it. */
+/** Counts the readings of a run or a phase. */
 export class ReadingCounts {
   readonly acknowledgement = new Latencies();
   readonly arrival = new Latencies();
@@ -90,5 +90,5 @@ export class ReadingCounts {
   }
 }
 
-/** Whatever counts a reading: the whole run, and the phase in which it was made. */
+/** The counters that a reading updates: the run's total and its phase's. */
 export type Counted = readonly ReadingCounts[];

@@ -2,7 +2,6 @@ import type { Summary } from './fleet-stats.ts';
 import type { Percentiles } from './latencies.ts';
 import type { ReadingSummary } from './reading-counts.ts';
 
-/** The summary for people. */
 export function summaryText(summary: Summary): string {
   const rows: [string, string][] = [
     ['devices', `${summary.devices}, ${summary.reconnects} reconnects`],
@@ -45,7 +44,7 @@ function ms(value: number): string {
   return `${value.toFixed(1)} ms`;
 }
 
-/** One line while it runs; ratePerS is that of the last moments. */
+/** `ratePerS` is the recent rate. */
 export function progressLine(summary: Summary, ratePerS: number, problem: string | undefined): string {
   const { connected, devices, sent, acknowledged, outstanding, dropped, received, latencyMs, phases } = summary;
   const phase = phases.at(-1);

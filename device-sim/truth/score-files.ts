@@ -5,14 +5,14 @@ import { type DeviceAlert, score, scoreText } from './score.ts';
 import { type FaultTruth, truthSchema } from './truth.ts';
 
 export interface ScoreOptions {
-  /** How long after its end a fault may still be found. */
+  /** How long after a fault ends an alert still counts. */
   toleranceS: number;
   json: boolean;
 }
 
 /**
- * Compares the truth of a run with the alerts that were raised, as `lattice sub --json` and `lattice detect` print them, and says how
- * good they were. Throws CONFIG_UNREADABLE and CONFIG_INVALID, which names the line.
+ * Scores alerts, as printed by `lattice sub --json` or `lattice detect`, against a run's ground truth. Throws CONFIG_UNREADABLE,
+ * or CONFIG_INVALID with the line number.
  */
 export function scoreFiles(truthFile: string, alertsFile: string, { toleranceS, json }: ScoreOptions): number {
   const truths = linesOf(truthFile, (line) => truthSchema.parse(line));
@@ -23,7 +23,7 @@ export function scoreFiles(truthFile: string, alertsFile: string, { toleranceS, 
   return 0;
 }
 
-/** Undefined for what is no alert: a subscriber to everything writes that down too. */
+/** Undefined for other messages, which a wildcard subscriber also records. */
 function alertOf(line: unknown): DeviceAlert | undefined {
   const { topic, payload } = line as { topic: unknown; payload: unknown };
   const source = parseMeshTopic(String(topic));
