@@ -11,20 +11,20 @@ import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './lay
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
 
-/** The processes of a mesh, by the command that runs each. */
+/** The command that runs a process. */
 export type ProcessKind = 'store' | 'broker' | 'gateway' | 'console' | 'shim';
 
 export interface ProcessConfig {
-  /** Name of the process, of its configuration file and of its log. */
+  /** Also names the process's configuration file and log. */
   name: string;
   kind: ProcessKind;
   config: Record<string, unknown>;
 }
 
-/** More voters make every change slower and hardly any group safer. */
+/** More voters would slow every commit for little extra safety. */
 const VOTERS_MAX = 7;
 
-/** The configuration of each process of a mesh, as plain data; each process checks its own by its own schema. */
+/** Each process validates its own configuration. */
 export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: string): ProcessConfig[] {
   const { site, host } = layout;
   const { listen, advertise, bindAddress, deviceHosts } = networkOf(layout);
@@ -108,11 +108,11 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
           url: storeUrl,
           database,
           username: id,
-          // A store sees this password, so it is not the one that brokers accept from a gateway.
+          // Stores see this password, so it differs from the gateway's broker password.
           password: derivedPassword(siteKey, 'store', id),
           ...(group === undefined ? {} : { group }),
         },
-        // The other store gets it from the buffer as soon as it can, or by repair.
+        // The other replica catches up from the buffer, or by repair.
         ...(group === undefined || external ? {} : { replication: { consistency: 'one' } }),
         agreement: etcd
           ? { listen: { host: LOOPBACK, port: peerPort }, ...etcd }
@@ -150,7 +150,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   return [...stores, ...brokers, ...gateways, console];
 }
 
-/** The console's `store` for an external one. */
+/** The console's `store` section for an external store. */
 function readingSide({ driver, url, queryUrl, database, bucket, username, password, token }: StoreConfig): object {
   const all = { driver, url, queryUrl, database, bucket, username, password, token };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
@@ -170,7 +170,6 @@ export function tlsOf(layout: MeshLayout, dataDir: string): TlsConfig {
   };
 }
 
-/** The built-in users, as the `accounts` of a configuration. */
 export function accountsOf(secrets: MeshSecrets): Account[] {
   const people = {
     operator: secrets.operator,
@@ -191,7 +190,7 @@ function advertisedUrls(hosts: readonly string[], port: number, wsPort: number):
     .slice(0, BROKER_URLS_MAX);
 }
 
-/** The stores that share the data; undefined when there is one. */
+/** The store group's configuration; undefined for a single store. */
 function groupOf(layout: MeshLayout): Record<string, unknown> | undefined {
   const { stores, store } = layout;
   if (stores.length === 1) return undefined;
@@ -201,7 +200,7 @@ function groupOf(layout: MeshLayout): Record<string, unknown> | undefined {
   };
 }
 
-/** The shim of the machine that the mesh runs on: the demo's real sensors. */
+/** The demo's shim, which reads this machine's sensors. */
 export function shimConfig(layout: MeshLayout, secrets: MeshSecrets, dataDir: string): ProcessConfig {
   const device = 'this-machine';
   return {
@@ -228,7 +227,7 @@ const WRITTEN_ANEW = `# Regenerated at every start of the mesh. Put overrides in
 # in a section per process type ("gateway:") or per process name.
 `;
 
-/** Writes a process's configuration, readable by the owner alone since it holds secrets; returns the file. */
+/** Returns the file's path. Only the owner can read it, since it holds secrets. */
 export async function writeConfig(dataDir: string, { name, config }: ProcessConfig): Promise<string> {
   const directory = join(dataDir, 'config');
   await makePrivateDirectory(directory);

@@ -2,12 +2,12 @@ import { type Endpoints, saveEndpoints } from './endpoints.ts';
 
 export interface EndpointsFileOptions {
   dataDir: string;
-  /** What is to be saved, asked for when its turn has come. */
+  /** Called when a queued write starts. */
   endpoints: () => Endpoints;
   onFailed: (error: unknown) => void;
 }
 
-/** Keeps the saved endpoints up to date: one write at a time, and a disk that is full is told and ends nothing. */
+/** Saves the endpoints one write at a time. A failed write is reported, not thrown. */
 export class EndpointsFile {
   readonly #options: EndpointsFileOptions;
   #last: Promise<void> = Promise.resolve();
@@ -16,7 +16,7 @@ export class EndpointsFile {
     this.#options = options;
   }
 
-  /** Resolves when the file is as the endpoints are, or onFailed was called. Never rejects. */
+  /** Resolves once the file is current or onFailed was called. Never rejects. */
   save(): Promise<void> {
     this.#last = this.#last.then(async () => {
       try {

@@ -6,7 +6,7 @@ import { hostPort } from '../net/index.ts';
 import { trustCa } from '../tls/index.ts';
 import { storeEndpointSchema } from './store-endpoint.ts';
 
-/** Where a running mesh can be reached, and with which account: what `lattice up --json` prints when it is ready. */
+/** A running mesh's addresses and login, as printed by `lattice up --json`. */
 export const endpointsSchema = z.object({
   ready: z.literal(true),
   brokers: z.array(
@@ -14,37 +14,37 @@ export const endpointsSchema = z.object({
       id: z.string(),
       /** For programs on this machine; devices use `deviceHosts`. */
       host: z.string(),
-      /** The address that it is bound to, after settings.yaml. */
+      /** The bind address, after applying settings.yaml. */
       listen: z.string().optional(),
-      /** It runs on another node, and devices use `host`. */
+      /** The broker runs on another node, and devices use `host`. */
       isRemote: z.boolean().optional(),
       port: z.int(),
       wsPort: z.int(),
       /** For MQTT over TLS; the same as `port` under --port-base. */
       tlsPort: z.int().optional(),
-      /** Commands connect to it with TLS. */
+      /** Whether commands connect with TLS. */
       usesTls: z.boolean().optional(),
-      /** /metrics and /health; a folder of an older version does not have it. */
+      /** Serves /metrics and /health; absent in older data folders. */
       http: z.string().optional(),
       pid: z.int(),
     }),
   ),
   gateways: z.array(z.object({ id: z.string(), http: z.string(), pid: z.int() })),
-  /** The first of the stores; each answers for all. */
+  /** The first store; any store can answer queries for the group. */
   store: storeEndpointSchema.extend({ pid: z.int() }),
   /** The embedded stores; empty if the site has an external one. */
   stores: z.array(z.object({ id: z.string(), url: z.string(), pid: z.int() })).optional(),
   /** The members of the etcd cluster that the site uses instead of Raft. */
   etcd: z.array(z.string()).optional(),
   console: z.string(),
-  /** The address that `--listen` stands for; absent means loopback. */
+  /** The resolved `--listen` address; absent means loopback. */
   listen: z.string().optional(),
   advertise: z.string().optional(),
   /** Where other machines connect, the likeliest first. */
   deviceHosts: z.array(z.string()).optional(),
   username: z.string(),
   password: z.string(),
-  /** The account that may only read. */
+  /** The read-only account. */
   reader: z.object({ username: z.string(), password: z.string() }).optional(),
   /** Under `lattice serve`: the API of each node. */
   nodes: z.array(z.object({ name: z.string(), url: z.string(), keyPin: z.string().optional() })).optional(),
@@ -91,12 +91,11 @@ function endpointsPath(dataDir: string): string {
   return join(dataDir, 'mesh.json');
 }
 
-/** Saves the endpoints for the other commands, readable by the owner alone. */
 export async function saveEndpoints(dataDir: string, endpoints: Endpoints): Promise<void> {
   await writeProtectedFile(endpointsPath(dataDir), `${JSON.stringify(endpoints, null, 2)}\n`);
 }
 
-/** The endpoints of the mesh in a data folder, ready to connect to. Throws UNREACHABLE when no mesh has run there, CONFIG_UNREADABLE. */
+/** Throws UNREACHABLE if no mesh has run in the folder, or CONFIG_UNREADABLE. */
 export function loadEndpoints(dataDir: string): Endpoints {
   try {
     const endpoints = endpointsSchema.parse(JSON.parse(readProtectedFileSync(endpointsPath(dataDir)).toString()));

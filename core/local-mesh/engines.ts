@@ -6,7 +6,7 @@ export interface SiteEngines {
   store?: StoreConfig | undefined;
   /** The gateways' `agreement`. */
   etcd?: (Record<string, unknown> & { endpoints?: string[] }) | undefined;
-  /** One of the gateways' `copies` is an embedded store, so those run although the main store is external. */
+  /** One of the gateways' `copies` is an embedded store, so embedded stores run although the main store is external. */
   keepsEmbedded?: boolean | undefined;
 }
 

@@ -5,7 +5,7 @@ import { derivedPassword, keyIdOf, type PreviousSiteKey, type SiteKeyRing } from
 import { LatticeError } from '../errors/index.ts';
 import { type MeshSecrets, newSiteKey, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
 
-/* The keys in secrets.json. `up` and `serve` watch that file, so writing it is what rotates a running site. */
+/* The keys in secrets.json. `up` and `serve` watch that file, so writing it rotates a running site's key. */
 
 export const meshKeysSchema = secretsSchema.pick({ siteKey: true, previousSiteKeys: true, keyGeneration: true });
 export type MeshKeys = z.infer<typeof meshKeysSchema>;
@@ -36,8 +36,8 @@ export function withoutGrace(keys: MeshKeys): MeshKeys {
 }
 
 /**
- * Two nodes' keys; any order of merges converges. The later generation is current and the shorter grace period holds. Of two
- * concurrent rotations one wins, and the other's key becomes a previous one, so that nothing made with it is lost.
+ * Merges two nodes' keys; any merge order converges. The later generation and the shorter grace period win. The loser of two
+ * concurrent rotations becomes a previous key, so data encrypted with it stays readable.
  */
 export function mergedKeys(a: MeshKeys, b: MeshKeys, nowMs: number): MeshKeys {
   const order = (a.keyGeneration ?? 0) - (b.keyGeneration ?? 0) || (a.siteKey > b.siteKey ? 1 : -1);
@@ -73,7 +73,7 @@ export async function updateKeys(dataDir: string, change: (keys: MeshKeys) => Me
   return updated;
 }
 
-/** Undefined is no grace period at all. */
+/** Caps the key's grace period; an undefined limit removes it. */
 function limited({ graceUntilMs, ...key }: PreviousSiteKey, limit: number | undefined): PreviousSiteKey {
   return graceUntilMs === undefined || limit === undefined
     ? key

@@ -11,7 +11,7 @@ interface RunningMesh {
   secrets: MeshSecrets;
   dataDir: string;
   pidOf: (id: string) => number;
-  /** The address that each part is bound to, after settings.yaml. */
+  /** Each part's bind address, after applying settings.yaml. */
   listenHosts?: ReadonlyMap<string, string | undefined>;
 }
 

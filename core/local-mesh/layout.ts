@@ -4,18 +4,18 @@ import type { TlsSettings } from '../tls/index.ts';
 import { runsEmbeddedStore, type SiteEngines } from './engines.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
 
-/** What a person chooses when starting a mesh on one machine. */
+/** The options for a single-machine mesh. */
 export interface MeshChoice {
   brokers: number;
   gateways: number;
-  /** Embedded stores that share the data; 1 when left out. */
+  /** The number of embedded stores. Default: 1. */
   stores?: number | undefined;
   devices: number;
   /** Whether the demo's devices (simulated, replayed, this machine's own sensors) run. */
   demo: boolean;
-  /** Every port is counted from here; without it the ports that clients expect are used. */
+  /** Ports are numbered from here. Default: the standard ports. */
   portBase?: number | undefined;
-  /** How long the store keeps readings; left out, that stays as it is. */
+  /** Retention period; unchanged if omitted. */
   keepDays?: number | undefined;
   /** Default: loopback. */
   network?: MeshNetwork | undefined;
@@ -32,7 +32,7 @@ export interface MeshPart {
 
 export interface MeshLayout {
   site: string;
-  /** Where programs on this machine connect to the ports for clients. */
+  /** The host at which local programs reach the client ports. */
   host: string;
   /** Default: `host` alone. */
   network?: MeshNetwork | undefined;
@@ -42,7 +42,7 @@ export interface MeshLayout {
   /** `tlsPort` accepts only TLS; `port` accepts it too. */
   brokers: (MeshPart & { tlsPort?: number | undefined; wsPort: number; linkPort: number; metricsPort: number })[];
   gateways: (MeshPart & { peerPort: number })[];
-  /** Each answers for all; the first is the one that people are told of. */
+  /** Any store can answer queries for the group; users are shown the first. */
   stores: [MeshPart, ...MeshPart[]];
   store: { database: string; keepDays?: number | undefined; copies?: number };
   console: Omit<MeshPart, 'id'>;
@@ -54,7 +54,7 @@ const GATEWAYS_MAX = 16;
 const STORES_MAX = 8;
 
 const MQTTS_PORT = 8883;
-/** The ports that clients expect: MQTT's own, InfluxDB's for the store, a web server's for the console. */
+/** The conventional ports of MQTT, InfluxDB (the store) and web servers (the console). */
 const DEFAULT_PORTS = {
   mqtt: 1883,
   webSocket: 9001,
@@ -66,7 +66,7 @@ const DEFAULT_PORTS = {
   metrics: 9883,
 };
 
-/** Names and ports of every process. Throws USAGE when a number is out of range. */
+/** Assigns every process a name and ports. Throws USAGE if a number is out of range. */
 export function planMesh(choice: MeshChoice): MeshLayout {
   checkRange('--brokers', choice.brokers, 1, BROKERS_MAX);
   checkRange('--gateways', choice.gateways, 1, GATEWAYS_MAX);
@@ -96,7 +96,7 @@ export function planMesh(choice: MeshChoice): MeshLayout {
       port: ports.gateway + index,
       peerPort: ports.peer + index,
     })),
-    // The first keeps the name that a store has alone, and with it its folder.
+    // The first keeps the name, and thus the folder, of a single store.
     stores: [
       { id: 'store', port: ports.store },
       ...range(stores - 1).map((index) => ({ id: `store-${index + 2}`, port: ports.store + index + 1 })),
@@ -106,12 +106,10 @@ export function planMesh(choice: MeshChoice): MeshLayout {
   };
 }
 
-/** The stores that run: none in a site with an external one. */
 export function embeddedStores({ stores, engines }: MeshLayout): MeshPart[] {
   return runsEmbeddedStore(engines) ? stores : [];
 }
 
-/** Where the ports for clients listen, and where devices find them. */
 export function networkOf({ host, network }: MeshLayout): MeshNetwork {
   return network ?? { listen: host, bindAddress: host, deviceHosts: [host] };
 }
@@ -131,7 +129,6 @@ export function httpUrlOf(layout: MeshLayout, part: Omit<MeshPart, 'id'>): strin
   return `${usesTls(layout, part) ? 'https' : 'http'}://${addressOf(layout, part)}`;
 }
 
-/** Every port that a mesh listens on, with what it is for. Internal ports always stay on loopback. */
 export function portsOf(layout: MeshLayout): { port: number; purpose: string; isInternal?: boolean }[] {
   return [
     ...layout.brokers.flatMap(({ id, port, wsPort, linkPort, metricsPort }) => [

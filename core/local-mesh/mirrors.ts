@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { loadMirrored, type MirrorOptions, type SmallChange, unknownVersion } from '../files/index.ts';
 
-/* The mirrored files of a mesh's or node's own folder. Each part repairs those in its folder. */
+/* Repairs the mirrored files in a mesh's or node's top folder. Each part repairs its own. */
 
 type Log = MirrorOptions['log'];
 
@@ -40,7 +40,7 @@ export async function repairMeshFiles(dataDir: string, log: Log): Promise<void> 
   }
 }
 
-/** Call it once the settings have passed their checks, so that the mirror only ever holds valid ones. */
+/** Call only after validating the settings, so that the mirror never holds invalid ones. */
 export async function repairSettings(dataDir: string, log: Log): Promise<void> {
   await loadMirrored(join(dataDir, 'settings.yaml'), String, { ...SETTINGS_MIRROR, log });
 }
@@ -53,7 +53,10 @@ function check(name: string, content: Buffer): unknown {
   return content;
 }
 
-/** Users delete the last lines, and change single bits of numbers and values; not those of keys, booleans or white space. */
+/**
+ * Deleted last lines and one-bit changes to numbers or values count as edits; one-bit changes to keys, booleans or white space
+ * are damage.
+ */
 function isSettingsEdit({ before, from, to, isOneBit }: SmallChange): boolean {
   if (to === '') return before === '' || before.endsWith('\n');
   if (!isOneBit || /^\d\d$/.test(from + to)) return true;

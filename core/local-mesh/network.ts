@@ -19,7 +19,7 @@ export interface NetworkChoice {
 /** A NetworkChoice, checked against this machine. */
 export interface MeshNetwork extends NetworkChoice {
   listen: string;
-  /** The IP address that `listen` stands for; it may be a wildcard. */
+  /** The resolved `listen` address; it may be a wildcard. */
   bindAddress: string;
   /** Where devices connect, the likeliest first; never empty. */
   deviceHosts: string[];
@@ -38,7 +38,7 @@ export const thisMachine: Machine = {
   resolve: async (name) => (await lookup(name, { all: true }).catch(() => [])).map(({ address }) => address),
 };
 
-/** Checks the options and finds the addresses that they stand for. Throws USAGE. */
+/** Validates the options and resolves their addresses. Throws USAGE. */
 export async function resolveNetwork(choice: NetworkChoice, machine: Machine): Promise<MeshNetwork> {
   const listen = checkedHost('--listen', choice.listen ?? LOOPBACK);
   const bindAddress = await bindAddressOf(listen, machine);

@@ -4,8 +4,8 @@ import { type MeshLayout, networkOf, portsOf } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 
 /**
- * Checks that every port of a mesh can be listened on before anything is started; the message names each that cannot, and
- * why. Throws PORT_TAKEN, or PORT_UNUSABLE when none is taken but one cannot be had for another reason.
+ * Checks all ports before anything starts, and reports every failure. Throws PORT_TAKEN, or PORT_UNUSABLE if none failed for
+ * being in use.
  */
 export async function checkPorts(layout: MeshLayout, ports = portsOf(layout)): Promise<void> {
   const faults: { error: unknown; host: string; port: string }[] = [];
@@ -29,7 +29,7 @@ export async function isPortFree(host: string, port: number): Promise<boolean> {
   return (await listenFault(host, port)) === undefined;
 }
 
-/** Why a port cannot be listened on, when nobody else has it. */
+/** Describes a listen error other than EADDRINUSE. */
 export function faultText(error: unknown): string {
   return errnoOf(error) === 'EACCES' ? 'permission denied (EACCES)' : messageOf(error);
 }

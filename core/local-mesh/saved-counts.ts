@@ -4,11 +4,9 @@ import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored, writeMirrored } from '../files/index.ts';
 
 /*
- * The numbers of brokers, gateways and stores that a data folder was made with. Messages that were acknowledged wait in the folders
- * of single processes: in a gateway's buffer for the store, in a broker's session for the one gateway that it belongs to.
- * With other numbers some of those processes do not run any more, or gateways go to other brokers, and nobody would ever
- * come for what waits there. With fewer stores, what the others have is
- * missing. So the numbers of a folder stay unless somebody says that they should not.
+ * The process counts that a data folder was created with. Acknowledged messages wait in individual processes' folders: gateway
+ * buffers and broker sessions. Different counts could strand those messages or hide a store's data, so changing them must be
+ * forced.
  */
 const countsSchema = z.strictObject({
   brokers: z.int().min(1),
@@ -20,7 +18,7 @@ export type MeshCounts = z.infer<typeof countsSchema>;
 
 export const DEFAULT_COUNTS: MeshCounts = { brokers: 2, gateways: 3, stores: 1 };
 
-/** The numbers of the mesh in this data folder; undefined before its first start. Throws CONFIG_UNREADABLE. */
+/** Undefined before the first start. Throws CONFIG_UNREADABLE. */
 export function readCounts(dataDir: string): MeshCounts | undefined {
   const path = countsPath(dataDir);
   try {
@@ -44,11 +42,11 @@ export interface WantedCounts {
   brokers?: number | undefined;
   gateways?: number | undefined;
   stores?: number | undefined;
-  /** Takes other numbers than the folder's all the same. */
+  /** Allows counts that differ from the saved ones. */
   forceLayout: boolean;
 }
 
-/** What to start with: what is wanted, or else the folder's own, or else the default. Throws REFUSED_FOR_SAFETY. */
+/** Each count is the requested one, else the saved one, else the default. Throws REFUSED_FOR_SAFETY. */
 export function settleCounts(dataDir: string, saved: MeshCounts | undefined, wanted: WantedCounts): MeshCounts {
   const { brokers, gateways, stores } = saved ?? DEFAULT_COUNTS;
   const counts = {

@@ -10,7 +10,7 @@ export const ENGINES_FILE = 'engines.json';
 export const storeChoiceSchema = z.object({ chosenMs: z.int(), target: storeTargetSchema.optional() });
 export type StoreChoice = z.infer<typeof storeChoiceSchema>;
 
-/** What `--store` and `--etcd` chose. Secret: it has their credentials. */
+/** The saved `--store` and `--etcd` options. Secret: it includes their credentials. */
 export const savedEnginesSchema = z.object({
   store: storeChoiceSchema.optional(),
   etcd: z
@@ -37,5 +37,5 @@ export function saveEngines(dataDir: string, engines: SavedEngines): Promise<voi
   return writeMirrored(join(dataDir, ENGINES_FILE), `${JSON.stringify({ version: 1, ...engines }, null, 2)}\n`);
 }
 
-/** Keeps sites apart that share an etcd cluster, and a new or restored site from the keys of an old one. */
+/** Separates sites that share an etcd cluster, and a new or restored site from an old one's keys. */
 export const etcdPrefixOf = (uniqueId: string): string => `lattice/site-${uniqueId.slice(0, 8)}/`;

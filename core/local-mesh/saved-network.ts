@@ -8,8 +8,8 @@ import { type Machine, type MeshNetwork, type NetworkChoice, resolveNetwork, thi
 const savedSchema = z.object({ listen: z.string(), advertise: z.string().optional() });
 
 /**
- * The network to start with: the options, else what the data folder remembers, else loopback. `listen` replaces both
- * remembered values. Throws USAGE, CONFIG_INVALID, CONFIG_UNREADABLE.
+ * The network to start with: the options, else the saved ones, else loopback. `listen` replaces both saved values. Throws USAGE,
+ * CONFIG_INVALID, CONFIG_UNREADABLE.
  */
 export async function settleNetwork(
   dataDir: string,
@@ -24,11 +24,11 @@ export async function settleNetwork(
   return wanted.advertise === undefined ? saved : resolveNetwork({ ...saved, advertise: wanted.advertise }, machine);
 }
 
-/** Remembers the options rather than their addresses, which may differ at the next start. */
+/** Saves the options rather than the resolved addresses, which may differ at the next start. */
 export async function saveNetwork(dataDir: string, { listen, advertise }: MeshNetwork): Promise<void> {
   const path = networkPath(dataDir);
   const text = `${JSON.stringify({ listen, advertise }, null, 2)}\n`;
-  // A start with the same options needs no disk space.
+  // Skip an unchanged file, so that a restart works on a full disk.
   if (!existsMirrored(path) || readMirrored(path).toString() !== text)
     await writeMirrored(path, text, { isPlain: true });
 }

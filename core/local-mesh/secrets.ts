@@ -16,21 +16,21 @@ const accountSchema = z.object({
 });
 
 export const secretsSchema = z.object({
-  /** The passwords of machines are derived from it. */
+  /** Machine passwords are derived from it. */
   siteKey: z.string().min(16),
   previousSiteKeys: previousSiteKeysSchema,
-  /** How many rotations led to the site key. */
+  /** The number of key rotations so far. */
   keyGeneration: z.int().min(0).optional(),
   operator: accountSchema,
-  /** For dashboards: it may read, and nothing else. A folder of an older version gets it at the next start. */
+  /** The read-only account for dashboards. An older data folder gets it at the next start. */
   reader: accountSchema.optional(),
-  /** In the console's address, so that a click on it is enough. */
+  /** The token in the console's login link. */
   consoleToken: z.string().min(16),
 });
 
 export type MeshSecrets = z.infer<typeof secretsSchema>;
 
-/** The secrets of the mesh in this data folder; undefined before its first start. Throws CONFIG_UNREADABLE. */
+/** Undefined before the first start. Throws CONFIG_UNREADABLE. */
 export function readSecrets(dataDir: string): MeshSecrets | undefined {
   const path = secretsPath(dataDir);
   try {
@@ -38,7 +38,7 @@ export function readSecrets(dataDir: string): MeshSecrets | undefined {
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
     if (errnoOf(cause) === 'ENOENT') return undefined;
-    // New secrets would lock out every device that holds the old ones, so they are never made over a damaged file.
+    // Never regenerate over a damaged file: new secrets would lock out every device.
     throw new LatticeError('CONFIG_UNREADABLE', `${path}: ${messageOf(cause)}`, { cause });
   }
 }
@@ -74,7 +74,6 @@ export function newSiteKey(): string {
   return `${generatePassword()}${generatePassword()}`;
 }
 
-/** Readable by the owner only. */
 export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promise<void> {
   await writeMirrored(secretsPath(dataDir), `${JSON.stringify(secrets, null, 2)}\n`);
 }

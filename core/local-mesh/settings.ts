@@ -24,7 +24,7 @@ const settingsSchema = z
 export interface SettingsFile {
   file: string;
   sections: z.output<typeof settingsSchema>;
-  /** What --store and --etcd chose. */
+  /** The saved --store and --etcd options. */
   engines?: SavedEngines | undefined;
 }
 
@@ -36,9 +36,8 @@ export function loadSettings(dataDir: string, file?: string): SettingsFile {
 }
 
 /**
- * The configurations as a person wants them: `settings.yaml` in the data folder has a section for each kind of process (`gateway`), or for one of them by
- * its name (`gateway-2`), which goes before that. Groups of settings are merged; what else is said takes the place of what was. Throws CONFIG_INVALID,
- * CONFIG_UNREADABLE.
+ * Applies settings.yaml to the configurations: first the section for a kind of process (`gateway`), then the one for its name
+ * (`gateway-2`). Objects are merged; other values are replaced. Throws CONFIG_INVALID, CONFIG_UNREADABLE.
  */
 export function withSettings(
   dataDir: string,
@@ -94,7 +93,7 @@ export function listenHostOf({ kind, config }: ProcessConfig): string | undefine
   return isGroup(listener) && typeof listener['host'] === 'string' ? listener['host'] : undefined;
 }
 
-/** Groups are merged, but one that names another driver has nothing to do with what was set for the former. */
+/** Merges objects recursively, except that one with a different driver replaces the base. */
 export function merged(base: Settings, over: Settings): Settings {
   if (over['driver'] !== undefined && over['driver'] !== base['driver']) return over;
   const result = { ...base };

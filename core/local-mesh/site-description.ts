@@ -16,7 +16,7 @@ export const siteDescriptionSchema = endpointsSchema
     settings: z.record(z.string(), z.unknown()),
     /** The gateway that responded. */
     gateway: z.string(),
-    /** Without a leader its list of nodes may be stale. */
+    /** Without a leader, the node list may be stale. */
     hasLeader: z.boolean(),
   });
 export type SiteDescription = z.infer<typeof siteDescriptionSchema>;

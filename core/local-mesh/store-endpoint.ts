@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type StoreConfig, withoutLogin } from '../store-client/index.ts';
 
-/** Where a site's store is, without credentials: every reader can fetch this. */
+/** A site's store address. It has no credentials, because every reader can fetch it. */
 export const storeEndpointSchema = z.object({
   url: z.string(),
   /** The database, or the bucket of InfluxDB 2 and 3. */

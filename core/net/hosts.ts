@@ -24,7 +24,7 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
 }
 
-/** The host as a URL writes it: an IPv6 address goes in brackets. */
+/** Puts an IPv6 address in brackets, as in a URL. */
 export function bracketed(host: string): string {
   return host.includes(':') ? `[${host}]` : host;
 }
@@ -33,7 +33,7 @@ export function hostPort(host: string, port: number): string {
   return `${bracketed(host)}:${port}`;
 }
 
-/** The host of a URL as a socket takes it: lower case, without brackets. */
+/** A URL's host in lower case, without brackets. */
 export function hostOf(url: string): string {
   return unbracketed(new URL(url).hostname).toLowerCase();
 }

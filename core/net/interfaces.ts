@@ -4,7 +4,7 @@ import { networkInterfaces } from 'node:os';
 import { isLoopback, isWildcard } from './hosts.ts';
 
 export interface InterfaceAddress {
-  /** Of the interface, for example eth0. */
+  /** The interface, for example eth0. */
   name: string;
   address: string;
   hasDefaultRoute: boolean;

@@ -1,32 +1,28 @@
 import { once } from 'node:events';
 import { codeOf, type ErrorCode, errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 
-/** What every process of a mesh tells the parent that started it, over Node's IPC channel. */
+/** A child's messages to its parent over Node's IPC channel. */
 export type ChildMessage =
   | { type: 'ready'; detail: Record<string, unknown> }
   | { type: 'failed'; code: ErrorCode; detail: string };
 
 export interface Service {
-  /** What the parent and the log are told once the service runs: addresses, for the most part. */
+  /** Reported to the parent once the service is ready; mostly addresses. */
   detail: Record<string, unknown>;
-  /** Ends everything in order. Safe twice. */
+  /** Shuts down gracefully. Idempotent. */
   stop(): Promise<void>;
-  /** Resolves when the service has done what it was started for, rejects when it cannot; a service without it runs until it is told to stop. */
+  /** Settles when the service finishes or fails. Without it, the service runs until stopped. */
   ended?: Promise<void>;
-  /** The process's exit code, asked for after stop(); 0 without it. */
+  /** Read after stop(). Default: 0. */
   exitCode?(): number;
 }
 
-/**
- * How long a service may take to stop before the process ends all the same, with code 1. It is for a process that runs by
- * itself: a parent that stops a whole mesh gives each of its processes less, and kills what has not ended by then.
- */
+/** A standalone process exits with code 1 if stopping takes longer. A supervising parent applies a shorter deadline. */
 const STOP_TIMEOUT_MS = 4_000;
 
 /**
- * Runs one service as this process: starts it, tells the parent that it is ready, and stops it on SIGINT, SIGTERM or
- * when the parent is gone (its IPC channel closes even when it was killed, so no child outlives it).
- * It also ends when the service itself does. Resolves with the exit code.
+ * Runs a service as this process and reports readiness to the parent. Stops on SIGINT, SIGTERM, the service's own end, or the
+ * parent's death (which closes the IPC channel). Resolves with the exit code.
  */
 export async function hostService(start: () => Promise<Service>): Promise<number> {
   const aborter = new AbortController();
@@ -61,7 +57,7 @@ function tellParent(message: ChildMessage): Promise<void> {
   });
 }
 
-/** Turns a failed listen into PORT_TAKEN, which names the port; anything else is returned as it is. */
+/** Maps EADDRINUSE to PORT_TAKEN; returns other errors unchanged. */
 export function listenError(error: unknown, host: string, port: number): unknown {
   if (errnoOf(error) !== 'EADDRINUSE') return error;
   return new LatticeError('PORT_TAKEN', `Port ${port} on ${host} is in use by another program.`, { cause: error });

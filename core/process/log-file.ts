@@ -2,17 +2,17 @@ import { createWriteStream, renameSync, statSync, type WriteStream } from 'node:
 import { type Clock, systemClock } from '../time/index.ts';
 
 const BYTES_MAX = 10 * 1024 * 1024;
-/** A disk that was full may have room again; it is not asked more often than this. */
+/** How often to retry after a write error, such as a full disk. */
 const REOPEN_INTERVAL_MS = 10_000;
 
 /**
- * The log of one process: appended to, and moved aside once at 10 MiB, so that two files of it are the most there is.
- * What cannot be written (a full disk, say) is left out: a log must not end the parent, nor pile up in its memory.
+ * A process's log file, rotated at 10 MiB with one old file kept. Output that cannot be written is dropped, so that logging never
+ * crashes the parent or fills its memory.
  */
 export class LogFile {
   readonly path: string;
   readonly #clock: Clock;
-  /** Undefined after a failure, until it is opened again. */
+  /** Undefined from a failure until reopened. */
   #stream: WriteStream | undefined;
   #openedMs = 0;
   #bytes = 0;
@@ -44,7 +44,7 @@ export class LogFile {
     this.#bytes = statSync(this.path, { throwIfNoEntry: false })?.size ?? 0;
     const stream = createWriteStream(this.path, { flags: 'a', mode: 0o600 });
     stream.on('error', () => {
-      // Node destroys a stream that had an error; it takes nothing more.
+      // Node destroys a stream after an error.
       if (this.#stream === stream) this.#stream = undefined;
     });
     this.#stream = stream;
@@ -56,7 +56,7 @@ export class LogFile {
       renameSync(this.path, `${this.path}.1`);
       this.#open();
     } catch {
-      // A log that cannot be moved aside goes on where it is.
+      // If rotation fails, keep appending to the same file.
       this.#open();
       this.#bytes = 0;
     }

@@ -7,40 +7,35 @@ import { LogFile } from './log-file.ts';
 
 export interface SupervisedOptions {
   name: string;
-  /** Arguments of this program's own command line, for example ['broker', '--config', …]. */
+  /** For example ['broker', '--config', …]. */
   args: readonly string[];
-  /** The program's entry, lattice.ts. */
+  /** The path of lattice.ts. */
   entry: string;
   logPath: string;
-  /**
-   * Where V8 keeps what is young, MiB; 4 when left out. More lets what lives for a millisecond die there: a broker whose link is
-   * busy takes half the processor time with 32 as with 4, and up to 60 MB more memory.
-   */
+  /** V8's young-generation size. Default: 4. With 32, a broker with a busy link uses half the CPU and up to 60 MB more memory. */
   semiSpaceMib?: number;
   /** Added to the parent's environment. */
   env?: Record<string, string>;
-  /** The Node that runs the entry. Default: the one that runs this process. */
+  /** The Node.js binary. Default: this process's. */
   execPath?: string;
 }
 
 interface SupervisedEvents {
-  /** The process runs and has said so; with what it said. */
   ready: [detail: Record<string, unknown>];
-  /** The process has ended by itself and is started again after delayMs. */
+  /** The process exited unexpectedly and restarts after delayMs. */
   restarting: [reason: string, delayMs: number];
   /** A restart failed for a reason that retrying cannot fix; the process stays down. */
   fatal: [error: LatticeError];
 }
 
 const SEMI_SPACE_MIB = 4;
-/** For a broker. */
 export const BROKER_SEMI_SPACE_MIB = 32;
-/** For a gateway: a reading lives there until it is synced, and with 4 a busy one spends a third of its time on garbage. */
+/** Readings stay in memory until synced; with 4 MiB a busy gateway spends a third of its time in GC. */
 export const GATEWAY_SEMI_SPACE_MIB = 16;
 
 /**
- * For glibc's malloc, which otherwise gives each thread of the pool an arena of its own, and after the first large buffer that was freed keeps the
- * next ones, in pieces that grow by the hour (mallopt(3), M_MMAP_THRESHOLD).
+ * By default glibc's malloc gives each pool thread its own arena, and raises its mmap threshold after the first large free, which
+ * fragments the heap over time (mallopt(3), M_MMAP_THRESHOLD).
  */
 const SMALL_MALLOC = {
   MALLOC_ARENA_MAX: '2',
@@ -48,7 +43,7 @@ const SMALL_MALLOC = {
   MALLOC_TRIM_THRESHOLD_: String(4 * 1024 ** 2),
 };
 
-/** What keeps a process small. One with 40 MB alive lets garbage grow to several times that before V8 looks. */
+/** Options that limit memory use. By default V8 lets a 40 MB heap grow severalfold before collecting. */
 export function smallProcess(semiSpaceMib = SEMI_SPACE_MIB): { execArgv: string[]; env: Record<string, string> } {
   const execArgv = [`--max-semi-space-size=${semiSpaceMib}`, '--heap-growing-percent=40'];
   return { execArgv: [...execArgv, '--disable-warning=ExperimentalWarning'], env: SMALL_MALLOC };
@@ -56,10 +51,10 @@ export function smallProcess(semiSpaceMib = SEMI_SPACE_MIB): { execArgv: string[
 
 const BACKOFF_MS_MIN = 200;
 const BACKOFF_MS_MAX = 5_000;
-/** A process that has run this long is well again: the next restart is quick. */
+/** Running this long resets the restart backoff. */
 const STABLE_MS = 30_000;
 
-/** One child process that is started again whenever it ends, until it is stopped. */
+/** A child process that is restarted whenever it exits, until stopped. */
 export class Supervised extends EventEmitter<SupervisedEvents> {
   readonly name: string;
   readonly #options: SupervisedOptions;
@@ -82,7 +77,7 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
     return this.#child?.pid;
   }
 
-  /** Starts the process; resolves with what it said when ready. Rejects when it ends before that for the first time. */
+  /** Resolves with the child's ready message. Rejects if it exits before it is first ready. */
   async start(): Promise<Record<string, unknown>> {
     const failed = new Promise<never>((_resolve, reject) => {
       this.#spawn(reject);
@@ -91,7 +86,7 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
     return detail;
   }
 
-  /** Asks the process to end, and kills it at the deadline. Safe twice. */
+  /** Sends SIGTERM, then SIGKILL at the deadline. Idempotent. */
   async stop(timeoutMs: number): Promise<void> {
     this.#isStopping = true;
     clearTimeout(this.#restartTimer);
@@ -127,11 +122,11 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
       return;
     }
     child.on('error', (error) => {
-      // Some failures of spawn are thrown, others come as this event, and then 'exit' never does. The event may tell of
-      // other things too (a signal or a message that could not be sent), which do not end the process.
+      // Some spawn failures arrive as this event, with no 'exit'. Other errors, such as a failed signal or message, do not end
+      // the process.
       if (child.pid === undefined) ended(`could not be started: ${messageOf(error)}`);
     });
-    // Without a pid there is no process that stop() could wait for.
+    // Spawn failed, so stop() has nothing to wait for.
     if (child.pid === undefined) return;
     this.#child = child;
     child.stdout?.on('data', (chunk: Uint8Array) => this.#log.write(chunk));
@@ -149,8 +144,8 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
 
   #spawnChild(): ChildProcess {
     const { execPath = process.execPath, entry, args, env, semiSpaceMib } = this.#options;
-    // A process group of its own, so that Ctrl-C reaches the parent alone, which then stops the children in order. They
-    // cannot outlive it: they end when its IPC channel closes.
+    // Detached, so that Ctrl-C reaches only the parent, which stops the children in order. They still exit when the IPC channel
+    // closes.
     const small = smallProcess(semiSpaceMib);
     return spawn(execPath, [...small.execArgv, entry, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],

@@ -1,16 +1,15 @@
 import { z } from 'zod';
 import { foundGatewaySchema, memberStateSchema } from './membership-status.ts';
 
-/** What a gateway knows of how the gateways of its site agree: `GET /agreement` and a part of its status. */
+/** A gateway's view of the consensus cluster: `GET /agreement`, and part of its status. */
 export const agreementStatusSchema = z.object({
   driver: z.enum(['raft', 'etcd']),
-  /** This gateway's own part. */
   role: z.enum(['leader', 'follower', 'candidate', 'learner', 'waiting', 'failed', 'client']),
-  /** Why it takes no part, when it has failed. */
+  /** Set when the role is `failed`. */
   reason: z.string().optional(),
   leader: z.string().optional(),
   term: z.number(),
-  /** Index of the newest entry that is agreed on, and of the newest that is carried out here. */
+  /** The last committed and last applied log indexes. */
   commit: z.number().optional(),
   applied: z.number().optional(),
   revision: z.number(),
@@ -19,16 +18,16 @@ export const agreementStatusSchema = z.object({
       name: z.string(),
       role: z.enum(['voter', 'learner']),
       address: z.string().optional(),
-      /** How far its log is known to reach; the leader alone knows. */
+      /** The member's Raft match index; only the leader knows it. */
       match: z.number().optional(),
-      /** Whether this gateway is connected with it, and how long a message takes there and back. */
+      /** Whether this gateway is connected to the member. */
       isUp: z.boolean().optional(),
       roundTripMs: z.number().optional(),
-      /** Whether it seems to be there, as the gateways watch each other. */
+      /** The failure detector's view of the member. */
       seems: memberStateSchema.optional(),
     }),
   ),
-  /** Gateways that were found and are no members. */
+  /** Discovered gateways that are not members. */
   found: z.array(foundGatewaySchema).optional(),
 });
 export type AgreementStatus = z.infer<typeof agreementStatusSchema>;

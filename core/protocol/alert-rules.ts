@@ -79,7 +79,7 @@ export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
 
 export const alertSilenceSchema = z.object({
   device: z.string(),
-  /** When it was set; absent in those of 0.2.0. */
+  /** Absent in silences created by 0.2.0. */
   sinceMs: z.number().optional(),
   untilMs: z.number(),
   by: z.string(),
@@ -87,7 +87,7 @@ export const alertSilenceSchema = z.object({
 });
 export type AlertSilence = z.infer<typeof alertSilenceSchema>;
 
-/** A rule as anyone may see it. */
+/** A rule without its secrets. */
 export const alertRuleSchema = z.object({
   name: z.string(),
   when: z.string(),
@@ -112,7 +112,7 @@ export const activeAlertSchema = z.object({
   /** When the condition began to hold. */
   sinceMs: z.number(),
   firedAtMs: z.number().optional(),
-  /** The value that raised it. */
+  /** The value that triggered the alert. */
   value: z.number().optional(),
   isSilenced: z.boolean(),
 });
@@ -144,7 +144,7 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true 
   when: z.string(),
   /** When the condition began to hold. */
   sinceMs: z.number(),
-  /** The first 20 of them. */
+  /** The first 20 affected devices. */
   devices: z.array(z.string()),
 });
 export type AlertNotification = z.infer<typeof alertNotificationSchema>;
@@ -155,7 +155,7 @@ export const alertDeliveriesSchema = z.object({
   delivered: z.number(),
   /** Attempts that failed and were scheduled again. */
   retried: z.number(),
-  /** Refused by the destination for good, or still failing after a day. */
+  /** Permanently rejected by the destination, or still failing after a day. */
   failed: z.number(),
   /** Dropped because the queue was full. */
   dropped: z.number(),
@@ -169,7 +169,7 @@ export const alertsStatusSchema = z.object({
   pending: z.number(),
   firing: z.number(),
   deliveries: alertDeliveriesSchema,
-  /** Of this gateway: state changes that wait for a quorum, and those that it discarded at a limit since startup. */
+  /** For this gateway: state changes waiting for a quorum, and those discarded at a limit since startup. */
   unsent: z.number(),
   discarded: z.number(),
 });

@@ -1,22 +1,22 @@
 import { z } from 'zod';
 
 /**
- * Something unusual in the readings of a device, published by the gateway that has them under `mesh/v1/{site}/{device}/alert`,
- * QoS 1: once when it begins, and once when it is over.
+ * An anomaly in a device's readings. The owning gateway publishes it to `mesh/v1/{site}/{device}/alert` at QoS 1, when it starts
+ * and when it ends.
  */
 export const alertSchema = z.object({
   metric: z.string(),
   state: z.enum(['open', 'over']),
-  /** Stamp of the first unusual reading; with the metric it names the alert. */
+  /** The first anomalous reading's timestamp; together with the metric it identifies the alert. */
   fromMs: z.number(),
-  /** Stamp of the last unusual reading so far. */
+  /** The latest anomalous reading's timestamp. */
   tsMs: z.number(),
-  /** That reading's value, and what was expected. */
+  /** The latest anomalous reading's value. */
   value: z.number(),
   expected: z.number(),
-  /** How many times the usual deviation it lay off. */
+  /** The distance from `expected`, in typical deviations. */
   deviations: z.number(),
-  /** The gateway. */
+  /** The reporting gateway. */
   by: z.string(),
 });
 export type Alert = z.infer<typeof alertSchema>;

@@ -1,14 +1,13 @@
 import { z } from 'zod';
 
 /**
- * What an operator asks of one broker: JSON to `mesh/v1/{site}/{broker}/cmd`, published at that broker itself, since only
- * there it is known who publishes. The answer comes under `mesh/v1/{site}/{broker}/reply`. Every method may be repeated,
- * and then only tells how things stand.
+ * An operator's command to one broker: JSON on `mesh/v1/{site}/{broker}/cmd`, answered on `…/reply`. It must be published at that
+ * broker, because forwarding loses the publisher's identity. All methods are idempotent.
  */
 export const brokerCommandSchema = z.object({
-  /** Chosen by who asks; the answer carries it. */
+  /** Chosen by the caller, and echoed in the reply. */
   id: z.string().min(1).max(64),
-  /** drain: take no more clients, and send those away that are there. undrain: take clients again. */
+  /** `drain` refuses new clients and moves existing ones; `undrain` reverses that. */
   method: z.enum(['drain', 'undrain']),
 });
 export type BrokerCommand = z.infer<typeof brokerCommandSchema>;
@@ -17,7 +16,7 @@ export const brokerReplySchema = z.union([
   z.object({
     id: z.string(),
     isDraining: z.boolean(),
-    /** Clients that are still there and have to go; links, operators and consoles are not counted. */
+    /** Clients that still have to leave, excluding links, operators and consoles. */
     clientsLeft: z.int().min(0),
   }),
   z.object({ id: z.string(), code: z.string(), reason: z.string() }),

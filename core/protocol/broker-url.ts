@@ -2,7 +2,7 @@ import { z } from 'zod';
 
 const SCHEME = /^(mqtts?|wss?):\/\/[^/\s]+/;
 
-/** Address of a broker: mqtt, mqtts, ws or wss. Credentials do not belong in it: it is logged. */
+/** Credentials are forbidden because the URL is logged. */
 export const brokerUrlSchema = z
   .string()
   .regex(SCHEME, 'a broker URL must be mqtt://host:port, mqtts://, ws:// or wss://')

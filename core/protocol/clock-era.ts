@@ -5,11 +5,11 @@ import { z } from 'zod';
  * time, so they are all wrong by the same amount, which later steps reveal. See docs/design/wrong-clocks.md.
  */
 export const clockEraSchema = z.object({
-  /** Names the broker's process. A step says nothing about the eras of an earlier one. */
+  /** Identifies one run of the broker's process. A step does not affect the eras of earlier runs. */
   run: z.string(),
   /** 1 to ERA_TAGS, in rotation. Each message carries the tag of its era. */
   tag: z.int(),
-  /** When it began, by its own clock. */
+  /** When the era began, by the era's own clock. */
   fromMs: z.int(),
   /** The earliest timestamp that a device can have derived from its clock. */
   earliestMs: z.int(),

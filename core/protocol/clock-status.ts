@@ -1,18 +1,17 @@
 import { z } from 'zod';
 
-/** What a gateway tells of its clock: `GET /time`, and a part of its status. Times in ms. */
+/** A gateway's clock status: `GET /time`, and part of its status. Times are in ms. */
 export const clockMemberStatusSchema = z.object({
   name: z.string(),
-  /** unmeasured: no probe came back; silent: it did not say how its clock goes; joining: it was not set yet; apart: it disagrees. */
+  /** `unmeasured`: no probe answered. `silent`: no clock report received. `joining`: not yet set. `apart`: disagrees with the others. */
   verdict: z.enum(['unmeasured', 'silent', 'joining', 'accepted', 'apart']),
-  /** How it was measured last. */
+  /** The transport of the last measurement. */
   path: z.enum(['udp', 'tcp', 'mqtt']).optional(),
-  /** What its clock is behind the time of the mesh. */
+  /** How far the member's clock is behind mesh time. */
   behindMs: z.number().optional(),
-  /** Of what is known of it, and the smallest round trip to it. */
   uncertaintyMs: z.number().optional(),
   roundTripMsMin: z.number().optional(),
-  /** How much faster than the master's monotonic clock its own goes. */
+  /** The member's monotonic clock rate relative to the master's. */
   ratePpm: z.number().optional(),
   samples: z.number(),
   impossible: z.number(),
@@ -21,12 +20,15 @@ export const clockMemberStatusSchema = z.object({
 export type ClockMemberStatus = z.infer<typeof clockMemberStatusSchema>;
 
 export const clockStatusSchema = z.object({
-  /** `none`: not synchronised; `relative`: with the other gateways alone; `absolute`: with UTC, by a reference outside. */
+  /**
+   * `none`: not synchronised. `relative`: synchronised with the other gateways only. `absolute`: with UTC from an external
+   * reference.
+   */
   kind: z.enum(['none', 'relative', 'absolute']),
-  /** Mesh time when it was asked; the truth lies within the uncertainty, which is left out while nothing is known. */
+  /** Mesh time at the request. The uncertainty is absent while unknown. */
   ms: z.number(),
   uncertaintyMs: z.number().optional(),
-  /** Mesh time ahead of this machine's wall clock. */
+  /** Mesh time minus the system clock. */
   aheadOfWallMs: z.number(),
   /** Why mesh time may be wrong: `implausible`, `unsynchronized`, `behind` or `disagrees`. */
   doubt: z.string().optional(),
@@ -40,16 +42,16 @@ export const clockStatusSchema = z.object({
   correctionMs: z.number().optional(),
   steps: z.number(),
   isSettled: z.boolean(),
-  /** The uncertainty is beyond its bound (`time.uncertaintyMsMax`). */
+  /** The uncertainty exceeds `time.uncertaintyMsMax`. */
   isAlarmed: z.boolean(),
   uncertaintyMsMax: z.number(),
   /** Rounds in which no majority of the clocks agreed. */
   disagreements: z.number(),
-  /** What was refused, by reason: messages between gateways and probes. */
+  /** Rejected messages and probes, by reason. */
   refused: z.record(z.string(), z.number()),
-  /** What the master knows of the others; empty at a member. */
+  /** Empty except on the master. */
   members: z.array(clockMemberStatusSchema),
-  /** The reference outside of this gateway, when it has one. */
+  /** The status of this gateway's external time reference, if any. */
   reference: z.unknown().optional(),
 });
 export type ClockStatus = z.infer<typeof clockStatusSchema>;

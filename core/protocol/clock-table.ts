@@ -1,45 +1,43 @@
 import type { ClockMemberStatus, ClockStatus } from './clock-status.ts';
 import { pinnedText, wrongTimeText } from './wrong-time.ts';
 
-/** A gateway with what it tells of its clock; nothing when it takes no part, as one of an older version. */
+/** `time` is absent for a gateway without clock sync, such as an older version. */
 export interface NamedClock {
   id: string;
   time?: ClockStatus | undefined;
 }
 
-/** What the master knows of a clock by measuring it. */
 type Measured = Partial<Pick<ClockMemberStatus, 'path' | 'roundTripMsMin' | 'samples' | 'verdict'>>;
 
-/** One gateway's clock, by its own word and by what its master has measured of it. */
+/** A gateway's own clock status, combined with the master's measurements. */
 export interface ClockRow extends Measured {
   id: string;
   isMaster: boolean;
   kind: ClockStatus['kind'];
-  /** Measured by the master where it has; else what the clock itself has still to catch up. */
+  /** The master's measurement if available, else the clock's own remaining slew. */
   behindMs: number;
-  /** Undefined while nothing is known. */
+  /** Undefined while unknown. */
   uncertaintyMs: number | undefined;
   frequencyPpm: number;
   isAlarmed: boolean;
-  /** Says that an operator set mesh time, if one did; without a full stop. */
+  /** A note that an operator set mesh time, without a final full stop. */
   pinned?: string;
-  /** By reason, of those that are not 0: what it refused, and what the master could not use of its probes. */
+  /** Non-zero counts of rejected messages and unusable probes, by reason. */
   refused: Record<string, number>;
 }
 
-/** Whether a gateway is the master by its own word. */
+/** Whether the gateway claims to be the master. */
 export function isMaster({ id, time }: NamedClock): boolean {
   return time?.master === id;
 }
 
-/** The gateway that is the master; of two that say so, as around a change of leader, the one of the later term. */
+/** If two gateways claim to be master, as during a leader change, the later term wins. */
 export function masterOf<T extends NamedClock>(clocks: readonly T[]): (T & { time: ClockStatus }) | undefined {
   return withTime(clocks)
     .filter(isMaster)
     .toSorted((a, b) => b.time.term - a.time.term)[0];
 }
 
-/** The row of each gateway that takes part. */
 export function clockRows(clocks: readonly NamedClock[]): ClockRow[] {
   const master = masterOf(clocks);
   return withTime(clocks).map(({ id, time }) => {
@@ -66,11 +64,10 @@ export function clockRows(clocks: readonly NamedClock[]): ClockRow[] {
 export interface ClockFault {
   id: string;
   fault: 'unsynchronised' | 'alarmed' | 'apart' | 'wrong';
-  /** For a person, without a full stop. */
+  /** A readable description, without a final full stop. */
   text: string;
 }
 
-/** What is wrong with the clocks of those that take part. */
 export function clockFaults(clocks: readonly NamedClock[]): ClockFault[] {
   const wrong = withTime(clocks).flatMap(({ id, time }): ClockFault[] => {
     const text = wrongTimeText(id, time);
@@ -102,7 +99,6 @@ function notNought(counts: Readonly<Record<string, number>>): Record<string, num
   return Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
 }
 
-/** Three digits that count. */
 function rounded(value: number): number {
   return Number(value.toPrecision(3));
 }

@@ -1,9 +1,8 @@
 import { z } from 'zod';
 
-/** How much of a refused payload is kept. */
 export const DEAD_LETTER_PAYLOAD_BYTES_MAX = 4096;
 
-/** What was refused, published under `mesh/v1/{site}/{device or account}/deadletter`. */
+/** A rejected message, published to `mesh/v1/{site}/{device or account}/deadletter`. */
 export const deadLetterSchema = z.object({
   code: z.string(),
   reason: z.string(),
@@ -11,9 +10,9 @@ export const deadLetterSchema = z.object({
   /** The first 4 KiB, base64. */
   payloadBase64: z.string(),
   payloadBytes: z.int().min(0),
-  /** Wall ms of the refusal. */
+  /** When it was rejected, in Unix ms. */
   atMs: z.int(),
-  /** The broker or gateway that refused. */
+  /** The rejecting broker or gateway. */
   by: z.string(),
 });
 

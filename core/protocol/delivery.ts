@@ -23,9 +23,9 @@ export type DeliveryCounts = z.infer<typeof deliveryCountsSchema>;
 const shardSchema = z.object({
   shard: z.int(),
   counts: deliveryCountsSchema,
-  /** In messages, which only grow. The counts do not: an unread message counts as one reading, and may hold none or many. */
+  /** Message offsets, which only grow. The counts may shrink: an unread message counts as one reading, but may hold none or many. */
   offsets: z.object({ settled: count, end: count }),
-  /** The numbered part of `stored`, and the part of that for which a gateway could not rule out a retry. */
+  /** The stored readings that have a sequence number, and how many of those may be retries. */
   numbered: z.object({ stored: count, uncertain: count }).optional(),
 });
 
@@ -35,7 +35,7 @@ const originSchema = z.object({
   incarnation: z.string(),
   state: z.enum(['up', 'unreachable', 'lost']),
   counts: deliveryCountsSchema,
-  /** The same by shard, since each owner knows more of its shards than it has committed. */
+  /** The counts by shard, since a shard's owner is ahead of its committed cursor. */
   shards: z.array(shardSchema).optional(),
 });
 export type OriginDelivery = z.infer<typeof originSchema>;
@@ -46,7 +46,7 @@ export const deviceOutcomeSchema = z.object({
   outcome: z.enum(['duplicates', 'rejected', 'dropped', 'overwritten']),
   /** An error code, or `RETRY` or `SAME_TIMESTAMP`. */
   code: z.string(),
-  /** The latest message. */
+  /** The latest error message. */
   reason: z.string(),
   count,
   lastMs: count,
@@ -55,7 +55,7 @@ export type DeviceOutcome = z.infer<typeof deviceOutcomeSchema>;
 
 /** A loss. It needs a new acknowledgement whenever it grows. */
 export const deliveryGapSchema = z.object({
-  /** The same on every gateway that knows of this loss. */
+  /** The same on every gateway. */
   id: z.string(),
   /** The broker or gateway that lost the readings. */
   node: z.string(),
@@ -121,7 +121,10 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
   return { counts, unknown, storedRetries: storedRetries(journals, views), origins, devices, gaps };
 }
 
-/** What the cursors count beyond the distinct sequence numbers. The store has no say, so its losses cannot pass as retries. */
+/**
+ * Counts stored readings in excess of the distinct sequence numbers. The store is not consulted, so its losses cannot pass as
+ * retries.
+ */
 function storedRetries(journals: readonly OriginDelivery[], views: readonly DeliveryStatus[]): number {
   const partitions = journals.flatMap(({ shards = [] }) => shards);
   let retries = 0;
@@ -147,7 +150,7 @@ function merged<T>(items: readonly T[], keyOf: (item: T) => string, merge: (one:
 
 function mergeOrigins(one: OriginDelivery, other: OriginDelivery): OriginDelivery {
   const state = (['lost', 'up'] as const).find((each) => each === one.state || each === other.state) ?? 'unreachable';
-  // In a lost journal, a gateway counts as dropped whatever it has not seen read.
+  // For a lost journal, each gateway counts everything that it has not seen consumed as dropped.
   const progress = ({ received, stored, duplicates, rejected, dropped }: DeliveryCounts): number =>
     received + stored + duplicates + rejected + (state === 'lost' ? -dropped / 2 : dropped / 2);
   const furthest = <T extends { counts: DeliveryCounts }>(a: T, b: T): T =>

@@ -1,23 +1,22 @@
 import { z } from 'zod';
 
 /**
- * What an operator asks of a device: JSON to `mesh/v1/{site}/{device}/cmd`. The answer comes under `mesh/v1/{site}/{device}/reply`.
- * Who gets none asks again with the same id, as often as need be: the device does once what was asked once.
+ * A call to a device: JSON on `mesh/v1/{site}/{device}/cmd`, answered on `…/reply`. Callers retry with the same id; the device
+ * executes each id once.
  */
 export const deviceCommandSchema = z.object({
-  /** Chosen by who asks; the answer carries it. */
+  /** Chosen by the caller, and echoed in the reply. */
   id: z.string().min(1).max(64),
   method: z.string().min(1).max(64),
-  /** What the method takes. */
   params: z.record(z.string(), z.unknown()).default({}),
-  /** Epoch ms. It is not begun later: something on the way may have held it back. */
+  /** The deadline for starting the call, in Unix ms, in case delivery was delayed. */
   notAfter: z.int().exactOptional(),
 });
 export type DeviceCommand = z.infer<typeof deviceCommandSchema>;
 
 export const deviceReplySchema = z.union([
   z.object({ id: z.string(), result: z.unknown() }),
-  /** The code is one of core/errors/codes.ts where the device is of ours. */
+  /** Lattice devices use the codes in core/errors/codes.ts. */
   z.object({ id: z.string(), code: z.string(), reason: z.string() }),
 ]);
 export type DeviceReply = z.infer<typeof deviceReplySchema>;

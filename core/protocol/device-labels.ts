@@ -6,7 +6,7 @@ const text = z
   .max(100, 'must be at most 100 characters')
   .regex(/^[^\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]*$/u, 'must not contain control characters');
 
-/** What operators call a device, and where it is. In a change, an absent field is kept and an empty one is removed. */
+/** A device's display name and location. In an update, an absent field is kept and an empty one is removed. */
 export const deviceLabelSchema = z.strictObject({ label: text.optional(), location: text.optional() });
 export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
 

@@ -1,14 +1,13 @@
 import { fnv1a } from './fnv1a.ts';
 
-/** A device among those of all sites. */
 export interface DeviceName {
-  /** site/device; always the same text, which is quick to look up. */
+  /** site/device, interned for fast lookups. */
   readonly key: string;
-  /** FNV-1a of it. */
+  /** FNV-1a of `key`. */
   readonly hash: number;
 }
 
-/** Begun anew at the bound. */
+/** The cache is cleared at this size. */
 const NAMES_MAX = 65_536;
 const bySite = new Map<string, Map<string, DeviceName>>();
 let count = 0;
@@ -17,8 +16,8 @@ let lastDevice = '';
 let last: DeviceName = { key: '/', hash: fnv1a('/') };
 
 /**
- * The name of a device. A reading asks for it in a dozen places, mostly one after the other, and to put it together and to hash it there each time
- * would take a third of what a gateway does for a reading.
+ * Cached, because each reading needs the name in a dozen places: rebuilding and hashing it would take a third of a gateway's time
+ * per reading.
  */
 export function deviceName(site: string, device: string): DeviceName {
   if (device === lastDevice && site === lastSite) return last;
@@ -29,7 +28,6 @@ export function deviceName(site: string, device: string): DeviceName {
   return name;
 }
 
-/** site/device */
 export function deviceKey(site: string, device: string): string {
   return deviceName(site, device).key;
 }

@@ -66,7 +66,7 @@ export class FeedMessages {
     return this.bytes.subarray(this.payloadStart[index], this.payloadEnd[index]);
   }
 
-  /** Allocates, so it is for rare cases. */
+  /** Allocates; avoid it on hot paths. */
   at(index: number): FeedMessage {
     return {
       shard: this.shard[index]!,

@@ -45,7 +45,10 @@ export type InputsQuery = z.infer<typeof inputsQuerySchema>;
 
 export const feedRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('origins'), id: count }),
-  /** With `inputs` the result is of that type, unless the broker is too old. A request type of its own would cost the connection then. */
+  /**
+   * With `inputs`, the result has type `inputs` unless the broker is too old. It is not a separate request type, because an old
+   * broker would disconnect on that.
+   */
   z.object({ type: z.literal('state'), id: count, origin: name, inputs: inputsQuerySchema.optional() }),
   z.object({
     type: z.literal('fetch'),
@@ -55,7 +58,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     from: z.array(z.tuple([shard, count])).max(SHARD_COUNT),
     /** How long the origin waits when it has nothing to send. */
     waitMs: count.max(FEED_WAIT_MS_MAX),
-    /** Of the origin's input rules, as the consumer knows them. A batch brings any other version. */
+    /** The consumer's version of the origin's input rules. If it is outdated, the batch includes the rules. */
     rulesVersion: z.string().max(64).optional(),
   }),
   /** A cursor replaces the stored one only if its offset is greater, so repeated and competing commits count once. */
@@ -100,12 +103,11 @@ export type FeedResult =
   | { type: 'origins'; origins: { id: string; isReachable: boolean }[] }
   | {
       type: 'state';
-      /** Names the offsets. It survives restarts and crashes, and changes when journal data was lost. */
+      /** Identifies the offset numbering. It survives restarts and crashes, and changes when journal data was lost. */
       epoch: string;
       site: string;
       /** All shards, in order, with the cursors of the requesting site. */
       shards: FeedShardState[];
-      /** All that the origin remembers. */
       eras?: ClockEra[];
     }
   | {

@@ -56,7 +56,7 @@ export function defaultRole(name: string, value: unknown): FieldRole | undefined
   return COUNTER.test(words) ? 'counter' : undefined;
 }
 
-/** The roles of those fields that are no measurements. */
+/** The roles of the fields that are not measurements. */
 export function rolesOf(
   values: Record<string, unknown>,
   declared: Record<string, FieldRole> = {},

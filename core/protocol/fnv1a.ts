@@ -1,4 +1,4 @@
-/** FNV-1a, 32 bits, over UTF-16 units, mixed once more. */
+/** 32-bit FNV-1a over UTF-16 code units, with a final mixing step. */
 export function fnv1a(text: string): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) {

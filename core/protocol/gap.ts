@@ -1,20 +1,17 @@
 import { z } from 'zod';
 
-/** A gap of more than this is a fault of whoever declares it. */
+/** A longer gap indicates a bug in the sender. */
 const GAP_LENGTH_MAX = 1_000_000_000;
 
-/**
- * Readings that were dropped on purpose (a bound was hit), told by whoever dropped them, published under the `gap` of
- * the device that they came from. fromSeq to toSeq, both included.
- */
+/** Readings that were dropped at a limit, published on their device's `gap` topic. The range is inclusive. */
 export const gapSchema = z
   .object({
     boot: z.string().regex(/^[A-Za-z0-9_-]{1,32}$/),
     fromSeq: z.int().min(1),
     toSeq: z.int().min(1),
-    /** How many of these numbers are missing, where it is not all of them. */
+    /** The number missing, if not the whole range. */
     count: z.int().min(1).optional(),
-    /** Why, as a coded error's name, for example SHIM_RING_FULL. */
+    /** An error code, such as SHIM_RING_FULL. */
     cause: z.string().max(64),
   })
   .refine(

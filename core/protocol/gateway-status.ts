@@ -9,56 +9,52 @@ import { stateStatusSchema } from './state-status.ts';
 
 const count = z.number();
 
-/** An account: sent = stored + buffered + rejected + lost + dropped + missing. */
+/** Delivery accounting: sent = stored + buffered + rejected + lost + dropped + missing. */
 export const accountSchema = z.object({
-  /** Readings that devices have numbered, as far as has been heard. */
+  /** Readings sent, according to the sequence numbers seen. */
   sent: count,
-  /** In the store, whichever gateways wrote them. */
+  /** Written to the store by any gateway. */
   stored: count,
-  /** On the gateway's disk, and not yet in the store. */
+  /** In the gateway's buffer, not yet stored. */
   buffered: count,
-  /** Refused by the store for good; each is in the dead letters. */
+  /** Permanently rejected by the store; kept as dead letters. */
   rejected: count,
-  /** Taken, and then neither found in the buffer nor written to the store: what damage to the disk has cost. */
+  /** Accepted, then lost to disk damage. */
   lost: count,
-  /** Declared dropped by the devices. */
+  /** Reported as dropped by the devices. */
   dropped: count,
-  /** Sequence numbers not seen: on their way, or lost. */
+  /** Sequence numbers not seen: in flight, or lost. */
   missing: count,
-  /** Of those taken, how many have no number: their senders do not count. */
+  /** Accepted readings without a sequence number. */
   unnumbered: count,
-  /** Came again and were left out. */
   duplicates: count,
-  /** Messages that came, since the start of the process. */
+  /** Messages received since startup. */
   received: count,
-  /** Payloads that were no readings, since the start of the process; each is in the dead letters. */
+  /** Invalid payloads since startup; kept as dead letters. */
   refused: count,
 });
 export type ReadingAccount = z.infer<typeof accountSchema>;
 
-/** The account of several gateways together. */
 export function sumAccounts(accounts: readonly ReadingAccount[]): ReadingAccount {
   const keys = Object.keys(accountSchema.shape) as (keyof ReadingAccount)[];
   const sums = keys.map((key) => [key, accounts.reduce((sum, account) => sum + account[key], 0)]);
   return Object.fromEntries(sums) as ReadingAccount;
 }
 
-/** The account of the numbered readings of one shard, as its owner knows it. */
+/** The owner's accounting of one shard's numbered readings. */
 const shardAccountSchema = z.object({ shard: z.int().min(0).max(63), devices: count, account: accountSchema });
 export type ShardAccount = z.infer<typeof shardAccountSchema>;
 
-/** What a gateway has to do with shards that move; see `meshAccount`. */
+/** A gateway's sharding state; see `meshAccount`. */
 export const shardsStatusSchema = z.object({
-  /** Of the map that it goes by; 0 before it has heard of one. */
+  /** The shard map's epoch; 0 before the first map. */
   epoch: z.int().nonnegative(),
-  /** Those that it owns. */
   owned: z.array(shardAccountSchema),
-  /** What it accounts for whichever shards it owns: readings without a number, duplicates, what was refused. */
+  /** Counts that belong to no shard: unnumbered readings, duplicates and invalid payloads. */
   own: accountSchema,
-  /** The shards that it stands by for, or is about to own. */
+  /** The shards for which it is the standby, and those it is about to own. */
   standsBy: z.array(z.int()),
   next: z.array(z.int()),
-  /** Shards that have nobody to stand by. */
   withoutStandBy: count,
   /** Always zero; kept for compatibility. */
   standByLog: z.object({ bytes: count, records: count, dropped: count }),
@@ -67,12 +63,12 @@ export const shardsStatusSchema = z.object({
    * such map to the first fetch. `healed` is always zero.
    */
   takeovers: z.object({ shards: count, readings: count, lastMs: count, healed: count }),
-  /** What other gateways told of their progress that was not understood. */
+  /** Invalid progress reports from other gateways. */
   watermarksRefused: count,
 });
 export type ShardsStatus = z.infer<typeof shardsStatusSchema>;
 
-/** What `GET /status` of a gateway answers. */
+/** The response to a gateway's `GET /status`. */
 export const gatewayStatusSchema = z.object({
   id: z.string(),
   site: z.string(),
@@ -82,19 +78,19 @@ export const gatewayStatusSchema = z.object({
   store: z.string(),
   shards: z.array(z.int()),
   devices: count,
-  /** Of the devices that it owns. */
+  /** Covers the devices that this gateway owns. */
   account: accountSchema,
-  /** Accounting from the brokers on; see `meshDelivery`. */
+  /** End-to-end accounting from the brokers; see `meshDelivery`. */
   delivery: deliveryStatusSchema.optional(),
   /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`. */
   problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
-  /** What this gateway itself has written to the store, and the store has refused, whoever owns the devices now. */
+  /** This gateway's own store writes, regardless of which gateway owns the devices now. */
   written: z.object({ stored: count, rejected: count }).optional(),
-  /** Absent where shards never move, as without an agreement. */
+  /** Absent when shards are static, as without a cluster. */
   sharding: shardsStatusSchema.optional(),
   /**
-   * lostPositions: records that damage to the disk has cost. `givenUp`: readings that went at a bound since it started. `refuses`: why
-   * nothing is taken in now.
+   * `lostPositions`: records lost to disk damage. `givenUp`: readings dropped at a limit since startup. `refuses`: why the buffer
+   * is rejecting writes.
    */
   buffer: z.object({
     readings: count,
@@ -104,8 +100,8 @@ export const gatewayStatusSchema = z.object({
     refuses: z.string().optional(),
   }),
   /**
-   * Every store that it copies to, the first the one that it asks. `missed`: records that it will lack after a long absence. `rewrites`: what
-   * was found out about points that come again.
+   * All output stores; the first serves queries. `missed`: records that a store lost through a long outage. `rewrites`: how it
+   * handles duplicate points.
    */
   stores: z
     .array(
@@ -116,7 +112,7 @@ export const gatewayStatusSchema = z.object({
         rejected: count,
         missed: count,
         rewrites: z.enum(['overwrites', 'keeps-both', 'unknown']).optional(),
-        /** Why it is down. */
+        /** Why the store is down. */
         fault: z.object({ code: z.string(), reason: z.string() }).optional(),
         /** Records that it has acknowledged but not flushed, their limit, and those resent after its restarts. */
         replay: z.object({ records: count, recordsMax: count.optional(), resent: count }).optional(),
@@ -126,8 +122,8 @@ export const gatewayStatusSchema = z.object({
     )
     .optional(),
   /**
-   * What the leader found when it compared stores: `copied` points that `to` lacked, `atMs` up to where it is while it compares (from the newest
-   * on). Since it leads.
+   * Anti-entropy results since this gateway became leader. `copied`: points that `to` lacked. `atMs`: how far back a running
+   * comparison has reached.
    */
   repairs: z
     .array(
@@ -144,17 +140,15 @@ export const gatewayStatusSchema = z.object({
       }),
     )
     .optional(),
-  /** What stores refused and nobody has looked after yet. */
+  /** The number of unhandled dead letters from stores. */
   deadLetters: count.optional(),
-  /** Device stamp to stored, over the last one to two minutes. */
+  /** From device timestamp to stored, over the last one to two minutes. */
   latencyMs: z.object({ p50: count, p99: count }),
-  /** How the gateways of the site agree; absent when this one takes no part. */
+  /** The consensus cluster. This and the next two are absent if the gateway does not participate. */
   agreement: agreementStatusSchema.optional(),
-  /** Which gateways seem to be there; absent when it takes no part. */
   membership: membershipStatusSchema.optional(),
-  /** How its clock goes; absent when it takes no part. */
   time: clockStatusSchema.optional(),
-  /** The state that it shares with the others. */
+  /** The shared state (CRDTs). */
   state: stateStatusSchema.optional(),
   /** Absent while the site has never had an alert rule. */
   alerts: alertsStatusSchema.optional(),
@@ -162,9 +156,8 @@ export const gatewayStatusSchema = z.object({
 export type GatewayStatus = z.infer<typeof gatewayStatusSchema>;
 
 /**
- * The account of a mesh. Where shards move, each is counted once, as the gateway with the newest map tells it: while a shard
- * changes hands two gateways may call it theirs, or none (`unowned`: then the account is not whole). Gateways whose shards never
- * move are summed as they are.
+ * Sums a mesh's accounting. Each shard is counted once, from the gateway with the newest map, because during a handover it may
+ * have two owners or none. With `unowned` shards the total is incomplete. Gateways with static shards are simply summed.
  */
 export function meshAccount(statuses: readonly Pick<GatewayStatus, 'account' | 'sharding'>[]): {
   account: ReadingAccount;

@@ -5,102 +5,100 @@ import { clockStatusSchema } from './clock-status.ts';
 import { isMeshName } from './topics.ts';
 
 /**
- * What brokers and gateways say of themselves every 5 s under `mesh/v1/{site}/{node}/health`. The gateways store it as the
- * measurements `broker_health` and `gateway_health` (tags site, node), one field per number, so that the dashboards of the
- * mesh itself come out of the same store as the readings. Links are flattened: `link_up`, `link_backlog` and so on, summed.
+ * Brokers and gateways publish their health to `mesh/v1/{site}/{node}/health` every 5 s. Gateways store it as the measurements
+ * `broker_health` and `gateway_health` (tags site, node) for the mesh's dashboards. Link fields are summed as `link_up`,
+ * `link_backlog` and so on.
  */
 const count = z.number().min(0);
 const meshName = z.string().refine(isMeshName, 'not a valid mesh name');
 
-/** How far another broker is behind this one. Brokers of an older version tell the first alone. */
+/** How far another broker lags behind this one. Older brokers report only the first field. */
 const behindFields = {
-  /** Records on disk that it may want and has not acknowledged. */
+  /** Journal records that the peer may need and has not acknowledged. */
   backlogMessages: count,
-  /** About what they take in the journal, and the age of the oldest: counted from this broker's start if it is older. */
+  /** The backlog's approximate size, and the age of its oldest record, capped at this broker's uptime. */
   backlogBytes: count.default(0),
   backlogAgeMs: count.default(0),
-  /** Versions of what this broker's clients want that it does not route by yet. */
+  /** How many versions of this broker's subscriptions the peer has yet to apply. */
   interestLag: count.default(0),
 };
 
 export const linkStateSchema = z.object({
   peer: z.string(),
   state: z.enum(['up', 'connecting', 'down', 'refused']),
-  /** Round trip of the last ping, ms. */
+  /** From the last ping. */
   roundTripMs: z.number().nullable(),
   ...behindFields,
-  /** Messages of this broker's clients, of the peer's side, and of others on their way through here. */
+  /** Messages from this broker's clients, from the peer, and in transit through this broker. */
   sent: count,
   received: count,
   forwarded: count.default(0),
   duplicates: count,
-  /** In all, and by cause. */
   dropped: count,
   droppedBy: z.record(z.string(), count).default({}),
-  /** Times that something had to be sent again. */
   resends: count.default(0),
   bytesSent: count.default(0),
   bytesReceived: count.default(0),
-  /** Bytes of data that the peer still takes, and those that wait for it. */
+  /** The peer's remaining flow-control credit, and the bytes queued for it. */
   creditBytes: z.number().default(0),
   queuedBytes: count.default(0),
-  /** Retained messages that were missing or older here, found by comparing with the peer. */
+  /** Retained messages repaired by anti-entropy with the peer. */
   retainedHealed: count.default(0),
 });
 export type LinkState = z.infer<typeof linkStateSchema>;
 
-/** What one broker keeps for another, wherever that is in the mesh. */
+/** One broker's outgoing stream to another, which may be several hops away. */
 export const streamStateSchema = z.object({
   to: z.string(),
   isReachable: z.boolean(),
-  /** The brokers on the way there, itself the last; empty when there is no way. */
+  /** The route, ending with the destination; empty if there is none. */
   path: z.array(z.string()),
   ...behindFields,
-  /** Given up while there was no way there, in all and by cause. What is lost on a link is counted by that link. */
+  /** Dropped while there was no route. Losses on a link are counted by that link. */
   dropped: count.default(0),
   droppedBy: z.record(z.string(), count).default({}),
 });
 export type StreamState = z.infer<typeof streamStateSchema>;
 
-/** A bridge to a broker of another kind. */
+/** A bridge to a third-party broker. */
 export const bridgeStateSchema = z.object({
   id: z.string(),
   url: z.string(),
-  /** `refused`: the other broker answers, and does not let the bridge in. */
+  /** `refused`: the remote broker rejects the connection. */
   state: z.enum(['connecting', 'up', 'down', 'refused']),
-  /** Why it is not up, or what the other broker withholds although it is. */
+  /** Why the bridge is down, or what the remote broker denies while it is up. */
   reason: z.string().optional(),
   sent: count,
   received: count,
-  /** Messages that did not cross, since the start of the process. */
+  /** Messages dropped since startup, by cause. */
   dropped: z.object({
-    /** They had gone in a circle, or came back from where they had been sent. */
+    /** Looped, or echoed back by the remote broker. */
     loop: count,
     /** QoS 0, while the bridge was down. */
     down: count,
-    /** Dropped at the bound of the queue. */
+    /** The queue was full. */
     queue: count,
-    /** The other broker refused them, or does not take packets of their size. */
+    /** Rejected by the remote broker, or too large for it. */
     refused: count,
-    /** No route wants them, or they came from the other broker and their topic or size is not allowed here. */
+    /** No route matched, or an incoming topic or size is not allowed here. */
     invalid: count,
   }),
-  /** Messages that wait for the other broker, those in flight included. */
+  /** Messages queued for the remote broker, including those in flight. */
   queued: count,
   queuedBytes: count,
 });
 export type BridgeState = z.infer<typeof bridgeStateSchema>;
 
-/** The messages that wait for this site's gateways, and the clients that are throttled for their sake. */
+/** The backlog for this site's gateways, and the clients throttled because of it. */
 const intakeStateSchema = z.object({
   backlogMessages: count,
   backlogAgeMs: count,
   /** The busiest device, if one has over 1,000 messages in the backlog. */
   backlogDevice: z.string().optional(),
-  /** Times that a connection was paused, since the start of this process. */
+  /** Connection pauses since startup. */
   pausesTotal: count,
   throttledClients: count,
-  /** The first ten of them. `device` is that of the client's last message. */
+  /** The first ten throttled clients. `device` is from the client's last message. */
   throttled: z.array(z.object({ device: z.string(), clientId: z.string(), account: z.string(), forMs: count })),
 });
 export type IntakeState = z.infer<typeof intakeStateSchema>;
@@ -119,12 +117,12 @@ export const brokerHealthSchema = z.object({
   retainedBytes: count.optional(),
   retainedBytesMax: count.optional(),
   retainedRefusedTotal: count.optional(),
-  /** Since the start of this process. */
+  /** Since startup. */
   publishedTotal: count,
   deliveredTotal: count,
   refusedTotal: count,
   droppedTotal: count,
-  /** Messages queued for sessions that are away or slow. */
+  /** Messages queued for offline or slow sessions. */
   queued: count,
   journalBytes: count,
   /** Error code, such as DISK_FULL, while the journal refuses writes. */
@@ -135,34 +133,33 @@ export const brokerHealthSchema = z.object({
   intake: intakeStateSchema.optional(),
   /** p99 of the last minute, ms from arrival to sync. */
   commitP99Ms: count,
-  /** Where clients reach it. Defaults here and below: brokers of before, and health in buffers of before, do not say it. */
+  /** Client URLs. This and the next two have defaults because older brokers omit them. */
   urls: z.array(brokerUrlSchema).max(BROKER_URLS_MAX).default([]),
-  /** Room for more clients, 0 to 1: see broker/load-balancing. */
+  /** Spare capacity for clients, 0 to 1; see broker/load-balancing. */
   weight: z.number().min(0).max(1).default(1),
-  /** Whether it takes no clients any more, and sends those away that it has. */
   isDraining: z.boolean().default(false),
   links: z.array(linkStateSchema),
-  /** Brokers of an older version do not tell these. */
+  /** Older brokers omit these. */
   streams: z.array(streamStateSchema).default([]),
   bridges: z.array(bridgeStateSchema).default([]),
 });
 export type BrokerHealth = z.infer<typeof brokerHealthSchema>;
 
 /**
- * A gateway's clock. All are left out by one that takes no part in the time of the mesh, as those of older versions. The store has the
- * kind as 0 (none), 1 (relative) or 2 (absolute), and the booleans as 0 and 1, so that they can be drawn.
+ * A gateway's clock; all absent without clock sync. For graphing, the kind is stored as 0 (none), 1 (relative) or 2 (absolute),
+ * and booleans as 0 or 1.
  */
 const clockFields = {
   timeKind: clockStatusSchema.shape.kind.optional(),
   timeIsMaster: z.boolean().optional(),
   timeIsAlarmed: z.boolean().optional(),
-  /** Left out while nothing is known, too. */
+  /** Also absent while unknown. */
   timeUncertaintyMs: count.optional(),
-  /** Beyond this there is an alarm. */
+  /** The alarm threshold. */
   timeUncertaintyMsMax: count.optional(),
   timeBehindMs: z.number().optional(),
   timeFrequencyPpm: z.number().optional(),
-  /** Since the start of this process: messages and probes that were refused, steps, and rounds without a majority. */
+  /** Since startup: rejected messages and probes, steps, and rounds without a majority. */
   timeRefusedTotal: count.optional(),
   timeStepsTotal: count.optional(),
   timeDisagreementsTotal: count.optional(),
@@ -174,9 +171,8 @@ export const gatewayHealthSchema = z.object({
   atMs: z.int(),
   uptimeS: count,
   rssBytes: count,
-  /** Whether it is connected to its broker. */
   brokerUp: z.boolean(),
-  /** Whether the store took the last write. */
+  /** Whether the last write to the store succeeded. */
   storeUp: z.boolean(),
   devices: count,
   shards: count,
@@ -188,7 +184,7 @@ export const gatewayHealthSchema = z.object({
   missingTotal: count,
   bufferReadings: count,
   bufferBytes: count,
-  /** Device stamp to stored, ms, over the last minute. */
+  /** From device timestamp to stored, over the last minute. */
   storedP50Ms: count,
   storedP99Ms: count,
   ...clockFields,

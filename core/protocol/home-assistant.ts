@@ -4,15 +4,15 @@ import { metricOf } from './metrics.ts';
 import type { MetricValue } from './reading.ts';
 import { meshTopic } from './topics.ts';
 
-/** Home Assistant says `online` here when it starts; discovery is published again then. */
+/** Home Assistant publishes `online` here at startup; discovery is then republished. */
 export const HOME_ASSISTANT_STATUS_TOPIC = 'homeassistant/status';
 
 /**
- * `home-assistant`: one message for a device, https://www.home-assistant.io/integrations/mqtt/#device-discovery-payload
+ * `home-assistant`: one message per device, https://www.home-assistant.io/integrations/mqtt/#device-discovery-payload
  *
- * `openhab`: one for each sensor, https://www.home-assistant.io/integrations/mqtt/#single-component-discovery-payload, which is all that openHAB
- * understands (https://www.openhab.org/addons/bindings/mqtt.homeassistant/). It has one availability for the whole device, so that of single
- * sensors is left out.
+ * `openhab`: one per sensor, https://www.home-assistant.io/integrations/mqtt/#single-component-discovery-payload, the only form
+ * that openHAB supports (https://www.openhab.org/addons/bindings/mqtt.homeassistant/). Its availability is per device, so
+ * per-sensor availability is omitted.
  */
 export const DISCOVERY_FORMS = ['home-assistant', 'openhab'] as const;
 export type DiscoveryForm = (typeof DISCOVERY_FORMS)[number];
@@ -21,24 +21,24 @@ export interface DiscoveredDevice {
   site: string;
   device: string;
   meta: DeviceMeta | undefined;
-  /** The metrics seen so far, with a value each, from which the kind of sensor follows. */
+  /** A sample value of each metric, which determines the kind of sensor. */
   metrics: Record<string, MetricValue>;
-  /** Of metrics outside the metric table. */
+  /** For metrics outside the metric table. */
   units?: Record<string, string> | undefined;
   labels?: Record<string, string> | undefined;
-  /** Whether the device publishes `availability`; without it Home Assistant would show the device as away for ever. */
+  /** Whether the device publishes `availability`. Announcing an unused topic would show the device as unavailable forever. */
   hasAvailability: boolean;
   softwareVersion: string;
 }
 
-/** The retained messages that make a device show up with one sensor per metric. */
+/** The retained discovery messages for a device, with one sensor per metric. */
 export function discoveryMessages(
   input: DiscoveredDevice,
   form: DiscoveryForm,
 ): { topic: string; payload: Record<string, unknown> }[] {
   const { site, device, hasAvailability } = input;
   const id = objectId(site, device);
-  // No component id has a dash: `kitchen` with `air_humidity` is not `kitchen_air` with `humidity`.
+  // Component ids have no dash, so `kitchen` + `air_humidity` cannot collide with `kitchen_air` + `humidity`.
   const idOf = (name: string): string => `${id}${device.includes('_') ? '-' : '_'}${componentId(name)}`;
   const names = Object.keys(input.metrics).sort();
   // The device-level topic names the raw readings; each sensor overrides it.
@@ -116,7 +116,8 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
     return { p: 'sensor', ...common, val_tpl: template(name, `(${value} | string)[:${STATE_LENGTH_MAX}]`, keep) };
   }
   const metric = metricOf(name);
-  // Two sensors of a kind would else have one name. A path such as `inside.temperature` keeps its own.
+  // Keep the channel number, so that sensors of one kind get distinct names. A path such as `inside.temperature` keeps its own
+  // name.
   const number = /_\d+$/.exec(name)?.[0].replace('_', ' ') ?? '';
   const unit = metric === undefined ? own(input.units) : (metric.haUnit ?? metric.symbol);
   return {
@@ -154,7 +155,7 @@ function shortHash(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 8);
 }
 
-/** A sensor is there while its device is and gives it a value. */
+/** A sensor is available while its device is online and its value is not null. */
 function availability({ site, device, hasAvailability }: DiscoveredDevice, name: string): Record<string, unknown> {
   const ofSensor = template(name, `'offline' if ${lookup(name)} is none else 'online'`);
   return {
@@ -169,7 +170,7 @@ function availability({ site, device, hasAvailability }: DiscoveredDevice, name:
 /** Home Assistant's object ids are letters, digits, dash and underscore. */
 function objectId(site: string, device: string): string {
   const plain = `lattice_${site}_${device}`.replace(/[^A-Za-z0-9_-]/g, '_');
-  // `a.b` and `a_b` are two devices, and so are `c` of the site `a_b` and `b_c` of `a`. A hash tells them apart.
+  // Add a hash where ids could collide: devices `a.b` and `a_b`, or site `a_b` with `c` and site `a` with `b_c`.
   const exact = `lattice_${site.replaceAll('_', '/')}_${device}`;
   return plain === exact ? plain : `${plain}_${shortHash(exact)}`;
 }

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** After a rotation of the site key, a broker answers a device's subscription to it on that connection alone. */
+/** After a site key rotation, a broker sends each device that subscribes to this topic its own offer. */
 export const KEY_OFFER_TOPIC = '$SYS/lattice/key';
 
 const publicKey = z.string().regex(/^[0-9a-f]{64}$/);
@@ -10,7 +10,7 @@ export const keyOfferSchema = z.object({
   password: z.string().min(1).max(256).optional(),
   /** The public key that signs releases now. */
   releaseKey: publicKey,
-  /** By each previous release key, its signature of releaseKeyStatement. The connection may have no TLS. */
+  /** Each previous release key's signature of releaseKeyStatement, since the connection may lack TLS. */
   endorsements: z.record(publicKey, z.string()),
 });
 export type KeyOffer = z.infer<typeof keyOfferSchema>;

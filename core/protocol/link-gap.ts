@@ -1,21 +1,20 @@
 import { z } from 'zod';
 
 /**
- * Messages for another broker that one has given up, since a bound was hit: published under the `linkgap` of the broker that
- * held them, QoS 1, one for each destination and cause, at most once in a health interval. What is sent again by its origin,
- * or kept back by a filter of a link, is no gap.
+ * Messages for another broker that were dropped at a limit. Published on the dropping broker's `linkgap` topic at QoS 1, at most
+ * once per destination, cause and health interval. Messages that the origin resends or a link filter withholds do not count.
  */
 export const linkGapSchema = z
   .object({
-    /** The broker that gave them up; or the gateway, for its store. */
+    /** The broker or gateway that dropped the messages. */
     node: z.string().min(1).max(64),
-    /** The broker that did not get them; of QoS 0 at the bound of a link's queue, the one at the other end; `store` from a gateway. */
+    /** The destination broker, the link's peer for QoS 0 queue overflow, or `store` for a gateway. */
     to: z.string().min(1).max(64),
-    /** The bound: `journal-bound`, `age`, or `volatile` for QoS 0; from a gateway BUFFER_BOUND. */
+    /** The limit: `journal-bound`, `age`, `volatile` (QoS 0), or BUFFER_BOUND from a gateway. */
     cause: z.string().min(1).max(64),
-    /** Messages, at most: places in the journal, some of which the destination may not have wanted. */
+    /** An upper bound: it counts journal records, which the destination may not all have needed. */
     count: z.int().min(1),
-    /** Wall ms of the first and of the last. */
+    /** The times of the first and last message, in Unix ms. */
     fromMs: z.int(),
     toMs: z.int(),
   })

@@ -2,41 +2,41 @@ import { z } from 'zod';
 
 const count = z.number();
 
-/** How a gateway sees another: `suspect` has not answered, `dead` has not answered for long, `left` has said that it stops. */
+/** `suspect`: not responding. `dead`: not responding for a long time. `left`: announced its shutdown. */
 export const memberStateSchema = z.enum(['alive', 'suspect', 'dead', 'left']);
 
 export const foundGatewaySchema = z.object({
   name: z.string(),
-  /** Where it could be connected to, host:port. */
+  /** host:port. */
   address: z.string(),
   by: z.enum(['mdns', 'seed']),
   seenAgoMs: count,
 });
 
-/** What a gateway knows of who is there: a part of its status. */
+/** The failure detector's view, as part of a gateway's status. */
 export const membershipStatusSchema = z.object({
-  /** Where it takes datagrams, UDP. */
+  /** The UDP port. */
   port: z.int().optional(),
-  /** Of this gateway: how often it had to contradict, more or less. */
+  /** This gateway's incarnation; roughly how often it has refuted a suspicion. */
   incarnation: count,
-  /** How well this gateway itself does: 0 is well, 8 is worst, and it waits so many times longer. */
+  /** The local health multiplier for timeouts, from 0 (healthy) to 8. */
   localHealth: count,
-  /** Those that are agreed on, this one among them. */
+  /** The cluster's members, including this gateway. */
   members: z.array(
     z.object({
       name: z.string(),
       state: memberStateSchema,
       incarnation: count,
-      /** Since when it is in that state, or agreed on. */
+      /** Time in this state, or since the member was added. */
       forMs: count,
-      /** Since something came from itself. */
+      /** Time since the last packet directly from the member. */
       heardAgoMs: count.optional(),
     }),
   ),
-  /** Gateways that were found and are not agreed on. */
+  /** Discovered gateways that are not members. */
   found: z.array(foundGatewaySchema),
   counters: z.record(z.string(), count),
-  /** Packets that were refused, by reason. */
+  /** Rejected packets, by reason. */
   refused: z.record(z.string(), count),
 });
 export type MembershipStatus = z.infer<typeof membershipStatusSchema>;

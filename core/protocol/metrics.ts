@@ -1,23 +1,18 @@
-/**
- * The one table of metrics: unit in UCUM, name in SenML (RFC 8428 section 12.1) where it has one, and what Home
- * Assistant calls it. A metric that is not in the table is stored all the same, without a unit.
- */
+/** A known metric's units and display settings. A metric that is not in the table is still stored, without a unit. */
 export interface Metric {
   /** UCUM unit; `1` for a ratio or a count. */
   unit: string;
-  /** What a person reads beside the value. */
   label: string;
   /** Symbol for a chart's axis. */
   symbol: string;
-  /** SenML unit, where the registry has one. */
+  /** The SenML unit (RFC 8428, section 12.1), if one is registered. */
   senmlUnit?: string;
-  /** Home Assistant's device_class, where one fits. */
+  /** Home Assistant's device_class. */
   haDeviceClass?: string;
-  /** Home Assistant's unit_of_measurement, where the device class wants one. */
+  /** Home Assistant's unit_of_measurement. */
   haUnit?: string;
-  /** Grafana's unit id. */
   grafanaUnit: string;
-  /** Decimals worth showing. */
+  /** Decimals to display. */
   decimals: number;
 }
 

@@ -1,18 +1,17 @@
 /**
- * Connections of which nobody knows yet who they are, at most so many. At the bound the newcomer takes the place of the oldest
- * from the address that has most of them: whoever opens connections and says nothing is in his own way, and not in that of a
- * broker or gateway elsewhere, which needs a moment only.
+ * Limits the number of unauthenticated connections. When full, it evicts the oldest connection from the address that has the
+ * most, so a client that opens idle connections displaces only its own.
  */
 export class PreAuthConnections<K, T> {
   readonly #countMax: number;
-  /** The oldest first. */
+  /** Oldest first. */
   readonly #members = new Map<K, { unauthenticated: T; address: string }>();
 
   constructor(countMax: number) {
     this.#countMax = countMax;
   }
 
-  /** Takes one in, and returns the one that is to go for it, if any. */
+  /** Returns the evicted connection, if any. */
   add(key: K, unauthenticated: T, address: string): T | undefined {
     const leaving = this.#members.size < this.#countMax ? undefined : this.#oldestOfMost();
     this.#members.set(key, { unauthenticated, address });

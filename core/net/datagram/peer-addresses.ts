@@ -1,34 +1,32 @@
 import { messageOf } from '../../errors/index.ts';
 import type { Clock } from '../../time/index.ts';
 
-/** A name that DNS knows is asked for again after so long. */
+/** How often a resolved name is looked up again. */
 const REFRESH_MS = 60_000;
 const RETRY_MS = 5_000;
 
-/** Where a peer takes datagrams. */
 export interface PeerAddress {
   name: string;
-  /** A name that DNS knows, or an address. */
+  /** A host name or IP address. */
   host: string;
   port: number;
 }
 
 export interface PeerAddressesOptions {
   clock: Clock;
-  /** Resolves with an address that the socket can send to. */
   lookup: (host: string) => Promise<string>;
-  /** Told when a name cannot be resolved, once until it can. */
+  /** Called on the first failed lookup, and not again until one succeeds. */
   onUnresolved: (peer: string, host: string, reason: string) => void;
 }
 
 interface Known extends PeerAddress {
   address: string | undefined;
-  /** Not asked before. */
+  /** The time of the next lookup. */
   askAtMs: number;
   isReported: boolean;
 }
 
-/** Where the peers are: names are resolved ahead, since a datagram must not wait for that. */
+/** Resolves peers' host names in the background, so that sending a datagram never waits for DNS. */
 export class PeerAddresses {
   readonly #options: PeerAddressesOptions;
   #known = new Map<string, Known>();
@@ -49,7 +47,7 @@ export class PeerAddresses {
     for (const name of this.#known.keys()) this.of(name);
   }
 
-  /** Undefined when there is no such peer, or its address is not known (yet). */
+  /** Undefined if the peer is unknown or not yet resolved. */
   of(name: string): { address: string; port: number } | undefined {
     const known = this.#known.get(name);
     if (known === undefined) return undefined;
@@ -57,7 +55,7 @@ export class PeerAddresses {
     return known.address === undefined ? undefined : { address: known.address, port: known.port };
   }
 
-  /** An address that was good stays in use when its name cannot be resolved any more. */
+  /** A failed lookup keeps the previous address. */
   async #resolve(known: Known): Promise<void> {
     const { clock, lookup, onUnresolved } = this.#options;
     known.askAtMs = Number.POSITIVE_INFINITY;

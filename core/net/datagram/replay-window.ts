@@ -1,12 +1,12 @@
 const WINDOW = 64;
 
-/** Which of the last 64 sequences of one sender came already, as IPsec's anti-replay window (RFC 4303, section 3.4.3). */
+/** IPsec's anti-replay window over one sender's last 64 sequence numbers (RFC 4303, section 3.4.3). */
 export class ReplayWindow {
   #highest = -1;
-  /** Bit n: highest - n has come. */
+  /** Bit n is set if highest - n was received. */
   #seen = 0n;
 
-  /** Takes a sequence; false when it came before, or lies so far back that nobody knows. */
+  /** Returns false for a duplicate, or a number older than the window. */
   take(sequence: number): boolean {
     const ahead = sequence - this.#highest;
     if (ahead > 0) {

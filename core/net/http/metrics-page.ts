@@ -4,16 +4,13 @@ import { delay, systemClock } from '../../time/index.ts';
 /** Time for the first samples of the event loop delay. */
 const WARM_UP_MS = 30;
 
-/** A page for Prometheus. */
+/** A Prometheus metrics page. */
 export interface MetricsPage {
   contentType: string;
   text(): Promise<string>;
 }
 
-/**
- * The metrics of this process, and those that `fill` puts into an empty registry for each page: so two pages that are read at
- * once cannot mix.
- */
+/** Serves the process's metrics plus those that `fill` adds. Each scrape gets a new registry, so concurrent scrapes do not mix. */
 export function metricsPage(fill: (registry: Registry) => void | Promise<void>): MetricsPage {
   const ofProcess = new Registry();
   let started: Promise<void> | undefined;

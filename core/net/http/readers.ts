@@ -4,22 +4,19 @@ import { ERROR_CODES, type ErrorCode } from '../../errors/index.ts';
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** Whose request it is; undefined on the open route. */
+    /** The authenticated caller; undefined on the open route. */
     identity: Identity | undefined;
   }
   interface FastifyContextConfig {
-    /** Whether devices may read it too, by their release passwords. */
+    /** Whether devices may also read the route, with their release passwords. */
     isForDevices?: boolean;
   }
 }
 
-/** Who may read the state of a part: people, the console, and gateways. A device has no business there. */
+/** The roles that may read a part's status. Devices may not. */
 const READERS: ReadonlySet<Role> = new Set(['operator', 'reader', 'console', 'gateway']);
 
-/**
- * Makes every route but the open one want HTTP Basic: 401 without, or 429 with Retry-After when there were too many wrong
- * tries.
- */
+/** Requires HTTP Basic auth on every route except `openRoute`. Responds with 401, or 429 and Retry-After when throttled. */
 export function letReadersIn(app: FastifyInstance, authenticator: Authenticator, openRoute: string): void {
   app.decorateRequest('identity', undefined);
   app.addHook('onRequest', async (request, reply) => {

@@ -2,27 +2,26 @@ import type { IPublishPacket, MqttClient, Packet } from 'mqtt';
 import { pubacks } from './pubacks.ts';
 
 export interface DurableAckOptions {
-  /** Resolves when the message may be acknowledged; rejects when it has to be delivered again. */
+  /** Resolves when the message may be acknowledged; rejects to have it redelivered. */
   take: (packet: IPublishPacket) => Promise<void>;
-  /** Told of a rejection. The connection is then cut, so that the broker delivers again what was not acknowledged. */
+  /** Called when `take` rejects. The connection is then closed, so that the broker redelivers unacknowledged messages. */
   onFault: (error: unknown) => void;
-  /** Messages taken and not yet acknowledged; at the bound nothing more is read from the connection. */
+  /** Reading pauses at this many unacknowledged messages. */
   inFlightMax: number;
 }
 
 interface Taking {
-  /** Which connection the message came over. */
+  /** The connection that the message arrived on. */
   connection: number;
   isDurable: Promise<boolean>;
 }
 
 /**
- * Makes an MQTT.js client acknowledge QoS 1 messages when they are durable, many at a time.
+ * Makes an MQTT.js client acknowledge QoS 1 messages once they are durable, with many in flight.
  *
- * MQTT.js sends PUBACK after its `handleMessage` callback and reads the next packet only then, so waiting there for a
- * sync would allow one message per sync. Here the callback is called at once, and the PUBACK alone is held back. PUBACKs
- * leave in the order of the messages (MQTT-4.6.0-2), since the buffer resolves in order, and those of one sync with one write.
- * Those of a connection that is gone are dropped: on the next one the same packet id means another message.
+ * MQTT.js reads the next packet only after the `handleMessage` callback, so waiting there would allow one message per fsync.
+ * Instead the callback returns at once and only the PUBACK is delayed. PUBACKs keep message order (MQTT-4.6.0-2), because the
+ * buffer resolves in order. Those for a closed connection are dropped, since the next one reuses packet ids.
  */
 export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOptions): void {
   const sendPacket = client['_sendPacket'].bind(client);
@@ -30,7 +29,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
   let connection = 0;
   let inFlight = 0;
   let resume: (() => void) | undefined;
-  /** Packet ids that go out with the next write. */
+  /** Packet ids for the next write. */
   let acknowledged: number[] = [];
 
   const flush = (): void => {
@@ -77,7 +76,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
     takings.delete(messageId);
     void taking?.isDurable.then((isDurable) => {
       if (!isDurable || taking.connection !== connection) return;
-      // What was synced together resolves one after the other, before this.
+      // All messages of one fsync resolve before this microtask, so their PUBACKs share one write.
       if (acknowledged.push(messageId) === 1) queueMicrotask(flush);
     });
     callback?.();

@@ -9,20 +9,20 @@ import { pipeOver, pipePair } from './pipe.ts';
  * sessions are those of a socket. Clients keep using the broker's URL, and so fail over to other brokers as they do without this.
  */
 
-/** The feed by calls, with the permissions of the connection that it belongs to. */
+/** Feed access by direct calls, with the permissions of its connection. */
 export interface LocalFeed {
   readonly brokerId: string;
   /** Rejects with TOPIC_FORBIDDEN or UNREACHABLE. */
   request(request: FeedRequest): Promise<FeedResult>;
-  /** False if a message on the topic would reach only gateways' shard subscriptions here. Always true for a client that is no gateway. */
+  /** False if a message on the topic would reach only gateways' shard subscriptions here. Always true for non-gateway clients. */
   hasSubscribers(topic: string): boolean;
-  /** Always true for a client that is no gateway. */
+  /** Always true for non-gateway clients. */
   hasRetained(topic: string): boolean;
   /** Set by the client. Called when the reachable brokers or this broker's clock eras change. */
   onChange: () => void;
 }
 
-/** Hands one end of a connection to the broker. Undefined while the broker is not running. */
+/** Passes one end of a connection to the broker. Returns undefined while the broker is not running. */
 export type AcceptInProcess = (stream: Duplex) => LocalFeed | undefined;
 
 /** What a worker thread needs to reach the broker of the main thread. Transfer `port`. */

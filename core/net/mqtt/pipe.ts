@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 
-/** Data, the number of bytes that the reader has taken, or null for the end of the data. */
+/** Data, the number of bytes that the reader has consumed, or null for end of stream. */
 type Frame = Uint8Array | number | null;
 
 /** A writer waits once this much is unread, as at a full socket buffer. */
@@ -51,7 +51,7 @@ class Pipe extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    // What the other end still writes is discarded.
+    // Grant an infinite window: further writes from the other end are discarded.
     this.#send(Number.POSITIVE_INFINITY);
     this.#send(null);
     done(error);
@@ -70,7 +70,7 @@ export function pipePair(): [Duplex, Duplex] {
   return [one, other];
 }
 
-/** The end whose counterpart is on the other port of the channel, usually in another thread. */
+/** A pipe end over a MessagePort, usually to another thread. */
 export function pipeOver(port: MessagePort): Duplex {
   const pipe = new Pipe((frame) => port.postMessage(frame));
   port.on('message', (frame: Frame) => pipe.receive(frame));

@@ -1,8 +1,7 @@
-/** PUBACK of MQTT 3.1.1, section 3.4: two bytes, and the packet id. In MQTT 5 it stands for success. */
+/** PUBACK (MQTT 3.1.1, section 3.4) is this header and the packet id. MQTT 5 reads it as success. */
 const PUBACK_HEADER = 0x40_02;
 const PUBACK_BYTES = 4;
 
-/** A PUBACK for each packet id, in order, to be written at once. */
 export function pubacks(packetIds: readonly number[]): Buffer {
   const packets = Buffer.allocUnsafe(PUBACK_BYTES * packetIds.length);
   let at = 0;

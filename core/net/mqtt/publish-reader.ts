@@ -4,29 +4,29 @@ import { PublishScanner } from './publish-scanner.ts';
 
 export interface PublishReaderOptions {
   /**
-   * Takes a message. The promise resolves when it may be acknowledged, and rejects when it has to be delivered again; undefined: at once.
-   * Messages in a row that are given the same promise are acknowledged together, which costs a fraction.
+   * Handles a message. The promise resolves when it may be acknowledged (undefined: immediately), and rejects to have it
+   * redelivered. Consecutive messages with the same promise are acknowledged together, which is much cheaper.
    */
   take: (topic: string, payload: Buffer, isRetained: boolean) => Promise<void> | undefined;
-  /** Told of what `take` throws, or rejects with. The connection is then cut, so that the broker delivers again what was not acknowledged. */
+  /** Called when `take` fails. The connection is then closed, so that the broker redelivers unacknowledged messages. */
   onFault: (error: unknown) => void;
-  /** Messages taken and not yet acknowledged; at the bound nothing more is read from the connection. */
+  /** Reading pauses at this many unacknowledged messages. */
   inFlightMax: number;
 }
 
 /**
- * Reads the messages of an MQTT.js client past it: many in one go, and in a tenth of the time. MQTT.js gets all other packets, and emits no
- * `message`. To be called before `connect()`, on a client of MQTT 3.1.1 with `manualConnect`.
+ * Parses PUBLISH packets directly, bypassing MQTT.js, which is ten times slower. MQTT.js gets all other packets, and emits no
+ * `message`. Call before `connect()`, on an MQTT 3.1.1 client with `manualConnect`.
  *
- * PUBACKs leave in the order of the messages (MQTT-4.6.0-2) when their promises resolve in order. Those of a connection that is gone are dropped: on
- * the next one the same packet id means another message.
+ * PUBACKs keep message order (MQTT-4.6.0-2) if the promises resolve in order. Those for a closed connection are dropped, since
+ * the next one reuses packet ids.
  */
 export function readPublishes(client: MqttClient, options: PublishReaderOptions): void {
   const buildStream = client['streamBuilder'];
   client['streamBuilder'] = (own: MqttClient) => {
     const stream: Stream = buildStream(own);
     const connection = new Connection(stream, options);
-    // It is how MQTT.js reads.
+    // MQTT.js reads by piping the stream, so intercept that.
     stream.pipe = <Into extends NodeJS.WritableStream>(into: Into): Into => {
       stream.on('data', (chunk: Buffer) => {
         for (const packet of connection.read(chunk)) into.write(packet);
@@ -53,7 +53,7 @@ class Connection {
   );
   #newest: Group | undefined;
   #inFlight = 0;
-  /** Packet ids that go out with the next write. */
+  /** Packet ids for the next write. */
   #acknowledged: number[] = [];
 
   constructor(stream: Stream, options: PublishReaderOptions) {
@@ -61,7 +61,7 @@ class Connection {
     this.#options = options;
   }
 
-  /** Returns the packets that are not for `take`. */
+  /** Returns the packets that MQTT.js must handle. */
   read(chunk: Buffer): Buffer[] {
     const others = this.#scanner.feed(chunk);
     if (this.#inFlight >= this.#options.inFlightMax) this.#stream.pause();
@@ -95,7 +95,7 @@ class Connection {
   }
 
   #done(group: Group): void {
-    // Whoever took them may give out the same promise no more.
+    // If `take` returns this settled promise again, it must start a new group.
     if (this.#newest === group) this.#newest = undefined;
     this.#inFlight -= group.packetIds.length;
     this.#acknowledge(group.packetIds);
@@ -108,7 +108,7 @@ class Connection {
   }
 
   #acknowledge(packetIds: readonly number[]): void {
-    // What was synced together resolves one after the other, before this.
+    // All messages of one fsync resolve before this microtask, so their PUBACKs share one write.
     if (this.#acknowledged.length === 0) queueMicrotask(() => this.#flush());
     for (const packetId of packetIds) if (packetId > 0) this.#acknowledged.push(packetId);
   }

@@ -1,6 +1,6 @@
 import { type ByteEntry, ByteTable } from '../../bytes/index.ts';
 
-/** PUBLISH of MQTT 3.1.1, section 3.3: the type, and the bits of the QoS. DUP changes nothing here. */
+/** The PUBLISH fixed header (MQTT 3.1.1, section 3.3). DUP is ignored. */
 const PUBLISH = 0x30;
 const TYPE_BITS = 0xf0;
 const QOS_BITS = 0x06;
@@ -14,17 +14,17 @@ interface Topic extends ByteEntry<Topic> {
   text: string;
 }
 
-/** `packetId`: 0 for QoS 0. The payload is a view of what was read. */
+/** `packetId` is 0 for QoS 0. The payload is a view of the input. */
 export type OnPublish = (topic: string, payload: Buffer, packetId: number, isRetained: boolean) => void;
 
 /**
- * Cuts what a client reads from its broker into packets, and picks out PUBLISH of QoS 0 and 1. The same text is given for the same topic each time,
- * which makes it quick to look up. Of MQTT 3.1.1 only: in MQTT 5 a PUBLISH has properties.
+ * Splits a broker's byte stream into packets and extracts PUBLISH at QoS 0 and 1. Topic strings are interned for fast lookups.
+ * MQTT 3.1.1 only: MQTT 5 adds properties.
  */
 export class PublishScanner {
   readonly #onPublish: OnPublish;
   readonly #topics = new ByteTable<Topic>(TOPICS_MAX);
-  /** A packet that is not whole yet. */
+  /** The chunks of an incomplete packet. */
   #pieces: Buffer[] = [];
   #gatheredBytes = 0;
   #wantedBytes = 0;
@@ -33,7 +33,7 @@ export class PublishScanner {
     this.#onPublish = onPublish;
   }
 
-  /** Returns the other packets, whole. */
+  /** Returns all other complete packets. */
   feed(chunk: Buffer): Buffer[] {
     const bytes = this.#withPieces(chunk);
     const others: Buffer[] = [];
@@ -49,7 +49,7 @@ export class PublishScanner {
         bodyAt++;
       }
       if (byte >= 0x80) {
-        // Whoever reads the others finds out what is wrong.
+        // Malformed length: let MQTT.js report it.
         if (bodyAt - at > LENGTH_BYTES_MAX) return [...others, bytes.subarray(at)];
         this.#keep(bytes.subarray(at), bodyAt - at + 1);
         break;

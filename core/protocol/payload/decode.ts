@@ -7,10 +7,10 @@ import { payloadText } from './parse.ts';
 import type { DeviceName, DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
 
 export interface DecodeOptions {
-  /** The site of devices whose topics name none. */
+  /** The default site, for topics without one. */
   site: string;
   timeZone: string;
-  /** The present, if the receive time may be behind it. */
+  /** The current time, if it may be later than the receive time. */
   nowMs?: number | undefined;
   inputs?: InputDecoder | undefined;
   /** Accounts whose messages may name any device. Default: all. */

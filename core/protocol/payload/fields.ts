@@ -12,7 +12,7 @@ const RESERVED = /^(?:ts|seq|boot|tq|time|site|device|_field|_measurement)$|_tex
 const IDENTIFIER =
   /(?:^|[\W_])(?:id|uid|uuid|serial|serial_?number|sn|mac|imei|iccid|eui|ssid|version|firmware|fw|device|site|name)$/i;
 const CAMEL_CASE_IDENTIFIER = /[a-z](?:Id|ID|Version|Name)$/;
-/** As likely a state, such as `"error":"none"`, as a missing value. */
+/** Words that may be a state, as in `"error":"none"`, rather than a missing value. */
 const STATE_WORD = /^(?:none|unknown|na|-?)$/i;
 const UNIT_LENGTH_MAX = 32;
 const PATHS_MAX = 8_192;
@@ -140,7 +140,7 @@ export class Fields {
     this.#reading.units[stored] = unit.slice(0, UNIT_LENGTH_MAX);
   }
 
-  /** Returns the name that the value got. */
+  /** Returns the field name used. */
   #set(path: Path, wanted: string, value: MetricValue | null): string | undefined {
     const reading = this.#reading;
     if (this.count >= PAYLOAD_LIMITS.fieldsMax) {

@@ -144,10 +144,10 @@ function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQualit
   return undefined;
 }
 
-/** Returns whether the value is a usable timestamp. An uptime or an unset clock is no issue: `tq` marks it. */
+/** Returns whether the value is a usable timestamp. An uptime or an unset clock is not reported as an issue: `tq` marks it. */
 function takeTime(reading: NormalReading, key: string, raw: unknown, { timeZone, receivedMs }: TimeContext): boolean {
   if (raw === undefined || raw === null) return false;
-  // A decoder whose choice depends on the site's zone gives a function of it.
+  // A decoder may pass a function of the site's time zone.
   const time: unknown = typeof raw === 'function' ? raw(timeZone) : raw;
   const tsMs = parseTimestamp(time, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
   let problem: string;
