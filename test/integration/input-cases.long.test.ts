@@ -1,0 +1,119 @@
+import { isDeepStrictEqual } from 'node:util';
+import { connectAsync } from 'mqtt';
+import { afterAll, expect, it } from 'vitest';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { fullStatus } from '../../cli/commands/status/status.ts';
+import { basicAuthHeader } from '../../core/auth/index.ts';
+import { CASES, type Case, checkCase, type Outcome, payloadAt } from '../core/inputs/cases.ts';
+import { eventually } from '../support/eventually.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { settled } from './delivery.ts';
+
+const nodes: TestMesh[] = [];
+afterAll(() => Promise.all(nodes.map((node) => node.destroy())));
+
+async function serve(...args: string[]): Promise<TestMesh> {
+  const node = Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: 'UTC' } });
+  nodes.push(node);
+  await node.up(...args);
+  return node;
+}
+
+async function kill(node: TestMesh): Promise<void> {
+  process.kill(node.pid, 'SIGKILL');
+  await node.interrupt();
+}
+
+async function command(node: TestMesh, ...args: string[]) {
+  const { code, stdout, stderr } = await lattice(...args, '--json', '--data', node.dataDir);
+  expect(code, stderr).toBe(0);
+  return JSON.parse(stdout);
+}
+
+async function api({ endpoints, portBase }: TestMesh, path: string, body?: object) {
+  const own = endpoints.gateways.find(({ http }) => Math.abs(Number(new URL(http).port) - portBase) < 20);
+  const authorization = basicAuthHeader(endpoints.username, endpoints.password);
+  const response = await fetch(`${own?.http}${path}`, {
+    headers: { authorization, 'content-type': 'application/json' },
+    ...(body && { method: 'POST', body: JSON.stringify(body) }),
+  });
+  const text = await response.text();
+  expect(response.ok, text).toBe(true);
+  return JSON.parse(text);
+}
+
+/** The API spares most accounts the start of a command. */
+async function addAccount(node: TestMesh, [name, ...args]: string[]): Promise<string> {
+  const added = args.includes('--publish')
+    ? await command(node, 'device', 'add', name as string, ...args)
+    : await api(node, `/devices/home/${name}`, { kind: args[1] });
+  return added.password;
+}
+
+async function pointsAt(node: TestMesh): Promise<Outcome['points']> {
+  const series = await queryStore(node.endpoints, 'SELECT * FROM reading GROUP BY device');
+  return series.flatMap(({ tags, columns, values }) =>
+    values.map((row) => ({
+      device: tags?.['device'] as string,
+      timeMs: new Date(row[0] as string).getTime(),
+      fields: Object.fromEntries(columns.map((name, at) => [name, row[at]]).filter(([, value]) => value !== null)),
+    })),
+  );
+}
+
+// The last message of each case is decoded by a gateway that saw none of the others, through another broker.
+it('decodes every case across a crash and a failover', { timeout: 400_000 }, async () => {
+  const first = await serve();
+  const passwords = new Map<string | undefined, string>();
+  for (const { account } of CASES)
+    if (!passwords.has(account[0])) passwords.set(account[0], await addAccount(first, account));
+  const publish = async ({ portBase: port }: TestMesh, [username]: string[], messages: Case['messages']) => {
+    const login = { username, password: passwords.get(username), reconnectPeriod: 0 };
+    const client = await eventually(() => connectAsync({ host: '127.0.0.1', port, ...login }));
+    for (const { topic, payload } of messages)
+      await client.publishAsync(topic, payloadAt(payload, Date.now()), { qos: 1 });
+    await client.endAsync();
+  };
+  const fromMs = Date.now();
+  for (const { account, messages } of CASES) await publish(first, account, messages.slice(0, -1));
+  const drained = () =>
+    settled(async () => expect((await fullStatus(first.dataDir)).delivery?.counts).toMatchObject({ queued: 0 }));
+  await drained();
+  await kill(first);
+  await first.up();
+
+  const join = async () => serve('--join', (await command(first, 'token', 'create')).token);
+  const [second] = [await join(), await join()];
+  await settled(async () => {
+    const ready = { online: true, raft: expect.stringMatching(/leader|voter/) };
+    expect((await command(second, 'node', 'list')).nodes).toMatchObject([ready, ready, ready]);
+  });
+  await drained();
+  // The new stores may not have copied them yet.
+  const earlier = await pointsAt(first);
+  await kill(first);
+
+  for (const { account, messages } of CASES) await publish(second, account, messages.slice(-1));
+  const toMs = Date.now();
+  await settled(async () => {
+    const devices: { device: string; issues?: { field: string }[] }[] = await api(second, '/devices');
+    const outcome: Outcome = {
+      points: [
+        ...earlier,
+        ...(await pointsAt(second)).filter((point) => !earlier.some((each) => isDeepStrictEqual(each, point))),
+      ],
+      issues: devices.flatMap(({ device, issues = [] }) => issues.map(({ field }) => ({ device, field }))),
+      fromMs,
+      toMs,
+    };
+    const faults = CASES.flatMap((each) => {
+      try {
+        checkCase(each, outcome);
+        return [];
+      } catch (error) {
+        return String(error);
+      }
+    });
+    expect(faults).toEqual([]);
+  });
+});
