@@ -69,7 +69,9 @@ function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftC
       `The decoder ${route.input} reads ${topic}. Refine its fields with --rename, --unit, --scale, --offset or --pick, or replace it with --format.`,
     );
   }
-  const rule = { ...request, format: format ?? formatOf(latest?.sample), topic: withCaptures(request) };
+  // Among a filter's topics text decides, because the format `value` reads objects too, while `json` rejects text.
+  const text = samples.find(({ sample = '{' }) => !hasFields(sample) && Number.isNaN(Number(sample)));
+  const rule = { ...request, format: format ?? formatOf((text ?? latest)?.sample), topic: withCaptures(request) };
   if (rule.device === undefined && !placeholdersOf(rule.topic).includes('device')) {
     const accounts = [...new Set(samples.map(({ account }) => account).filter(Boolean))];
     if (accounts.length !== 1) {

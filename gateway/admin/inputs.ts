@@ -86,6 +86,12 @@ export class SiteInputs {
       const reason = (error ?? devices.find((each) => each.error)?.error)?.message;
       throw new LatticeError('USAGE', `This rule would reject the latest message: ${reason}`);
     }
+    if (
+      rule.pick &&
+      previews.length > 0 &&
+      previews.every(({ result }) => !result.devices.some(({ fields }) => fields))
+    )
+      throw new LatticeError('USAGE', `The latest message has none of the fields ${rule.pick.join(', ')}.`);
     const change = { filter, added: { rule, addedMs: Math.round(clock.wallMs()), by: user.username } };
     const { unreachable } = await audited(rule, () => this.#ask({ user, change }));
     return { ...result, unreachable };

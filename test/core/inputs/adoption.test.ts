@@ -88,6 +88,13 @@ describe('the rule that `input add` guesses', () => {
     expect(draft({ topic: 'farm/+/+' }).topic).toBe('farm/{device}/{level3}');
   });
 
+  it('reads all topics of a filter, whether they carry objects, numbers or text', () => {
+    const samples = { 'pi/data': '{"co2":600}', 'pi/level': '3', 'pi/mode': 'eco' };
+    const decode = decoder({ rules: [draft({ topic: 'pi/#' }, samples)] });
+    const values = Object.entries(samples).map(([topic, payload]) => summary(decode(topic, payload))[0]?.[1]);
+    expect(values).toEqual([{ co2: 600 }, { level: 3 }, { mode: 'eco' }]);
+  });
+
   it('changes a rule without losing its earlier options', () => {
     const former = { topic: 'farm/{device}', format: 'value', metric: 'level', scale: { level: 2 } } as const;
     expect(draft({ topic: 'farm/+', units: { level: 'cm' } }, {}, [former])).toMatchObject({
