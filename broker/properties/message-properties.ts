@@ -16,7 +16,7 @@ type Expiry = NonNullable<MessageProperties['expiry']>;
 /** In journal batches and link frames, precedes a message's properties and then its flags. As flags it would mean QoS 3. */
 export const PROPERTIES_MARKER = 3;
 
-/** Extracts them from the valid block at `start` of a PUBLISH or will. Undefined when there are none. */
+/** Parses the valid property block at `start` of a PUBLISH or will. Undefined if nothing needs forwarding. */
 export function forwardedProperties(bytes: Buffer, start: number, nowMs: number): MessageProperties | undefined {
   if (bytes[start] === 0) return undefined;
   const end = propertiesEnd(bytes, start);
@@ -48,7 +48,7 @@ export function isExpired(properties: MessageProperties | undefined, nowMs: numb
   return expiry !== undefined && waitedS(expiry, nowMs) >= Math.max(1, expiry.intervalS);
 }
 
-/** The interval to send on [MQTT-3.3.2-6]. */
+/** The interval to forward [MQTT-3.3.2-6]. */
 export function remainingS(expiry: Expiry, nowMs: number): number {
   return Math.max(0, expiry.intervalS - waitedS(expiry, nowMs));
 }

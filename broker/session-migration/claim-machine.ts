@@ -4,42 +4,38 @@ import type { ClaimEffect, ClaimEvent } from './claim-events.ts';
 import { SeenClaims } from './seen-claims.ts';
 
 /**
- * One client id is in use at one broker: the last writer wins, by (stamp, broker).
+ * Keeps each client id connected at only one broker. Last writer wins, by (timestamp, broker).
  *
- * A broker to which a client connects claims the client id from every broker that it can reach, and lets the client in
- * once all have answered, or at a deadline. A claim is sent again until it is answered or its receiver cannot be reached;
- * a broker that can be reached again gets all live claims. So for any two live claims at least one of the brokers learns of
- * the other's, and since both judge by the same order the lesser goes and the greatest stays.
+ * On CONNECT a broker sends a claim to every reachable broker, and admits the client once all respond or a deadline passes.
+ * Claims are retried until answered, and a broker that becomes reachable gets all live claims. So of two conflicting brokers at
+ * least one sees the other's claim, and both apply the same order.
  *
- * Clocks that differ by more than stamps may (core/time/hlc.ts) do not believe each other, and the broker that is ahead would win
- * always. So the other answers `ahead`, with a stamp of its own, and gets the claim again with one that lies just above it:
- * the two then judge by the clock that is behind. Each pair does so for itself, and one wrong clock is no matter between others.
- * Its clients wait for the second asking, RETRY_DELAY_MS; when the clock has been put right, all are claimed anew.
- * Which claim was the latest is also remembered when its client has gone, perhaps before anybody judged it. So a broker reads the
- * claims of those that are behind on its own clock, or none of theirs would be later than what it had claimed alone.
+ * Clock skew: a broker rejects timestamps too far ahead (core/time/hlc.ts), or the faster clock would always win. It responds
+ * `ahead` with its own timestamp, and after RETRY_DELAY_MS the claim is resent just above that, so each pair compares on its
+ * slower clock. The latest claim is remembered after its client leaves, so a broker translates slower brokers' timestamps to its
+ * own clock. After a clock correction, the affected claims are reissued.
  *
- * Two accounts meet under one id only when a peer does not scope client ids (session-key.ts).
- * Between two accounts a client that is in comes before one that is not yet, or anybody could take an operator's place.
- * What a claim says of itself only grows (it goes live), so a judgement that rests on its past never lets both go: the
- * answer says what was judged, and `taken` for a past state is asked again.
+ * Two accounts share an id only if a peer does not scope client ids (session-key.ts). An admitted client then beats a pending
+ * one, or anyone could displace an operator. A claim only changes from pending to live; a response names the state that it
+ * judged, and `taken` for an outdated state is retried, so the two claims never both lose.
  */
 export interface ClaimMachineOptions {
   brokerId: string;
   hlc: Pick<HlcClock, 'now' | 'receive'>;
-  /** How long a client waits for the brokers that can be reached, in ms. */
+  /** How long a client waits for reachable brokers to respond. */
   timeoutMs: number;
-  /** The kept session of a client id here, if there is one; its username is undefined while nobody owns it. */
+  /** The local persistent session, if any. Its username is undefined while it has no owner. */
   sessionOf: (clientId: string) => { username: string | undefined } | undefined;
 }
 
 interface Entry {
   claim: Claim;
-  /** The stamp of the claim for brokers that did not believe its own. */
+  /** Substitute timestamps for brokers that responded `ahead`. */
   stampsMs: Map<string, number> | undefined;
-  /** The connection of the claim; before it one that is in and will be replaced by it. */
+  /** The claiming connection, preceded by any admitted one that it will replace. */
   connections: number[];
   deadlineMs: number;
-  /** Arrays that are replaced, not changed: there is an entry for every connection, and both are usually empty. */
+  /** Immutable arrays, so that the usual empty ones can be shared across connections. */
   unanswered: readonly string[];
   holders: readonly string[];
   retryAtMs: number;
@@ -52,13 +48,13 @@ const RETRY_DELAY_MS_MAX = 5_000;
 export class ClaimMachine {
   readonly #options: ClaimMachineOptions;
   readonly #entries = new Map<string, Entry>();
-  /** Entries that wait for an answer. */
+  /** Entries awaiting a response. */
   readonly #waiting = new Set<Entry>();
   readonly #reachable = new Set<string>();
   readonly #seen = new SeenClaims();
-  /** By broker, the greatest stamp that it has sent. */
+  /** The highest timestamp received from each broker. */
   readonly #heardMs = new Map<string, number>();
-  /** By broker, how far the clock here is ahead of it; only what is more than stamps may differ by. */
+  /** How far the local clock is ahead of each broker's, where that exceeds the tolerated skew. */
   readonly #aheadMs = new Map<string, number>();
   #effects: ClaimEffect[] = [];
 
@@ -100,7 +96,7 @@ export class ClaimMachine {
     return this.#effects;
   }
 
-  /** When step() wants its next tick, in monotonic ms; undefined while nothing waits. */
+  /** Monotonic time of the next tick; undefined if nothing is pending. */
   nextDueMs(): number | undefined {
     let next: number | undefined;
     for (const entry of this.#waiting) {
@@ -110,12 +106,12 @@ export class ClaimMachine {
     return next;
   }
 
-  /** Whether no claim greater than this one is known: only then may it take the session of its client id away from here. */
+  /** Whether no newer claim is known. Only the newest may take over the session. */
   isCurrent(clientId: string, stampMs: number, broker: string): boolean {
     return this.#seen.isCurrent(clientId, this.#readHere(stampMs, broker), broker);
   }
 
-  /** The stamp of the live claim of this broker, which it takes sessions with. */
+  /** The timestamp of this broker's claim, which authorizes session transfers. */
   stampOf(clientId: string): number | undefined {
     return this.#entries.get(clientId)?.claim.stampMs;
   }
@@ -177,7 +173,7 @@ export class ClaimMachine {
     }
     const session = this.#options.sessionOf(clientId);
     if (session === undefined) return answer('free', false);
-    // Two accounts have got the client id on both sides of a partition: each keeps its own.
+    // Two accounts took the client id on different sides of a partition; each keeps its session.
     if (session.username !== undefined && session.username !== username)
       return answer(isLive ? 'free' : 'taken', false);
     if (claim.isClean && isLive && isLatest) this.#effects.push({ type: 'end', clientId });
@@ -204,7 +200,7 @@ export class ClaimMachine {
       return;
     }
     if (answer.hasSession && isLive && isClean) {
-      // A clean session ends what is kept elsewhere: the broker is told until it has nothing.
+      // A clean session discards remote ones, so repeat the claim until that broker has none.
       entry.unanswered = including(entry.unanswered, from);
     } else {
       entry.unanswered = without(entry.unanswered, from);
@@ -247,7 +243,7 @@ export class ClaimMachine {
     if (claims.length > 0) this.#effects.push({ type: 'claim', to, claims });
   }
 
-  /** Claims anew what was claimed while the clock was ahead. */
+  /** Reissues the claims made while the clock was ahead. */
   #putBack(aboveMs: number, nowMs: number): void {
     this.#seen.forgetAbove(aboveMs);
     this.#aheadMs.clear();
@@ -264,8 +260,8 @@ export class ClaimMachine {
   }
 
   /**
-   * For a broker that does not believe the stamp: just above what it said. At first also above its earlier claims, so that what was
-   * judged by the greater stamp stays as it was; these may be of a time when its own clock was another.
+   * Picks a timestamp that a broker with a slower clock accepts: just above the one that it reported. The first attempt also
+   * exceeds its earlier claims, so that earlier decisions stand; those claims may predate a step of its clock.
    */
   #stampAnew(entry: Entry, to: string, seenStampMs: number): void {
     entry.stampsMs ??= new Map();
@@ -275,25 +271,25 @@ export class ClaimMachine {
     this.#waiting.add(entry);
   }
 
-  /** Takes a stamp of another broker into account; false when it is not believed. */
+  /** Observes a remote timestamp; false if it is too far ahead. */
   #hears(stampMs: number, from: string): boolean {
     this.#heardMs.set(from, Math.max(this.#heardMs.get(from) ?? 0, stampMs));
     return this.#options.hlc.receive(stampMs, from);
   }
 
-  /** One claim has to read the same whenever it comes: so the way it took does not count, nor what drifts meanwhile. */
+  /** Ignores small changes from latency or drift, so that a resent claim translates to the same time. */
   #compareClocks(sentMs: number, from: string): void {
     const aheadMs = Math.max(0, this.#options.hlc.now() - sentMs);
     const knownMs = this.#aheadMs.get(from) ?? 0;
     if (Math.abs(aheadMs - knownMs) > HLC_AHEAD_MS_MAX) this.#aheadMs.set(from, aheadMs);
   }
 
-  /** A stamp of another broker as the clock here would have given it. */
+  /** Translates a remote timestamp to the local clock. */
   #readHere(stampMs: number, broker: string): number {
     return stampMs + (this.#aheadMs.get(broker) ?? 0);
   }
 
-  /** Whether an entry still waits, and whether its client may come in. */
+  /** Admits the client once all brokers have responded, and updates the waiting set. */
   #settle(entry: Entry, nowMs: number): void {
     if (entry.unanswered.length === 0 && !entry.claim.isLive) this.#admit(entry, nowMs);
     else if (entry.unanswered.length === 0) this.#waiting.delete(entry);
@@ -338,7 +334,7 @@ const including = (brokers: readonly string[], broker: string): readonly string[
 const without = (brokers: readonly string[], broker: string): readonly string[] =>
   brokers.toSpliced(brokers.indexOf(broker), brokers.includes(broker) ? 1 : 0);
 
-/** What a broker is told of an entry. */
+/** The claim as sent to one broker. */
 function claimFor({ claim, stampsMs }: Entry, to: string): Claim {
   const stampMs = stampsMs?.get(to);
   return stampMs === undefined ? claim : { ...claim, stampMs };

@@ -1,41 +1,41 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 
-/** That a client has connected with a client id to the broker which says so. */
+/** A broker's announcement that a client has connected to it with this id. */
 export interface Claim {
   clientId: string;
-  /** Of the broker's hybrid clock (core/time/hlc.ts), in ms: above every stamp that it had believed before. */
+  /** From the broker's hybrid clock (core/time/hlc.ts), so above every timestamp that it has accepted. */
   stampMs: number;
   username: string;
-  /** CONNECT with clean=1: what other brokers keep for the client id ends. */
+  /** CONNECT with clean=1: other brokers discard their sessions for the id. */
   isClean: boolean;
-  /** Whether the client was let in; false while the broker still asks. */
+  /** Whether the client is admitted; false while responses are pending. */
   isLive: boolean;
 }
 
-/** A claim on its way: it is told again while it lives. */
+/** A claim as sent over the network. */
 export interface ToldClaim extends Claim {
-  /** The clock of the stamps, when this was sent. */
+  /** The sender's hybrid clock at send time. */
   sentMs: number;
 }
 
 export interface Answer {
   clientId: string;
-  /** Of the claim that is answered, and what it said then; an answer to an older state of it may be out of date. */
+  /** With `isLive`, identifies the claim state being answered, so that outdated responses can be detected. */
   stampMs: number;
   isLive: boolean;
   /**
-   * `held`: the broker's own claim is the greater. `taken`: the client id is in use by another account there. `ahead`: the
-   * stamp lies too far ahead of its clock, so it was not judged.
+   * `held`: the responder's own claim is newer. `taken`: another account uses the id there. `ahead`: the timestamp is too far
+   * ahead of the responder's clock to compare.
    */
   verdict: 'free' | 'held' | 'taken' | 'ahead';
-  /** Whether the broker keeps a session of the same account for the client id. */
+  /** Whether the responder has a session for this client id and account. */
   hasSession: boolean;
-  /** A stamp above all that the broker has believed, so that the next claim of the asker is greater. */
+  /** The responder's hybrid clock, so that the requester's next claim is newer. */
   seenStampMs: number;
 }
 
-/** Greater wins: the later stamp, then the greater broker id. */
+/** Orders by timestamp, then by broker id. */
 export function isGreater(stampMs: number, broker: string, thanStampMs: number, thanBroker: string): boolean {
   return stampMs === thanStampMs ? broker > thanBroker : stampMs > thanStampMs;
 }
@@ -63,17 +63,15 @@ const answers = z.array(
   }),
 );
 
-/** Undefined for what is no list of claims. */
 export function decodeClaims(body: Uint8Array): ToldClaim[] | undefined {
   return tryParseJson(body, claims);
 }
 
-/** Undefined for what is no list of answers. */
 export function decodeAnswers(body: Uint8Array): Answer[] | undefined {
   return tryParseJson(body, answers);
 }
 
-/** Texts of JSON lists that fit datagrams: each has as many of the items as go into bytesMax, and at least one. */
+/** Packs items into JSON arrays of at most `bytesMax`, with at least one item each. */
 export function encodeLists(items: readonly unknown[], bytesMax: number): Buffer[] {
   const bodies: Buffer[] = [];
   let texts: string[] = [];

@@ -9,23 +9,22 @@ import { clientIdOf } from './session-key.ts';
 export interface ClaimsOptions {
   cluster: Cluster;
   clock: Clock;
-  /** Stamps the claims. */
   hlc: HlcClock;
-  /** How long a client waits for the other brokers, in ms. */
+  /** How long a client waits for the other brokers. */
   timeoutMs: number;
-  /** The kept session of a client id here, if there is one. */
+  /** The local persistent session, if any. */
   sessionOf: (clientId: string) => { username: string | undefined } | undefined;
-  /** Ends a connection that was let in. */
+  /** Closes an admitted connection. */
   close: (clientId: string, connection: number, error: LatticeError) => void;
-  /** Ends the kept session of a client that began anew elsewhere. */
+  /** Discards the session of a client that started a clean one elsewhere. */
   end: (clientId: string) => void;
-  /** A broker was found to keep a session for a client that is in. */
+  /** Called when another broker turns out to have a session for an admitted client. */
   fetch: (clientId: string, from: string) => void;
 }
 
 export interface ClaimRequest {
   clientId: string;
-  /** No other connection in the life of this process has it. */
+  /** Unique within this process. */
   connection: number;
   username: string;
   isClean: boolean;
@@ -40,7 +39,7 @@ const CLAIM = 'claim';
 const ANSWER = 'claim-answer';
 const DATAGRAM_BYTES_MAX = 200 * 1_024;
 
-/** Runs the machine of claims (claim-machine.ts) over the cluster. */
+/** Connects ClaimMachine to the cluster and timers. */
 export class Claims {
   readonly #options: ClaimsOptions;
   readonly #machine: ClaimMachine;
@@ -55,7 +54,7 @@ export class Claims {
     const { cluster, hlc, timeoutMs, sessionOf } = options;
     this.#machine = new ClaimMachine({ brokerId: cluster.brokerId, hlc, timeoutMs, sessionOf });
     this.#stops.push(
-      // It is found out within a step of the machine.
+      // Deferred, because the clock step may be detected inside step().
       hlc.onPutBack(({ aboveMs }) => queueMicrotask(() => this.#step({ type: 'putBack', aboveMs }))),
       cluster.onReachableChanged((joined, left) => this.#step({ type: 'reachable', joined, left })),
       cluster.onDatagram(CLAIM, (from, body) => {
@@ -71,8 +70,8 @@ export class Claims {
   }
 
   /**
-   * Claims a client id; resolves with the brokers that keep a session for it, sorted, once the client may come in.
-   * Throws CLIENT_ID_TAKEN, or SESSION_TAKEN_OVER when a later connection elsewhere has won meanwhile.
+   * Resolves, once the client may connect, with the sorted brokers that have a session for it. Throws CLIENT_ID_TAKEN, or
+   * SESSION_TAKEN_OVER if a later connection has won.
    */
   claim({ clientId, connection, username, isClean }: ClaimRequest): Promise<string[]> {
     return new Promise((admit, refuse) => {
@@ -81,18 +80,18 @@ export class Claims {
     });
   }
 
-  /** The connection has ended. Safe for one that never claimed. */
+  /** Call when a connection ends, even one without a claim. */
   gone(clientId: string, connection: number): void {
     this.#waiting.delete(connection);
     this.#step({ type: 'gone', clientId, connection });
   }
 
-  /** Whether a claim of another broker is the greatest known for its client id. */
+  /** Whether another broker's claim is the newest known for its client id. */
   isCurrent(clientId: string, stampMs: number, broker: string): boolean {
     return this.#machine.isCurrent(clientId, stampMs, broker);
   }
 
-  /** Stamp of this broker's own claim; undefined when the client is not here. */
+  /** Undefined if this broker has no claim. */
   stampOf(clientId: string): number | undefined {
     return this.#machine.stampOf(clientId);
   }

@@ -2,31 +2,31 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 
 /**
- * How a session crosses: the broker where the client is now asks, page by page, and asks again until it is answered; so a
- * page that came is its own acknowledgement, and the other broker holds one page for those that did not.
+ * Session migration is pull-based: the client's new broker requests page by page and retries until answered. The source buffers
+ * one page for retries.
  *
- * `session`: subscriptions and packet ids. `deliveries`: what is queued and in flight. `confirm`: that is durable at the
- * asker, so it may go. `rest`: what the session got after it. `end`: that is durable too, so the session may go.
+ * `session`: subscriptions and packet ids.
+ * `deliveries`: queued and in-flight messages.
+ * `confirm`: these are durable at the requester and may be deleted.
+ * `rest`: messages that arrived since.
+ * `end`: these are durable too, and the session may be deleted.
  */
 export type MoveStep = 'session' | 'deliveries' | 'confirm' | 'rest' | 'end';
 
 export interface MoveRequest {
   clientId: string;
-  /** Of the asker's claim; only the greatest claim that is known may take a session. */
+  /** The requester's claim. Only the newest known claim may take a session. */
   stampMs: number;
   step: MoveStep;
-  /**
-   * Grows each time that the asker begins with a page 0, so that a question that arrives again, and late, is known for what it
-   * is. `confirm` has that of the deliveries that it confirms.
-   */
+  /** Increases each time the requester starts at page 0, to detect late duplicates. `confirm` carries the run that it confirms. */
   run: number;
   page: number;
 }
 
 export interface MoveAnswer extends MoveRequest {
   /**
-   * `ok`: the page is here. `busy`: the client is still connected there; ask again. `gone`: there is no session (any more).
-   * `stale`: there is a greater claim. `restart`: the pages before this one are not known there; begin the step again.
+   * `ok`: the page is attached. `busy`: the client is still connected; retry. `gone`: no such session. `stale`: a newer claim
+   * exists. `restart`: the source has lost the transfer; repeat the step.
    */
   status: 'ok' | 'busy' | 'gone' | 'stale' | 'restart';
   isLast: boolean;
@@ -55,12 +55,11 @@ export function encodeMoveRequest(request: MoveRequest): Buffer {
   return Buffer.from(JSON.stringify(request));
 }
 
-/** Undefined for what is no request. */
 export function decodeMoveRequest(body: Buffer): MoveRequest | undefined {
   return tryParseJson(body, requestSchema);
 }
 
-/** Length of the header (u32, little-endian), the header as JSON, the page. */
+/** u32 little-endian header length, JSON header, page. */
 export function encodeMoveAnswer({ body, ...rest }: MoveAnswer): Buffer {
   const header = Buffer.from(JSON.stringify(rest));
   const length = Buffer.allocUnsafe(4);
@@ -68,7 +67,7 @@ export function encodeMoveAnswer({ body, ...rest }: MoveAnswer): Buffer {
   return Buffer.concat([length, header, body]);
 }
 
-/** Undefined for what is no answer. The page is a view on the bytes given. */
+/** Undefined if malformed. The page is a view of `bytes`. */
 export function decodeMoveAnswer(bytes: Buffer): MoveAnswer | undefined {
   if (bytes.length < 4) return undefined;
   const end = 4 + bytes.readUInt32LE(0);

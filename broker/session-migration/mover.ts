@@ -14,15 +14,14 @@ import {
 import { SessionExporter, type SessionExporterOptions } from './session-exporter.ts';
 import { SessionImporter } from './session-importer.ts';
 
-/** Kept sessions where they are stored. Every promise resolves once the change is durable. */
+/** Storage of persistent sessions. Every promise resolves once the change is durable. */
 export interface MoveStore extends Pick<SessionExporterOptions, 'sessionOf' | 'forget' | 'end'> {
-  /** Whether a client is connected with the session. */
   isConnected: (clientId: string) => boolean;
-  /** Makes the session if there is none, and adds what the image has to it. Deliveries are told apart from now on. */
+  /** Merges the image into the session, creating it if needed, and starts deduplicating deliveries. */
   install: (clientId: string, from: string, image: SessionImage) => Promise<void>;
-  /** Puts deliveries in front of what was queued here; those that are, or were, here already are passed over. */
+  /** Queues deliveries at the front, skipping duplicates. */
   adopt: (clientId: string, from: string, deliveries: MovedDelivery[]) => Promise<void>;
-  /** Nothing more comes from that broker. Does nothing when install() was not called. */
+  /** Ends the migration from that broker. A no-op without install(). */
   finish: (clientId: string, from: string) => Promise<void>;
 }
 
@@ -32,13 +31,16 @@ export interface MoverOptions {
   log: Logger;
   store: MoveStore;
   isCurrent: SessionExporterOptions['isCurrent'];
-  /** How long a client waits for its messages, in ms; then it gets what is here, and the rest when it comes. */
+  /** How long delivery waits for a migration. Afterwards it starts, and the rest follows on arrival. */
   timeoutMs: number;
-  /** How long to wait for the other brokers to know the subscriptions, and then for what they sent before, in ms each. */
+  /** Timeout for each of two waits: for the subscriptions to propagate, and for earlier messages to arrive. */
   settleTimeoutMs: number;
 }
 
-/** The other brokers that a session is taken from: no deliveries are, until each has said what the client has had there. */
+/**
+ * With several source brokers, deliveries are fetched only after every image has arrived, because images list what was already
+ * delivered.
+ */
 interface Others {
   arrived: Promise<unknown>;
   onImage?: (() => void) | undefined;
@@ -47,7 +49,7 @@ interface Others {
 const RETRY_DELAY_MS = 5_000;
 const ALONE: Others = { arrived: Promise.resolve() };
 
-/** Moves kept sessions between brokers: takes those of clients that come, and gives those of clients that went. */
+/** Imports and exports persistent sessions as clients move between brokers. */
 export class Mover {
   readonly #options: MoverOptions;
   /** By client id and broker. */
@@ -60,7 +62,7 @@ export class Mover {
     const { cluster, isCurrent } = options;
     const { sessionOf, forget, end } = options.store;
     const makeStill = (clientId: string): boolean => {
-      // It is for the asker, whose claim is the greater, to take over what is still on its way here.
+      // The requester has the newer claim, so it takes over any import still in progress here.
       this.abort(clientId);
       return !this.#importers.has(clientId) && !options.store.isConnected(clientId);
     };
@@ -81,14 +83,14 @@ export class Mover {
     );
   }
 
-  /** Clients whose sessions are on their way here. */
+  /** The number of sessions being imported. */
   get taking(): number {
     return this.#importers.size;
   }
 
   /**
-   * Takes a session from each broker that keeps one. Resolves once all is here that the client has to wait for, or at the
-   * timeout; what is still missing then goes on coming.
+   * Imports a session from each holder. Resolves once delivery may start, or at the timeout; the import then continues in the
+   * background.
    */
   async take(clientId: string, stampMs: number, holders: readonly string[]): Promise<void> {
     if (holders.length === 0) return;
@@ -103,12 +105,12 @@ export class Mover {
     timeout.abort();
   }
 
-  /** Takes one from a broker that was found late to keep one. */
+  /** Imports a session from a holder that was discovered late. */
   fetch(clientId: string, stampMs: number, from: string): void {
     if (this.#importers.get(clientId)?.has(from) !== true) void this.#takeFrom(clientId, stampMs, from, ALONE);
   }
 
-  /** The client has gone to another broker, or begun anew: what is here stays, and nothing more is taken. */
+  /** Stops importing and keeps what has arrived. Call when the client moves on or starts a clean session. */
   abort(clientId: string): void {
     for (const importer of this.#importers.get(clientId)?.values() ?? []) importer.abort();
   }
@@ -132,7 +134,7 @@ export class Mover {
         send: (request) => cluster.send(from, MOVE, encodeMoveRequest(request)),
         install: async (image) => {
           const owner = image.username && store.sessionOf(clientId)?.image.username;
-          // Two accounts have got the client id on both sides of a partition: each keeps its own.
+          // Two accounts took the client id on different sides of a partition; each keeps its session.
           if (owner === undefined || owner === image.username) await store.install(clientId, from, image);
           else importer.abort();
           others.onImage?.();
@@ -140,7 +142,7 @@ export class Mover {
         settle: async () => {
           await Promise.race([others.arrived, delay(clock, settleTimeoutMs)]);
           await cluster.interestSettled(settleTimeoutMs);
-          // What was sent to the other broker alone, before the senders knew the subscriptions here, stands there by then.
+          // Wait for messages that were routed only to the source broker before the new subscriptions propagated.
           await cluster.caughtUp(from, settleTimeoutMs);
         },
         catchUp: async (signal) => {
@@ -174,7 +176,7 @@ export class Mover {
     }
   }
 
-  /** False when another one has taken its place. */
+  /** False if another importer has replaced this one. */
   #forget(importer: SessionImporter, clientId: string, from: string): boolean {
     const importers = this.#importers.get(clientId);
     if (importers?.get(from) !== importer) return false;

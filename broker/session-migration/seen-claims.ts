@@ -1,19 +1,19 @@
 import { isGreater } from './claim.ts';
 
-/** Client ids whose greatest claim is remembered; the longest unclaimed is forgotten first. */
+/** Client ids remembered, with LRU eviction. */
 const SEEN_MAX = 65_536;
 
-/** The latest claim of each client id that was heard of, wherever it was made. */
+/** The latest known claim of each client id, from any broker. */
 export class SeenClaims {
   readonly #seen = new Map<string, { stampMs: number; broker: string }>();
 
-  /** Whether no claim greater than this one is known. */
+  /** Whether no newer claim is known. */
   isCurrent(clientId: string, stampMs: number, broker: string): boolean {
     const seen = this.#seen.get(clientId);
     return seen === undefined || !isGreater(seen.stampMs, seen.broker, stampMs, broker);
   }
 
-  /** Forgets claims of a time that was not. */
+  /** Forgets claims made while the clock was ahead. */
   forgetAbove(aboveMs: number): void {
     for (const [clientId, { stampMs }] of this.#seen) if (stampMs > aboveMs) this.#seen.delete(clientId);
   }

@@ -2,47 +2,47 @@ import { encodeMoved, type MovedDelivery, pagesOf, type SessionImage } from '../
 import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
 import { PAGE_BYTES } from './move-protocol.ts';
 
-/** A kept session, as the broker that gives it away sees it. */
+/** A persistent session prepared for export. */
 export interface GivenSession {
   image: SessionImage;
-  /** In flight first, in the order sent, then queued, in the order of arrival; at the time of the call. */
+  /** A snapshot: in flight in send order, then queued in arrival order. */
   deliveries: () => MovedDelivery[];
 }
 
 export interface SessionExporterOptions {
   sessionOf: (clientId: string) => GivenSession | undefined;
-  /** Sees to it that what the session holds changes no more but by new messages; false while that is not so yet. */
+  /** Quiesces the session, so that only new messages change it. False until that is achieved. */
   makeStill: (clientId: string) => boolean;
-  /** Whether no claim is known that is greater than the asker's. */
+  /** Whether no claim newer than the requester's is known. */
   isCurrent: (clientId: string, stampMs: number, broker: string) => boolean;
-  /** Takes deliveries out of the session, by their identities; resolves once that is durable. */
+  /** Durably removes deliveries by identity. */
   forget: (clientId: string, identities: ReadonlySet<string>) => Promise<void>;
-  /** Ends the session; resolves once that is durable. */
+  /** Durably deletes the session. */
   end: (clientId: string) => Promise<void>;
 }
 
 interface Transfer {
-  /** The broker that takes the session, and its claim. */
+  /** The requesting broker and its claim's timestamp. */
   asker: string;
   run: number;
   page: number;
   isLast: boolean;
   body: Buffer;
-  /** The page behind the one at hand, made ahead so that the last is known to be the last. */
+  /** The next page, read ahead to detect the last one. */
   ahead: Buffer | undefined;
   pages: Iterator<Buffer>;
-  /** Identities of what is in the pages. */
+  /** Identities of the exported deliveries. */
   given: Set<string>;
 }
 
-/** Transfers that are under way at a time; one more makes the one that was idle for longest begin again. */
+/** Concurrent transfers. At the limit, the longest idle one is evicted and must restart. */
 const TRANSFERS_MAX = 1_024;
 const NOTHING: Buffer = Buffer.alloc(0);
 
-/** Hands kept sessions out, page by page. What was handed out stays until the asker says that it has all of it. */
+/** Serves persistent sessions page by page. Nothing is deleted until the requester confirms it. */
 export class SessionExporter {
   readonly #options: SessionExporterOptions;
-  /** By client id: only the greatest claim may take a session, and what was made for a lesser one is of no use. */
+  /** One per client id, because only the newest claim may take a session. */
   readonly #transfers = new Map<string, Transfer>();
 
   constructor(options: SessionExporterOptions) {
@@ -61,7 +61,7 @@ export class SessionExporter {
     if (!this.#options.makeStill(clientId)) return reply('busy');
     if (step === 'confirm') {
       const transfer = this.#transferTo(asker, clientId);
-      // After a restart it is not known what that was; it goes out again as the rest.
+      // After a restart the transfer is unknown, so its deliveries are sent again in `rest`.
       if (transfer?.run === run && transfer.isLast) await this.#options.forget(clientId, transfer.given);
       return reply('ok');
     }
@@ -75,7 +75,7 @@ export class SessionExporter {
     return reply('ok', transfer.isLast, transfer.body);
   }
 
-  /** Moved on to the page asked for; undefined when that is neither the one at hand nor the next nor the first of a new run. */
+  /** Advances to the requested page. Undefined unless that is the current page, the next, or the first of a new run. */
   #pageFor(asker: string, session: GivenSession, { clientId, step, run, page }: MoveRequest): Transfer | undefined {
     let transfer = this.#transferTo(asker, clientId);
     if (page === 0 && (transfer === undefined || transfer.run < run)) transfer = this.#begin(asker, session, step, run);

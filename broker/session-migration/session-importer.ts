@@ -7,28 +7,28 @@ import { clientIdOf } from './session-key.ts';
 
 export interface SessionImporterOptions {
   clientId: string;
-  /** Of the claim under which the session is taken. */
+  /** The timestamp of the claim that authorizes the import. */
   stampMs: number;
   clock: Clock;
-  /** Sends a request to the broker that keeps the session; it may be lost. */
+  /** Best effort, to the source broker. */
   send: (request: MoveRequest) => void;
-  /** Makes subscriptions and packet ids durable here. */
+  /** Persists subscriptions and packet ids. */
   install: (image: SessionImage) => Promise<void>;
-  /** Resolves once messages come here by those subscriptions, or when that takes too long. */
+  /** Resolves once those subscriptions have propagated, or on timeout. */
   settle: () => Promise<unknown>;
-  /** Resolves once both brokers have all that was published until now, or when one of them cannot be reached. */
+  /** Resolves once both brokers have everything published so far, or the source becomes unreachable. */
   catchUp: (signal: AbortSignal) => Promise<unknown>;
-  /** Makes deliveries durable here, in front of what was queued here; those that are here already are passed over. */
+  /** Persists deliveries at the front of the queue, skipping duplicates. */
   adopt: (deliveries: MovedDelivery[]) => Promise<void>;
-  /** The other broker has ended its session. */
+  /** Called once the source broker has deleted its session. */
   finish: () => Promise<void>;
-  /** What the client waited for is here. Called once at most. */
+  /** Called at most once, when delivery may start. */
   onReady: () => void;
 }
 
 const RETRY_DELAY_MS = 200;
 const RETRY_DELAY_MS_MAX = 2_000;
-/** What was on its way to the other broker from a sender that did not say so in time (settle) arrives there within this time. */
+/** Extra time for messages to reach the source broker from senders that `settle` timed out on. */
 const LINGER_MS = 1_000;
 
 interface Expected {
@@ -38,10 +38,10 @@ interface Expected {
   resolve: (answer: MoveAnswer | undefined) => void;
 }
 
-/** Thrown out of the conversation when there is nothing more to be taken. */
+/** Thrown to unwind the import when there is nothing left to fetch. */
 class Ended extends Error {}
 
-/** Takes one kept session from one broker (move-protocol.ts). What is taken is durable here before it ends there. */
+/** Imports one session from one broker (move-protocol.ts). Data is durable here before the source deletes it. */
 export class SessionImporter {
   readonly #options: SessionImporterOptions;
   readonly #aborted = new AbortController();
@@ -57,7 +57,7 @@ export class SessionImporter {
     return this.#aborted.signal.aborted;
   }
 
-  /** Resolves when the session is here, or somebody else's; rejects with what kept it from being stored. */
+  /** Resolves when the import completes or is superseded. Rejects on a storage error. */
   async run(): Promise<void> {
     try {
       await this.#take();
@@ -68,14 +68,13 @@ export class SessionImporter {
     }
   }
 
-  /** An answer of the other broker. */
   answered(answer: MoveAnswer): void {
     const expected = this.#expected;
     if (expected?.step !== answer.step || expected.run !== answer.run || expected.page !== answer.page) return;
     if (answer.stampMs === this.#options.stampMs) expected.resolve(answer);
   }
 
-  /** The client is somewhere else by now, or the broker stops. */
+  /** Call when the client has moved on or the broker stops. */
   abort(): void {
     this.#aborted.abort();
     this.#expected?.resolve(undefined);
@@ -89,7 +88,7 @@ export class SessionImporter {
     this.#ready();
     await this.#ask('confirm', 0);
     await delay(clock, LINGER_MS, this.#aborted.signal);
-    // A link may be far behind. What it still brings is for this session there, and the same as what comes here.
+    // A lagging link may still be delivering this session's messages, to the source or here.
     await Promise.race([catchUp(this.#aborted.signal), this.#abortion()]);
     await this.#takeDeliveries('rest');
     await this.#ask('end', 0);
@@ -135,12 +134,12 @@ export class SessionImporter {
     }
   }
 
-  /** Greater than those of the takers before this one, which asked under the same claim. */
+  /** Based on time, so that it exceeds the runs of earlier importers under the same claim. */
   #beginRun(): void {
     this.#run = Math.max(this.#run + 1, this.#options.clock.monotonicMs());
   }
 
-  /** Asks until there is an answer. Throws Ended when there is no session to be had any more. */
+  /** Retries until answered. Throws Ended if the session is no longer available. */
   async #ask(step: MoveStep, page: number): Promise<MoveAnswer> {
     const { clientId, stampMs, clock, send, finish } = this.#options;
     const run = this.#run;

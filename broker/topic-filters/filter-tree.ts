@@ -5,10 +5,7 @@ interface Node<V> {
   value: V | undefined;
 }
 
-/**
- * Filters or topics by level, each with a value (MQTT 3.1.1, 4.7). A look-up costs by the levels of what is looked up,
- * not by the number of entries.
- */
+/** A trie of filters or topics (MQTT 3.1.1, 4.7). Lookup cost depends on the number of levels, not of entries. */
 export class FilterTree<V extends NonNullable<unknown>> {
   readonly #root: Node<V> = createNode();
 
@@ -20,7 +17,7 @@ export class FilterTree<V extends NonNullable<unknown>> {
     return this.#find(filter.split('/'))?.value;
   }
 
-  /** The value of a filter, which is made when it has none. */
+  /** Gets or creates a filter's value. */
   ensure(filter: string, make: () => V): V {
     const node = this.#reach(filter);
     node.value ??= make();
@@ -31,7 +28,6 @@ export class FilterTree<V extends NonNullable<unknown>> {
     this.#reach(filter).value = value;
   }
 
-  /** A filter that is not there is left alone. */
   delete(filter: string): void {
     const levels = filter.split('/');
     const path: Node<V>[] = [this.#root];
@@ -69,7 +65,7 @@ export class FilterTree<V extends NonNullable<unknown>> {
     walk(this.#root, 0);
   }
 
-  /** Whether another filter covers this one, which may be in the tree or not; see filterCovers. */
+  /** Whether another filter in the tree covers this one; see filterCovers. */
   isCovered(filter: string): boolean {
     const levels = filter.split('/');
     const self = this.#find(levels);
@@ -88,10 +84,7 @@ export class FilterTree<V extends NonNullable<unknown>> {
     return search(this.#root, 0);
   }
 
-  /**
-   * Visits the values of the other filters that this one covers. Below one of them that ends in `#` nothing more is visited:
-   * that one covers the rest.
-   */
+  /** Visits the other filters that this one covers, except those that a visited `#` filter also covers. */
   visitCovered(filter: string, visit: (value: V) => void): void {
     const levels = filter.split('/');
     const self = this.#find(levels);
@@ -174,7 +167,7 @@ function createNode<V>(): Node<V> {
   return { children: new Map(), value: undefined };
 }
 
-/** A wildcard at the first level does not match what begins with $ [MQTT-4.7.2-1]. */
+/** A first-level wildcard does not match topics that begin with $ [MQTT-4.7.2-1]. */
 function reachesWildcards(text: string, depth: number): boolean {
   return depth > 0 || !text.startsWith('$');
 }

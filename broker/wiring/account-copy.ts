@@ -16,8 +16,8 @@ import type { BrokerConfig } from '../config/config.ts';
 import type { Retained, RetainedStore } from '../persistence/state/index.ts';
 
 /*
- * Account records and lock-outs are retained messages, so a damaged journal or checkpoint could undo a revocation. A broker
- * therefore also keeps them in accounts.json, as the other parts do, and at each start puts back those that its state lacks.
+ * Account records and lock-outs are retained messages, so a damaged journal or checkpoint could undo a revocation. The broker
+ * therefore also saves them in accounts.json and restores missing ones at startup.
  */
 
 type Scope = Pick<BrokerConfig, 'id' | 'site' | 'dataDir' | 'siteKey' | 'previousSiteKeys'> & {
@@ -25,7 +25,7 @@ type Scope = Pick<BrokerConfig, 'id' | 'site' | 'dataDir' | 'siteKey' | 'previou
   log: Logger;
 };
 
-/** A broker's saved accounts. One that has none yet, as after an upgrade, reads those of the other parts of its mesh. */
+/** Without its own file, as after an upgrade, a broker reads the caches of the mesh's other components. */
 export class AccountCopy {
   readonly #scope: Scope;
   readonly #own: CachedMessages | undefined;
@@ -34,7 +34,7 @@ export class AccountCopy {
   readonly #writer: AccountCacheWriter;
   #isStopped = false;
 
-  /** Only reads. Throws FORMAT_UNSUPPORTED. */
+  /** Writes nothing. Throws FORMAT_UNSUPPORTED. */
   constructor(scope: Scope) {
     const own = readAccountCache(scope.dataDir);
     this.#scope = scope;
@@ -74,7 +74,7 @@ export class AccountCopy {
     for (const entry of retained.entries()) note(entry);
     retained.onChange((_, added) => added && !this.#isStopped && note(added) && this.#writer.save());
     for (const [topic, payload] of [...(this.#own ?? []), ...this.#others.flatMap((cache) => [...cache])]) {
-      // The cache of a part that was offline can hold a lock-out that was lifted since.
+      // An offline component's cache can hold a lock-out that has since been lifted.
       const isTrusted = this.#isRecord(topic) || (this.#isLockOut(topic) && (this.#own !== undefined || hasLostState));
       const entry = present.get(topic);
       if (!isTrusted || entry?.payload.equals(payload) || !this.#isNewer(topic, payload, entry?.payload)) continue;
@@ -114,14 +114,14 @@ export class AccountCopy {
       try {
         return decodeStoredAccount(siteKey, topic, payload).updatedMs;
       } catch {
-        // Not this key's.
+        // Try the next key.
       }
     }
     return undefined;
   }
 }
 
-/** A part that has never seen an account has no cache. */
+/** A component that has never seen an account has no cache. */
 function cachesBeside(dataDir: string): CachedMessages[] {
   const caches = cachesOfMesh(dirname(resolve(dataDir)));
   const intact = caches.filter((cache) => typeof cache !== 'string');

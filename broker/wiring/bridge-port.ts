@@ -13,7 +13,6 @@ export interface BrokerBridgePortOptions {
   ingress: Ingress;
 }
 
-/** The broker as its bridges see it. */
 export class BrokerBridgePort implements BridgePort {
   readonly packetBytesMax: number;
   readonly #options: BrokerBridgePortOptions;
@@ -22,7 +21,7 @@ export class BrokerBridgePort implements BridgePort {
   constructor(options: BrokerBridgePortOptions) {
     this.#options = options;
     this.packetBytesMax = options.packetBytesMax;
-    // Ids are unique within a mesh only; every home has a broker-1.
+    // Broker ids are unique only within a mesh.
     this.#mesh = createHmac('sha256', options.siteKey).update('bridge path').digest('hex').slice(0, 12);
   }
 
@@ -40,7 +39,7 @@ export class BrokerBridgePort implements BridgePort {
       (filter) => !subscriptions.some((s) => s.topic === filter),
     );
     if (filters.length > 0) await store.commit({ kind: 'unsubscribe', clientId, filters });
-    // Subscribing anew would send every retained message anew.
+    // Skip unchanged subscriptions, which would resend every retained message.
     const news = subscriptions.filter(({ topic, qos }) => session.subscriptions.get(topic)?.qos !== qos);
     if (news.length > 0) await store.commit({ kind: 'subscribe', clientId, subscriptions: news });
     return session;

@@ -21,17 +21,16 @@ export interface BrokerDataDeps {
   random: Random;
   log: Logger;
   /**
-   * How far the wall time of `clock` may be from the truth, in ms. Infinity while that is not known, as after a start without a
-   * battery clock: then stamps are neither refused nor moved back. Default: 0, the machine's clock is taken for right.
+   * The error bound of `clock`'s wall time. Infinity while unknown, as after booting without an RTC; timestamps are then neither
+   * rejected nor moved back. Default: 0.
    */
   clockUncertaintyMs?: () => number;
-  /** Doubts about the wall time of `clock`, and its steps. Undefined in a broker that does not follow mesh time. */
+  /** Reports unreliable wall time and clock steps. Undefined unless the broker follows mesh time. */
   timeTrust?: TimeTrust | undefined;
-  /** Opens the journal. Default: the segmented log on disk. */
+  /** Default: the segmented log on disk. */
   openJournal?: (options: LogOptions) => Promise<DurableLog>;
 }
 
-/** What the data folder held. */
 export interface BrokerData {
   store: BrokerStore;
   /** Follows the account records in the store. */
@@ -41,10 +40,10 @@ export interface BrokerData {
   wasDraining: boolean;
 }
 
-/** A record is a packet and a header of JSON, in which a topic may be escaped to several times its length. */
+/** Room for a record's JSON header, where escaping can multiply a topic's length. */
 const RECORD_BYTES_EXTRA = 512 * 1_024;
 
-/** Opens the data folder of a broker. Throws DATA_LOCKED, DATA_DAMAGED, FORMAT_UNSUPPORTED or DISK_FAILED. */
+/** Throws DATA_LOCKED, DATA_DAMAGED, FORMAT_UNSUPPORTED or DISK_FAILED. */
 export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps): Promise<BrokerData> {
   const { clock, random, log } = deps;
   const { limits, journal } = config;

@@ -18,27 +18,25 @@ import {
 export interface BrokerFederationPortOptions {
   brokerId: string;
   incarnation: string;
-  /** Makes another one, on disk. */
+  /** Creates and persists a new incarnation. */
   renewIncarnation: () => Promise<string>;
   store: BrokerStore;
   messageRouter: MessageRouter;
-  /** Holds batches back for subscribers that are behind. Default: none is held. */
+  /** Delays batches for lagging subscribers. Default: no pacing. */
   pacer?: LinkPacer;
-  /** Chooses members here for what comes for a share. */
+  /** Picks local members for incoming shared messages. */
   shares: ShareRouter<Session>;
   noteGap: (to: string, cause: string, count: number) => void;
 }
 
-/** What was taken from an origin and is on its way into the journal. */
+/** An origin's accepted position, including writes not yet synced. */
 interface Intake {
   incarnation: string;
-  /** The last position taken. */
   position: number;
-  /** Grows with each failure, so that a failure that is reported late does not undo a new attempt. */
+  /** Incremented on failure, so that a late failure does not reset a newer attempt. */
   attempt: number;
 }
 
-/** The broker as its federation sees it. */
 export class BrokerFederationPort implements FederationPort {
   readonly brokerId: string;
   readonly noteGap: (to: string, cause: string, count: number) => void;
@@ -64,9 +62,10 @@ export class BrokerFederationPort implements FederationPort {
     this.#messageRouter = messageRouter;
     this.#pacer = options.pacer;
     this.#shares = shares;
-    // What stood in the journal before was not looked at.
+    // Earlier records have not been classified.
     this.#unwantedFrom = store.log.nextPosition;
-    // A filter that both kept and clean sessions have is told by whichever index had it first or loses it last.
+    // Persistent and clean sessions have separate indexes. Report a filter only when neither had it before, or neither has it
+    // now.
     const [kept, clean] = [store.state.index, messageRouter.clean];
     kept.onFilterChanged = (filter, isWanted) => this.#tellFilter(filter, isWanted, clean.has(filter));
     clean.onFilterChanged = (filter, isWanted) => this.#tellFilter(filter, isWanted, kept.has(filter));
@@ -112,12 +111,11 @@ export class BrokerFederationPort implements FederationPort {
     return () => this.#journalledVolatileCallbacks.delete(callback);
   }
 
-  /** A local client's message of QoS 0 stands in the journal. */
   tellJournalledVolatile(topic: string, position: number): void {
     for (const callback of this.#journalledVolatileCallbacks) callback(topic, position);
   }
 
-  /** A record of local clients has something that another broker may want. */
+  /** Marks a record that another broker may want. */
   noteWanted(position: number): void {
     this.#unwantedFrom = position + 1;
   }
@@ -126,7 +124,7 @@ export class BrokerFederationPort implements FederationPort {
     return { from: this.#unwantedFrom, until: this.#store.state.position + 1 };
   }
 
-  /** Tells the links of a QoS 0 message that was published here. */
+  /** Passes a local QoS 0 message to the links. */
   tellVolatile({ topic, payload, properties }: VolatileMessage, shares?: readonly ShareTarget[]): void {
     if (topic.startsWith('$')) return;
     const message: FederatedMessage = { topic, payload, qos: 0, retain: false };
@@ -201,7 +199,7 @@ export class BrokerFederationPort implements FederationPort {
     const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
     const message: BatchMessage = { topic, payload: bytes, qos, retain };
     if (stamp !== undefined) {
-      // One whose stamp is refused was acknowledged at its origin all the same: it is delivered like any other, and not retained.
+      // The origin has acknowledged the message, so if its timestamp is rejected, deliver it without retaining it.
       message.retain = this.#store.hlc.receive(stamp.ms, stamp.broker);
       if (message.retain) Object.assign(message, { stampMs: stamp.ms, stampBroker: stamp.broker });
     }
@@ -214,7 +212,7 @@ export class BrokerFederationPort implements FederationPort {
     return message;
   }
 
-  /** Its sender chose this broker; this broker chooses the member. */
+  /** The sender chose this broker, which now chooses the member. */
   #memberFor(share: ShareTarget): ShareTarget {
     return this.#shares.localTarget(share.filter) ?? share;
   }
@@ -229,7 +227,7 @@ export class BrokerFederationPort implements FederationPort {
     let committed: Committed | undefined;
     let failure: unknown;
     try {
-      // What is not accepted stays in its origin's journal.
+      // A rejected batch stays in its origin's journal.
       committed = await this.#store.commit(record);
     } catch (error) {
       failure = error;

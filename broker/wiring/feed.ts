@@ -118,7 +118,7 @@ export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig,
         if (identity === undefined || !stream.isAccepted || stream.destroyed)
           throw new LatticeError('UNREACHABLE', 'The client is not connected.');
         const result = await relay.call(identity, request);
-        // The broker sends its PUBACKs and reads its sockets between any two batches.
+        // Yield between batches, so that the broker can send PUBACKs and read its sockets.
         await setImmediate();
         return result;
       },

@@ -11,7 +11,7 @@ export interface OrphanedWillsOptions {
   policy: Parameters<typeof storedPermissions>[0];
 }
 
-/** Wills that share a sync after a crash: the clients wait until all are out. */
+/** Wills per sync after a crash. Clients cannot connect until all are published. */
 const WILLS_AT_ONCE = 100;
 
 /**

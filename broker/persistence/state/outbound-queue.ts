@@ -9,16 +9,15 @@ export interface QueueBounds {
 }
 
 const BACKED_UP_PART = 0.25;
-/** Shared by the queues that never had a delivery in flight, such as those of most sensors, and never added to. */
+/** Shared by queues that never had a delivery in flight, as for most sensors. Never add to these. */
 const NONE_IN_FLIGHT = new Set<Delivery>();
 const NO_PACKET_IDS = new Map<number, Delivery>();
 
 /**
- * What waits for one session: in flight first, in the order sent, then queued, in the order of arrival.
+ * A session's outgoing messages: in flight in send order, then queued in arrival order.
  *
- * QoS 0 stands in a line of its own, so that at the bound the oldest QoS 0 message can go first and then the oldest
- * of the others; taking merges the two lines by arrival. What is in flight is never dropped. What nobody would send again is
- * in flight as a packet id alone.
+ * QoS 0 has a separate queue, so that it is dropped first at the limit; reads merge both by arrival. In-flight messages are never
+ * dropped. Those that will never be resent are tracked by packet id only ("bare").
  */
 export class OutboundQueue {
   readonly #bounds: QueueBounds;
@@ -27,7 +26,7 @@ export class OutboundQueue {
   #inflight = NONE_IN_FLIGHT;
   #byPacketId = NO_PACKET_IDS;
   readonly #bare = new PacketIdSet();
-  /** Whether two were ever in flight under one packet id, which only the persistence port of Aedes can bring about. */
+  /** Whether two deliveries ever shared a packet id, which only Aedes's persistence interface can cause. */
   #hasShared = false;
   #order = 0;
   #bytes = 0;
@@ -38,22 +37,22 @@ export class OutboundQueue {
     this.#bounds = bounds;
   }
 
-  /** Messages that wait, those in flight included. */
+  /** Includes in-flight messages. */
   get size(): number {
     return this.waiting + this.inflightSize;
   }
 
-  /** Those of them that are not in flight. */
+  /** Excludes in-flight messages. */
   get waiting(): number {
     return this.#volatile.size + this.#durable.size;
   }
 
-  /** Bytes of topic and payload that are queued, those in flight left out. */
+  /** Queued topic and payload bytes, excluding in-flight messages. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** How many were dropped at the bound since the session was made or loaded. */
+  /** Dropped at the limit since the session was created or loaded. */
   get dropped(): number {
     return this.#dropped;
   }
@@ -64,12 +63,12 @@ export class OutboundQueue {
     return this.waiting > messagesMax * BACKED_UP_PART || this.#bytes > bytesMax * BACKED_UP_PART;
   }
 
-  /** How much was taken out to be sent, in full queues. */
+  /** The total dequeued for sending, as a multiple of the queue's capacity. */
   get taken(): number {
     return this.#taken;
   }
 
-  /** In the order sent; those left out that are in flight as packet ids alone. */
+  /** In send order, excluding bare packet ids. */
   get inflight(): ReadonlySet<Delivery> {
     return this.#inflight;
   }
@@ -82,7 +81,7 @@ export class OutboundQueue {
     return this.#byPacketId.has(packetId) || this.#bare.has(packetId);
   }
 
-  /** Whether an acknowledgement fits the QoS and phase of its message. One for an unknown packet id is harmless. */
+  /** Whether an acknowledgement matches its message's QoS and phase. An unknown packet id is harmless. */
   expects(kind: 'puback' | 'pubrec' | 'pubcomp', packetId: number): boolean {
     if (this.#bare.has(packetId)) return kind === 'puback';
     const delivery = this.#byPacketId.get(packetId);
@@ -90,7 +89,7 @@ export class OutboundQueue {
     return kind === 'pubcomp' ? delivery.phase === 'released' : delivery.qos === (kind === 'puback' ? 1 : 2);
   }
 
-  /** Appends, and drops at the bound; returns how many were dropped. */
+  /** Returns the number dropped at the limit. */
   push(delivery: Delivery): number {
     delivery.order = this.#order++;
     (delivery.qos === 0 ? this.#volatile : this.#durable).push(delivery);
@@ -98,14 +97,14 @@ export class OutboundQueue {
     return this.#dropAboveBound();
   }
 
-  /** Puts in front of all that was pushed what came with the session (see adoption.ts); drops at the bound, and returns how many. */
+  /** Inserts migrated deliveries (see adoption.ts). Returns the number dropped at the limit. */
   adopt(deliveries: readonly Delivery[]): number {
     for (const { bytes } of deliveries) this.#bytes += bytes;
     adoptInto(this.#durable, deliveries);
     return this.#dropAboveBound();
   }
 
-  /** Appends what had come with the session, from a checkpoint, so that what comes with it later is put behind it. */
+  /** Restores a migrated delivery from a checkpoint, so that later migrated ones follow it. */
   restoreAdopted(delivery: Delivery): number {
     delivery.order = ADOPTED;
     this.#durable.push(delivery);
@@ -125,7 +124,6 @@ export class OutboundQueue {
     return dropped;
   }
 
-  /** The next to be sent, left in place. */
   peek(): Delivery | undefined {
     const volatile = this.#volatile.peek();
     const durable = this.#durable.peek();
@@ -133,7 +131,7 @@ export class OutboundQueue {
     return durable === undefined || volatile.order < durable.order ? volatile : durable;
   }
 
-  /** Takes out what peek() showed; with a packet id it is in flight from now on. */
+  /** Dequeues the next delivery. With a packet id, it becomes in flight. */
   take(messageId?: number): Delivery | undefined {
     const next = this.peek();
     if (next === undefined) return undefined;
@@ -144,17 +142,16 @@ export class OutboundQueue {
     return next;
   }
 
-  /** Something that would not be sent again is in flight under a packet id; landBare() ends it. */
+  /** Marks a packet id as in flight, for a message that will never be resent. */
   flyBare(packetId: number): void {
     this.#bare.add(packetId);
   }
 
-  /** False when nothing is in flight as that packet id alone. */
+  /** False if the packet id is not a bare one in flight. */
   landBare(packetId: number): boolean {
     return this.#bare.delete(packetId);
   }
 
-  /** Gives a delivery that is in flight its packet id. */
   assignPacketId(delivery: Delivery, packetId: number): void {
     if (this.#byPacketId === NO_PACKET_IDS) this.#byPacketId = new Map();
     const before = delivery.messageId;
@@ -168,7 +165,7 @@ export class OutboundQueue {
     }
   }
 
-  /** Notes that a delivery was sent, under a packet id if that is known, wherever it stands. */
+  /** Marks the matching delivery as sent, whether it is queued or already in flight. */
   markSent(fits: (delivery: Delivery) => boolean, messageId: number | undefined): Delivery | undefined {
     const flying = [...this.#inflight].find(fits);
     if (flying !== undefined) {
@@ -182,21 +179,21 @@ export class OutboundQueue {
     return queued;
   }
 
-  /** PUBREC has come: PUBREL is owed from now on. */
+  /** Handles PUBREC. */
   release(messageId: number): Delivery | undefined {
     const delivery = this.#byPacketId.get(messageId);
     if (delivery !== undefined) delivery.phase = 'released';
     return delivery;
   }
 
-  /** PUBACK or PUBCOMP has come. */
+  /** Handles PUBACK or PUBCOMP. */
   acknowledge(messageId: number): Delivery | undefined {
     const delivery = this.#byPacketId.get(messageId);
     if (delivery !== undefined) this.#land(delivery);
     return delivery;
   }
 
-  /** Takes out a delivery by its id, in flight or queued: how a replayed acknowledgement is applied. */
+  /** Removes an in-flight or queued delivery, as when replaying an acknowledgement. */
   remove(id: DeliveryId): void {
     for (const flying of this.#inflight) {
       if (flying.id !== id) continue;
@@ -207,13 +204,13 @@ export class OutboundQueue {
     if (queued !== undefined) this.#bytes -= queued.bytes;
   }
 
-  /** Forgets QoS 0, which is not kept for a client that is away. */
+  /** QoS 0 is not kept for an offline client. */
   dropVolatile(): void {
     for (let gone = this.#volatile.shift(); gone !== undefined; gone = this.#volatile.shift())
       this.#bytes -= gone.bytes;
   }
 
-  /** In flight first, then queued, QoS 0 left out. */
+  /** In flight first, then queued, excluding QoS 0. */
   *deliveries(): Generator<Delivery> {
     yield* this.#inflight;
     yield* this.#durable;
@@ -231,7 +228,7 @@ export class OutboundQueue {
     if (delivery.messageId !== undefined) this.#findAgain(delivery.messageId);
   }
 
-  /** The first in flight under a packet id is the one that it means. */
+  /** Re-indexes a packet id to the first in-flight delivery that has it. */
   #findAgain(packetId: number): void {
     this.#byPacketId.delete(packetId);
     if (!this.#hasShared) return;

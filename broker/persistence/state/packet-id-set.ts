@@ -1,6 +1,6 @@
 const WORDS = 65_536 / 32;
 
-/** A set of packet ids (1 to 65535) in constant time: one bit each, 8 KiB while it holds any. */
+/** A bitset of packet ids (1 to 65535); 8 KiB, allocated on first use. */
 export class PacketIdSet {
   #words: Uint32Array | undefined;
   #size = 0;
@@ -20,7 +20,6 @@ export class PacketIdSet {
     this.#size += 1;
   }
 
-  /** False when it was not there. */
   delete(id: number): boolean {
     if (!this.has(id)) return false;
     const words = this.#words as Uint32Array;

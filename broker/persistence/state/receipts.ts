@@ -28,9 +28,9 @@ export interface ReceiptContext {
   properties?: string;
 }
 
-/** The broker's note on a message that it received on an ingested topic. */
+/** Receive metadata for a message on an ingested topic. */
 export interface Receipt extends ReceiptContext {
-  /** NO_SHARD when the message is no new reading: a deletion or redelivery of a retained message. */
+  /** NO_SHARD if the message is not a new reading: a deletion or replay of a retained message. */
   shard: number;
 }
 
@@ -42,7 +42,7 @@ export const ERA_TAG_SHIFT = 2;
 export const PUBLISH_QOS_MASK = 6;
 const PUBLISH_RETAIN = 1;
 
-/** Builds one record after another in the same memory. */
+/** Builds records in a reusable buffer. */
 export class ReceiptsWriter {
   readonly #packets: ByteWriter;
   readonly #contexts = new ByteWriter();
@@ -87,7 +87,7 @@ export class ReceiptsWriter {
     this.#from = this.#to;
   }
 
-  /** The record: a view that is valid until `clear`. */
+  /** Returns a view that is valid until `clear`. */
   seal(stampMs: number): Buffer {
     this.detach();
     const { end, count } = this;

@@ -16,11 +16,9 @@ import { RECEIPTS_VERSION, type Receipt } from './receipts.ts';
 import type { StampsPutBack } from './retained-store.ts';
 
 /**
- * What the journal holds: every change of the persistent state, in the order in which it happened. The state is a fold
- * over these records (state.ts); what is not in a record does not survive a restart.
+ * The journal records every change of the persistent state, in order; the state is a fold over them (state.ts).
  *
- * A batch has an encoding of its own (batch.ts). Any other record is one byte of version, four of header length, the header
- * as JSON, and then the payload as it is.
+ * Batches have their own encoding (batch.ts). Other records are: u8 version, u32 header length, JSON header, raw payload.
  */
 export interface PublishRecord {
   kind: 'publish';
@@ -29,28 +27,28 @@ export interface PublishRecord {
   properties?: MessageProperties | undefined;
   qos: Qos;
   retain: boolean;
-  /** Stamp of the retained message by the broker's hybrid clock (core/time/hlc.ts); of any other, the wall time. */
+  /** The hybrid clock (core/time/hlc.ts) for a retained message, otherwise wall time. */
   stampMs: number;
-  /** The broker that a client gave it to. */
+  /** The broker where it was published. */
   origin: string;
-  /** Who published; undefined for the broker itself and for links. */
+  /** The publisher; undefined for the broker itself and for links. */
   clientId?: string;
-  /** Packet id of a QoS 2 message, which waits for PUBREL. */
+  /** Packet id of a QoS 2 message awaiting PUBREL. */
   messageId?: number;
-  /** It is the last will of clientId, which is spent with it. */
+  /** This is clientId's will; applying the record clears the stored will. */
   will?: true;
-  /** Number of the connection whose will it is. */
+  /** The number of the connection that owned the will. */
   connection?: number;
   link?: LinkOrigin;
-  /** Which member of each shared subscription gets it. */
+  /** The chosen member of each shared subscription. */
   shares?: ShareTarget[];
-  /** It came in through a bridge, whose session is clientId, and had passed these brokers before. */
+  /** For a bridged message: the brokers that it has passed. clientId is then the bridge's session. */
   path?: string[];
   /** Present on ingested topics. */
   receipt?: Receipt;
 }
 
-/** Where in a peer's journal a message stood, and the position before it that this broker had taken or was about to take. */
+/** A message's position in a peer's journal. `previous` is the last position that this broker had accepted or was writing. */
 export interface LinkOrigin {
   peer: string;
   incarnation: string;
@@ -58,7 +56,7 @@ export interface LinkOrigin {
   previous: number;
 }
 
-/** A subscription as Aedes gives it; the last four are those of MQTT 5 and stay as they came. */
+/** Aedes's subscription type. The last four fields are MQTT 5 options. */
 export interface StoredSubscription {
   topic: string;
   qos: Qos;
@@ -87,19 +85,19 @@ export type BrokerRecord =
   | PublishRecord
   | BatchRecord
   | FeedRecord
-  /** A client with clean=0 has connected; its session is made if there is none. */
+  /** A client connected with clean=0; creates its session if needed. */
   | { kind: 'session'; clientId: string; username: string; isGateway?: boolean }
   | { kind: 'expiry'; clientId: string; expiry: SessionExpiry | undefined }
   | { kind: 'end'; clientId: string }
   | { kind: 'subscribe'; clientId: string; subscriptions: StoredSubscription[] }
   | { kind: 'unsubscribe'; clientId: string; filters: string[] }
-  /** A delivery is about to go out, or has gone out, under a packet id. */
+  /** Assigns a packet id to an outgoing delivery. */
   | { kind: 'sent'; clientId: string; id: DeliveryId; messageId: number }
-  /** PUBREC came for it. */
+  /** PUBREC received. */
   | { kind: 'received'; clientId: string; messageId: number }
-  /** PUBACK or PUBCOMP came for these. */
+  /** PUBACK or PUBCOMP received. */
   | { kind: 'acked'; acks: [clientId: string, ids: DeliveryId[]][] }
-  /** PUBREL came for a QoS 2 message from this client; without a packet id, all of them are forgotten. */
+  /** PUBREL received. Without a packet id, clears all incoming QoS 2 messages. */
   | { kind: 'released'; clientId: string; messageId?: number }
   | {
       kind: 'will';
@@ -109,9 +107,9 @@ export type BrokerRecord =
       will: WillPacket;
       payload: Buffer;
     }
-  /** The will of this connection, or of any when there is no number. */
+  /** Clears this connection's will, or any will if `connection` is absent. */
   | { kind: 'willGone'; clientId: string; connection?: number | undefined }
-  /** A peer's retained message, merged. */
+  /** A retained message merged from a peer. */
   | {
       kind: 'retained';
       topic: string;
@@ -121,9 +119,9 @@ export type BrokerRecord =
       stampBroker: string;
       properties?: MessageProperties | undefined;
     }
-  /** The wall clock was put back: stamps of the time before are moved along. */
+  /** The wall clock stepped back; earlier timestamps are shifted to match. */
   | ({ kind: 'putBack' } & StampsPutBack)
-  /** A message for named sessions, put there through the persistence port of Aedes. */
+  /** A message queued through Aedes's persistence interface. */
   | {
       kind: 'enqueue';
       clientIds: string[];
@@ -134,26 +132,26 @@ export type BrokerRecord =
       brokerId?: string | undefined;
       brokerCounter?: number | undefined;
     }
-  /** A QoS 2 message stored through the persistence port of Aedes. */
+  /** A QoS 2 message stored through Aedes's persistence interface. */
   | { kind: 'incoming'; clientId: string; messageId: number; topic: string; payload: Buffer; retain: boolean }
-  /** A session begins to move here from another broker: what it is beside its queue. */
+  /** Starts a session's migration to this broker, with its state except the queue. */
   | {
       kind: 'moveBegin';
       clientId: string;
       from: string;
       subscriptions: StoredSubscription[];
-      /** Packet ids of QoS 2 messages from the client that wait for PUBREL. */
+      /** Packet ids of incoming QoS 2 messages awaiting PUBREL. */
       incoming: number[];
       /** Packet ids in flight to the client. */
       inflight: number[];
-      /** Identities of what the client has had there. */
+      /** Ids of the messages already delivered at the source broker. */
       known: string[];
     }
   /** Deliveries that another broker has taken over. */
   | { kind: 'given'; clientId: string; ids: DeliveryId[] }
-  /** Deliveries of a session that moves here, as moved.ts encodes them. */
+  /** Migrated deliveries, encoded by moved.ts. */
   | { kind: 'moved'; clientId: string; from: string; payload: Buffer }
-  /** Nothing more of it comes from there. */
+  /** The migration from that broker is complete. */
   | { kind: 'moveEnd'; clientId: string; from: string };
 
 const VERSION = 1;
@@ -185,14 +183,14 @@ export function encodeRecord(record: BrokerRecord): Buffer {
   return encoded;
 }
 
-/** Reads a record back; payloads are views on the bytes given. Throws FORMAT_UNSUPPORTED. */
+/** Payloads are views of `bytes`. Throws FORMAT_UNSUPPORTED. */
 export function decodeRecord(bytes: Uint8Array): BrokerRecord {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (BATCH_VERSIONS.includes(buffer[0] as number)) return decodeBatch(buffer);
   const unknown = unknownRecordFormat(buffer);
   if (unknown !== undefined) throw unsupportedFormat('A journal record', unknown);
   const headerEnd = PREFIX_BYTES + buffer.readUInt32LE(1);
-  // The log checks every frame's CRC, so what is read back is what encodeRecord wrote.
+  // No validation is needed: the log checks every frame's CRC.
   const record = JSON.parse(buffer.toString('utf8', PREFIX_BYTES, headerEnd)) as BrokerRecord;
   if (CARRIES_PAYLOAD.has(record.kind)) (record as PublishRecord).payload = buffer.subarray(headerEnd);
   return record;
@@ -234,7 +232,7 @@ const KINDS = Object.keys({
 } satisfies Record<Exclude<BrokerRecord['kind'], 'batch'>, true>);
 const LEADING_KIND = /^\{"kind":"(\w+)"/;
 
-/** The FormatCheck of the journal. */
+/** The journal's FormatCheck. */
 export function unknownRecordFormat(record: Buffer): string | undefined {
   if (record[0] !== VERSION) return unknownVersion(record[0], [VERSION, ...BATCH_VERSIONS]);
   if (record.length < PREFIX_BYTES) return 'no header';

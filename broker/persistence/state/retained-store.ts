@@ -4,14 +4,14 @@ import { FilterTree } from '../../topic-filters/index.ts';
 import { Deque } from './deque.ts';
 import type { Message, Qos } from './message.ts';
 
-/** A retained message with the stamp that decides between two. An empty payload is a tombstone. */
+/** Last writer wins, by stampMs and then stampBroker. An empty payload is a tombstone. */
 export interface Retained {
   topic: string;
   payload: Buffer;
   qos: Qos;
   stampMs: number;
   stampBroker: string;
-  /** The session of the bridge through which it came in, which is not told of it. */
+  /** The session of the bridge that imported it, which must not get it back. */
   via?: string | undefined;
   properties?: MessageProperties | undefined;
   /** The session key of a local publisher, for No Local. */
@@ -27,10 +27,10 @@ export function retainedMessage(
   return { position, topic, payload, qos, retain: true, properties, marks: { filter } };
 }
 
-/** Told of each entry, tombstones included, that has left and that has come. */
+/** Called when an entry or tombstone is removed, added or replaced. */
 export type RetainedListener = (gone: Retained | undefined, come: Retained | undefined) => void;
 
-/** Stamps above aboveMs, up to fromMs, are not to be believed; fromMs was in truth toMs. */
+/** Timestamps in (aboveMs, fromMs] came from a wrong clock; `fromMs` corresponds to the true time `toMs`. */
 export interface StampsPutBack {
   aboveMs: number;
   fromMs: number;
@@ -51,10 +51,10 @@ const MESSAGE_BYTES_MIN = 1_024;
 /** Each topic level is a node of the index, so a topic of slashes costs far more than its length. */
 const LEVEL_BYTES = 256;
 const LEVELS_FREE = 8;
-/** Beyond the byte limit, for health reports and lock-outs: an operator needs them most when a device has filled the store. */
+/** Extra room for health reports and lock-outs, which an operator needs most when a device has filled the store. */
 const RESERVE_BYTES = 4 * 1_024 * 1_024;
 
-/** What a message counts towards the byte limit; 0 for a tombstone. */
+/** A message's cost against the byte limit; 0 for a tombstone. */
 function chargedBytes({ topic, payload, properties }: Content): number {
   if (payload.length === 0) return 0;
   let levels = 1;
@@ -64,14 +64,13 @@ function chargedBytes({ topic, payload, properties }: Content): number {
 }
 
 /**
- * Retained messages: a last-writer-wins map by (stampMs, stampBroker), so merging in any order, any number of times,
- * comes to the same. Deletions are kept as tombstones, bounded by count and age, so that a peer which missed one does not
- * bring the message back.
+ * Retained messages as a last-writer-wins map by (stampMs, stampBroker), so merges are commutative and idempotent. Deletions
+ * leave tombstones, limited by count and age, so that a peer that missed one cannot resurrect the message.
  */
 export class RetainedStore {
   readonly #bounds: RetainedBounds;
   readonly #entries = new Map<string, Retained>();
-  /** By shard, since gateways ask for one shard after the other; the last has what is in none. */
+  /** One tree per shard, because gateways query by shard, and a last one for all other topics. */
   readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new FilterTree<Retained>());
   readonly #tombstones = new Deque<Retained>();
   /** Recovery sets it to the limit under which the journal was written, so that a replay repeats the same decisions. */
@@ -80,7 +79,7 @@ export class RetainedStore {
   #liveCount = 0;
   #refused = 0;
   #latestStampMs = 0;
-  /** Tombstones with an earlier stamp were forgotten for their age. */
+  /** Tombstones older than this have been purged. */
   #forgottenBeforeMs = Number.NEGATIVE_INFINITY;
   readonly #listeners = new Set<RetainedListener>();
 
@@ -89,12 +88,11 @@ export class RetainedStore {
     this.bytesMax = bounds.bytesMax ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Messages that a subscriber would get; tombstones left out. */
+  /** Excludes tombstones. */
   get size(): number {
     return this.#liveCount;
   }
 
-  /** What counts towards `bytesMax`. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -103,17 +101,17 @@ export class RetainedStore {
     return this.#entries.size - this.#liveCount;
   }
 
-  /** How many were not retained, since the bound was reached. */
+  /** Messages not retained because of a limit. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** The greatest stamp that was merged, 0 before the first. */
+  /** The highest timestamp merged; 0 at first. */
   get latestStampMs(): number {
     return this.#latestStampMs;
   }
 
-  /** Returns what ends it. */
+  /** Returns an unsubscribe function. */
   onChange(listener: RetainedListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -123,7 +121,7 @@ export class RetainedStore {
     return this.#bytesAt(topic) > 0;
   }
 
-  /** Whether an entry would win over what is there. */
+  /** Whether the entry is newer than the stored one. */
   wins(entry: Pick<Retained, 'topic' | 'stampMs' | 'stampBroker'>): boolean {
     const present = this.#entries.get(entry.topic);
     if (present === undefined) return true;
@@ -152,7 +150,7 @@ export class RetainedStore {
     return present === undefined ? 0 : chargedBytes(present);
   }
 
-  /** Merges an entry of a checkpoint. It was accepted once, so the byte limit does not apply. */
+  /** Merges a checkpoint entry. It was accepted before, so the byte limit does not apply. */
   restore(entry: Retained): void {
     const { bytesMax } = this;
     this.bytesMax = Number.POSITIVE_INFINITY;
@@ -161,8 +159,8 @@ export class RetainedStore {
   }
 
   /**
-   * Whether an entry is a tombstone that was forgotten here, or would be at once, and that deletes nothing here. Two brokers that took such
-   * ones from each other would keep them for ever, and tell their subscribers each time.
+   * Whether the entry is a tombstone that deletes nothing here and was, or would at once be, purged. Accepting it would make two
+   * brokers exchange it forever, notifying subscribers each time.
    */
   isForgotten({ topic, payload, stampMs }: { topic: string; payload: Uint8Array; stampMs: number }): boolean {
     if (payload.length > 0 || this.#entries.has(topic)) return false;
@@ -171,7 +169,7 @@ export class RetainedStore {
     return isFull && stampMs <= (this.#tombstones.peek()?.stampMs ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Keeps the entry if it wins; says whether it did. */
+  /** Returns whether the entry was stored. */
   merge(entry: Retained): boolean {
     this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
     return this.wins(entry) && this.#put(entry);
@@ -196,7 +194,7 @@ export class RetainedStore {
     // A view would keep its whole record, or Node's 8 KiB pool, in memory.
     if (entry.payload.buffer.byteLength > 2 * entry.payload.length)
       entry.payload = Buffer.from(new Uint8Array(entry.payload).buffer);
-    // Deletions stand in their order, by which a restart finds the oldest.
+    // Keep tombstones in insertion order, so that a restart can find the oldest.
     if (!isLive) this.#entries.delete(entry.topic);
     this.#entries.set(entry.topic, entry);
     this.#tell(before, entry);
@@ -208,9 +206,8 @@ export class RetainedStore {
   }
 
   /**
-   * Moves stamps above aboveMs back, all by as much as brings fromMs to toMs, and makes this broker their writer: a wall clock
-   * was wrong until now. So they keep their order and distances, the latest becomes as old as it is, and what others wrote
-   * meanwhile lies where it belongs among them.
+   * Corrects timestamps above `aboveMs` after a clock step: shifts them back by fromMs - toMs and makes this broker their writer.
+   * They keep their order and spacing, and compare correctly with other brokers' writes.
    */
   putBack({ aboveMs, fromMs, toMs }: StampsPutBack, brokerId: string): void {
     for (const entry of this.#entries.values()) {
@@ -223,7 +220,6 @@ export class RetainedStore {
     if (this.#latestStampMs > aboveMs) this.#latestStampMs = toMs;
   }
 
-  /** Forgets tombstones that are older than the bound. */
   forgetTombstones(olderThanMs: number): void {
     this.#forgottenBeforeMs = olderThanMs;
     for (let oldest = this.#tombstones.peek(); oldest !== undefined; oldest = this.#tombstones.peek()) {
@@ -240,12 +236,11 @@ export class RetainedStore {
     else yield* this.#treeOf(filter).matchedBy(filter);
   }
 
-  /** Those of the devices of one shard, 0 to 63. */
   matchingIn(shard: number, filter: string): Generator<Retained> {
     return (this.#live[shard] as FilterTree<Retained>).matchedBy(filter);
   }
 
-  /** All of them, tombstones included. */
+  /** Includes tombstones. */
   entries(): IterableIterator<Retained> {
     return this.#entries.values();
   }
@@ -260,7 +255,7 @@ export class RetainedStore {
 
   #bury(tombstone: Retained): void {
     this.#tombstones.push(tombstone);
-    // The line also holds tombstones that a later message replaced, so it is bounded by itself.
+    // The queue also holds superseded tombstones, so limit its own size.
     while (this.#tombstones.size > this.#bounds.tombstonesMax) {
       const oldest = this.#tombstones.shift();
       if (oldest !== undefined && this.#entries.get(oldest.topic) === oldest) this.#forget(oldest);

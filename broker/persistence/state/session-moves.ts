@@ -3,13 +3,13 @@ import { MovedReader } from './moved.ts';
 import type { BrokerRecord } from './records.ts';
 import type { Session, SessionMove } from './session.ts';
 
-/** Identities that are remembered of a session while it moves; above it messages may come twice. */
+/** Deduplication ids per migrating session. Beyond the limit, messages may be delivered twice. */
 const KNOWN_MAX = 262_144;
 const NOTHING: Buffer = Buffer.alloc(0);
 
 /**
- * What is in the session already counts as known. What the client has had at the other broker leaves the queue. Subscriptions
- * are left to the caller. Called more than once for one that comes in several records.
+ * Marks the session's messages as known and removes those already delivered at the source broker. The caller adds the
+ * subscriptions. May be called several times for one migration.
  */
 export function beginMove(session: Session, position: number, record: BrokerRecord & { kind: 'moveBegin' }): void {
   session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set() };
@@ -22,7 +22,7 @@ export function beginMove(session: Session, position: number, record: BrokerReco
   for (const packetId of record.inflight) session.move.reserved.add(packetId);
   for (const packetId of record.incoming) {
     if (session.incoming.has(packetId)) continue;
-    // The message was published where the client was; what is left of it is that it must not be taken again.
+    // The source broker published the message; only the packet id is needed, for deduplication.
     session.incoming.set(packetId, { position, topic: '', payload: NOTHING, qos: 2, retain: false });
   }
 }
@@ -32,7 +32,7 @@ export function endMove(session: Session, from: string): void {
   if (session.move?.from.size === 0) session.move = undefined;
 }
 
-/** Another broker has them. It answers for them from now on, so they count as known here no more. */
+/** Removes deliveries that another broker has taken over, along with their deduplication ids. */
 export function giveAway({ queue, move }: Session, ids: readonly DeliveryId[]): void {
   const given = new Set(ids);
   for (const delivery of [...queue.deliveries()]) {
@@ -42,7 +42,7 @@ export function giveAway({ queue, move }: Session, ids: readonly DeliveryId[]): 
   }
 }
 
-/** False when a session that moves had the delivery before. */
+/** Records the delivery's id; false for a duplicate. */
 export function isNewToMove(move: SessionMove, delivery: Delivery): boolean {
   const identity = identityOf(delivery);
   if (move.known.has(identity)) return false;
@@ -50,7 +50,7 @@ export function isNewToMove(move: SessionMove, delivery: Delivery): boolean {
   return true;
 }
 
-/** The deliveries of a `moved` record that are new, in front of the queue; those that were in flight are again. */
+/** Queues a `moved` record's new deliveries at the front, restoring those that were in flight. */
 export function adoptMoved(
   session: Session,
   position: number,

@@ -5,39 +5,38 @@ import { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
 import type { SessionExpiry } from './records.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
 
-/** Client ids of bridges begin with it. */
 export const BRIDGE_SESSION_PREFIX = '$bridge/';
 
-/** A session that is on its way here. */
+/** The state of a migration to this broker. */
 export interface SessionMove {
-  /** The brokers that it comes from. */
+  /** The source brokers. */
   from: Set<string>;
-  /** Identities of all that it has or had here since, so that nothing comes twice. */
+  /** Ids of the messages seen since the migration began, for deduplication. */
   known: Set<string>;
-  /** Packet ids that are in flight elsewhere. */
+  /** Packet ids in flight at a source broker. */
   reserved: Set<number>;
 }
 
-/** What a broker keeps for a client: across connections when it came with clean=0, else for one connection. */
+/** A client's state: persistent with clean=0, otherwise for one connection. */
 export class Session {
   /** The client id scoped to its account (session-migration/session-key.ts). */
   clientId: string;
   readonly queue: OutboundQueue;
   readonly subscriptions = new SessionSubscriptions();
-  /** The account that owns it. Undefined when nobody has connected with it yet. */
+  /** The owning account; undefined until a client has connected. */
   username: string | undefined;
   /** Whether it is a gateway's main session, named after its account. Format 1 did not record that. */
   isGateway: boolean | undefined;
   /**
-   * Monotonic ms since which its client is away; undefined while it is connected, or about to be. It is not durable: a restart
-   * begins anew, since the wall clock of a computer without a clock of its own may leap by decades after each.
+   * Monotonic time when the client went offline; undefined while connected or connecting. Not persisted, because without an RTC
+   * the wall clock may jump by decades after a restart.
    */
   awaySinceMs: number | undefined;
   /** Set by MQTT 5 clients. */
   expiry: SessionExpiry | undefined;
-  /** Records up to this position are part of it already; see snapshot.ts. */
+  /** Records up to this position are already applied; see snapshot.ts. */
   appliedPosition = -1;
-  /** What is known of it while it moves here from other brokers. */
+  /** Set while the session is migrating here. */
   move: SessionMove | undefined;
   /** The owner's ACL, which is not stored. Always set while a client is connected. */
   permissions:
@@ -52,13 +51,13 @@ export class Session {
     this.queue = new OutboundQueue(bounds);
   }
 
-  /** QoS 2 messages from this client that wait for PUBREL, by packet id. */
+  /** Incoming QoS 2 messages awaiting PUBREL, by packet id. */
   get incoming(): Map<number, Message> {
     this.#incoming ??= new Map();
     return this.#incoming;
   }
 
-  /** Those of them that are on their way into the journal, and who waits for each. A reconnect does not change that. */
+  /** Callbacks of incoming QoS 2 messages that are not yet synced. They survive a reconnect. */
   get pendingIncoming(): Map<number, ((error?: Error) => void)[]> {
     this.#pendingIncoming ??= new Map();
     return this.#pendingIncoming;
@@ -80,7 +79,7 @@ export class Session {
     return publisher === this.clientId ? this.subscriptions.echoQos(topic, qos) : qos;
   }
 
-  /** A packet id that is not in flight; 1 to 65535 in turn (MQTT 3.1.1, 2.3.1). */
+  /** The next free packet id, cycling through 1 to 65535 (MQTT 3.1.1, 2.3.1). */
   takeMessageId(): number {
     for (;;) {
       const candidate = this.#nextMessageId;
@@ -89,7 +88,7 @@ export class Session {
     }
   }
 
-  /** After a restart: begin behind the ids that are in flight. */
+  /** After a restart, continues from the highest id in flight. */
   continueMessageIds(): void {
     for (const { messageId } of this.queue.inflight) {
       if (messageId !== undefined && messageId >= this.#nextMessageId) this.#nextMessageId = (messageId % 65_535) + 1;

@@ -6,10 +6,10 @@ export interface ShareMember<S> {
   qos: 0 | 1 | 2;
 }
 
-/** Messages that a member may have to do before its turn is passed over; they come and go in bursts. */
+/** The load difference tolerated before a member's turn is skipped, because messages come in bursts. */
 const LOAD_SLACK = 16;
 
-/** The members that one share filter has at this broker. */
+/** The local members of one share filter. */
 export class ShareGroup<S> {
   /** `$share/{group}/{filter}`. */
   readonly filter: string;
@@ -21,8 +21,8 @@ export class ShareGroup<S> {
   }
 
   /**
-   * The next member in turn, or the one after it if that has far less to do: of two choices the better keeps the loads close
-   * together at the cost of two looks (Mitzenmacher 2001). Undefined when none fits.
+   * Round robin, but prefers the following member if its load is much lower (power of two choices, Mitzenmacher 2001). Undefined
+   * if no member is eligible.
    */
   pick(fits: (subscriber: S) => boolean, loadOf: (subscriber: S) => number): ShareMember<S> | undefined {
     const { members } = this;
@@ -66,10 +66,9 @@ export class ShareGroup<S> {
 const CACHED_TOPICS_MAX = 10_000;
 const NOBODY: readonly never[] = [];
 
-/** Share groups by what their filters match. */
 export class ShareGroups<S> {
   readonly #byFilter = new Map<string, ShareGroup<S>>();
-  /** By the filter inside, since the groups of one filter match the same topics. */
+  /** Keyed by the inner filter, because its groups all match the same topics. */
   readonly #tree = new FilterTree<Set<ShareGroup<S>>>();
   readonly #cache = new Map<string, readonly ShareGroup<S>[]>();
   /** Called after the members of a group have changed. */
@@ -83,7 +82,7 @@ export class ShareGroups<S> {
     return this.#byFilter.get(filter);
   }
 
-  /** Adds or changes; true when the subscriber was no member. The filter must be a share filter. */
+  /** Adds or updates; true for a new member. `filter` must be a share filter. */
   add(filter: string, subscriber: S, qos: 0 | 1 | 2): boolean {
     let group = this.#byFilter.get(filter);
     if (group === undefined) {
@@ -110,7 +109,6 @@ export class ShareGroups<S> {
     return this.#byFilter.keys();
   }
 
-  /** The groups of which one member each is to get the topic. */
   match(topic: string): readonly ShareGroup<S>[] {
     if (this.isEmpty) return NOBODY;
     const known = this.#cache.get(topic);

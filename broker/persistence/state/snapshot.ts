@@ -10,11 +10,10 @@ import type { Session } from './session.ts';
 import type { BrokerState } from './state.ts';
 
 /**
- * The state as a sequence of frames, taken while it goes on changing: a fuzzy checkpoint in the sense of ARIES (Mohan et
- * al. 1992). Each session is consistent at its own position, which it carries; a replay from `fromPosition` on skips, for
- * each session, what it has already. Everything else is a join, which a replay does not change.
+ * A fuzzy checkpoint (ARIES, Mohan et al. 1992): the state as frames, written while it keeps changing. Each session records the
+ * position at which it is consistent, and replay skips its earlier records. All other state is idempotent under replay.
  *
- * A message that several sessions wait for is written once, before the first of them.
+ * A message shared by several sessions is written once, before the first of them.
  */
 export type SnapshotFrame =
   /** Version 2 adds the feed, exactly as of `fromPosition`. Without `retainedBytesMax`, there was no such limit. */
@@ -64,7 +63,7 @@ export type SnapshotFrame =
       subscriptions: StoredSubscription[];
       move?: { from: string[]; known: string[]; reserved: number[] } | undefined;
     }
-  /** Belongs to the session before it. */
+  /** Belongs to the preceding session frame. */
   | { kind: 'incoming'; messageId: number; index: number }
   | {
       kind: 'delivery';
@@ -90,7 +89,7 @@ export function* snapshotFrames(state: BrokerState): Generator<SnapshotFrame> {
 }
 
 function* framesOf(state: BrokerState): Generator<SnapshotFrame> {
-  // As of the head's position: whether a replayed message fits depends on all the others.
+  // Copied at the head's position, because whether a replayed message fits depends on all the others.
   const entries = [...state.retained.entries()];
   const { bytesMax } = state.retained;
   yield {
@@ -115,7 +114,7 @@ function* sessionFrames(
   appliedPosition: number,
   written: Map<Message, number>,
 ): Generator<SnapshotFrame> {
-  // Taken in one go, so that they belong to one position; what they refer to is written at leisure.
+  // Copied synchronously, so that they reflect one position; their messages can be written later.
   const incoming = [...session.incoming];
   const deliveries = [...session.queue.deliveries()];
   const { move } = session;
@@ -151,7 +150,7 @@ function* messageFrames(message: Message, written: Map<Message, number>): Genera
   yield { kind: 'message', index, ...rest, isText, payload: Buffer.from(payload as string) };
 }
 
-/** Puts the frames of a snapshot back into an empty state. */
+/** Loads snapshot frames into an empty state. */
 export class SnapshotLoader {
   readonly #state: BrokerState;
   readonly #messages: Message[] = [];
@@ -163,7 +162,7 @@ export class SnapshotLoader {
     this.#state = state;
   }
 
-  /** Whether the tail has come and counted every frame. */
+  /** Whether the tail frame was read and its frame count matches. */
   get isComplete(): boolean {
     return this.#isComplete;
   }

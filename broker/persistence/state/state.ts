@@ -18,17 +18,15 @@ import { Wills } from './wills.ts';
 export interface StateBounds extends RetainedBounds {
   queueMessagesMax: number;
   queueBytesMax: number;
-  /** Bounds of sessions that have their own, by client id. */
+  /** Per-session overrides, by client id. */
   ofSessions?: ReadonlyMap<string, QueueBounds>;
 }
 
 /**
- * The persistent state of a broker: a fold over the journal. `apply` looks at nothing but the state, the ACLs and the record, so that
- * a replay comes to the same state.
+ * A broker's persistent state, as a fold over the journal. `apply` depends only on the state, the ACLs and the record, so replay
+ * is deterministic.
  *
- * A session may hold what was applied up to a later position than its neighbours (see snapshot.ts); a record at or below
- * `appliedPosition` does not touch it again. The other parts are joins (the later stamp, the greater position), which a
- * second application does not change.
+ * Each session ignores records at or below its `appliedPosition` (see snapshot.ts). All other updates are idempotent.
  */
 export class BrokerState {
   readonly #bounds: StateBounds;
@@ -36,15 +34,15 @@ export class BrokerState {
   readonly #intake: Intake;
   readonly brokerId: string;
   readonly sessions = new Map<string, Session>();
-  /** Members of shared subscriptions, those of clean sessions among them. */
+  /** Share members, including clean sessions. */
   readonly shares = new ShareGroups<Session>();
   readonly index = new SubscriptionIndex<Session>(this.shares);
   readonly retained: RetainedStore;
   readonly wills = new Wills();
-  /** The store counts messages into it, since most of them bypass `apply`. */
+  /** Updated by the store, because most messages bypass `apply`. */
   readonly feed = new FeedState();
   readonly accepted = new Map<string, AcceptedPosition>();
-  /** Of the last record applied; -1 before the first. */
+  /** The last applied journal position; -1 at first. */
   position = -1;
   /** The ACL of a session until its client connects. */
   permissionsOf: (session: Session) => Session['permissions'] = () => undefined;
@@ -58,7 +56,6 @@ export class BrokerState {
     this.#intake = new Intake({ sessions, retained, wills, accepted, distribution: this.#distribution });
   }
 
-  /** Applies the record at a position of the journal. */
   apply(position: number, record: BrokerRecord): Applied {
     this.position = position;
     const applied = nothingApplied();
@@ -168,7 +165,7 @@ export class BrokerState {
     return applied;
   }
 
-  /** The retained messages that a filter asks for, with the topic under which the subscriber gets each. */
+  /** The retained messages that match a filter, each with its delivery topic. */
   *retainedFor(filter: string): Generator<{ retained: Retained; topic: string }> {
     const sharded = parseShardFilter(filter);
     if (sharded === undefined) {
@@ -191,7 +188,7 @@ export class BrokerState {
     return new Session(clientId, own ?? { messagesMax: queueMessagesMax, bytesMax: queueBytesMax });
   }
 
-  /** Puts a session back that a snapshot held. One that ended and began anew meanwhile stands there twice: the later counts. */
+  /** A session that was recreated during the snapshot appears twice; the later one wins. */
   restoreSession(session: Session): void {
     const earlier = this.sessions.get(session.clientId);
     if (earlier !== undefined) this.#end(earlier);
@@ -238,13 +235,13 @@ export class BrokerState {
       const qos = lesserQos(retained.qos, subscription.qos);
       if (qos === 0) continue;
       const message = retainedMessage(retained, position, subscription.topic);
-      // Another filter of the same SUBSCRIBE may bring the same message once more.
+      // The id includes the filter, because one SUBSCRIBE may match the same message twice.
       const id = `${position}:${subscription.topic}:${topic}`;
       this.#distribution.enqueue(session, id, message, topic, qos, applied);
     }
   }
 
-  /** The client has its retained messages since it subscribed. What it subscribed to here in between stays. */
+  /** Sends no retained messages, which the client already has. A newer local subscription wins. */
   #subscribeMoved(session: Session, subscription: StoredSubscription): void {
     if (session.subscriptions.has(subscription.topic)) return;
     session.subscriptions.set(subscription.topic, subscription);

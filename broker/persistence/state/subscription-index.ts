@@ -7,7 +7,7 @@ import { ShareGroups } from './share-groups.ts';
 
 export interface Receiver<S> {
   subscriber: S;
-  /** The highest that any of its matching filters was granted (MQTT 3.1.1, 3.3.5). */
+  /** The highest QoS among the matching filters (MQTT 3.1.1, 3.3.5). */
   qos: Qos;
 }
 
@@ -15,10 +15,9 @@ const NOBODY: readonly never[] = [];
 const CACHED_TOPICS_MAX = 10_000;
 
 /**
- * Who subscribed to what. Looks a topic up by walking a trie, and remembers the answer until a subscription changes.
+ * A trie of subscriptions, with lookups cached until a subscription changes.
  *
- * Shard spaces have tries of their own, one for each shard and one for `$shard/+/`, so that a message costs nothing
- * more while nobody has subscribed to its shard.
+ * Each shard and `$shard/+/` have their own trie, so that shards without subscribers cost nothing.
  */
 export class SubscriptionIndex<S> {
   readonly #plain = new FilterTrie<S>();
@@ -27,17 +26,17 @@ export class SubscriptionIndex<S> {
   readonly #filters = new Map<string, number>();
   readonly #shares: ShareGroups<S>;
   #size = 0;
-  /** Grows with each change of what match() and matchShard() say. */
+  /** Increases whenever the results of match() or matchShard() may change. */
   version = 0;
-  /** Called after a filter has got its first subscriber or lost its last. */
+  /** Called when a filter gains its first subscriber or loses its last. */
   onFilterChanged: (filter: string, isWanted: boolean) => void = () => {};
 
-  /** Shared subscriptions go into `shares`, and match nothing here. */
+  /** Shared subscriptions go into `shares` and are not returned by match(). */
   constructor(shares: ShareGroups<S> = new ShareGroups()) {
     this.#shares = shares;
   }
 
-  /** Subscriptions, each filter of each subscriber counted once. */
+  /** The number of (subscriber, filter) pairs. */
   get size(): number {
     return this.#size;
   }
@@ -90,7 +89,7 @@ export class SubscriptionIndex<S> {
     }
   }
 
-  /** The receivers of a topic, each once. */
+  /** Each subscriber appears once. */
   match(topic: string): readonly Receiver<S>[] {
     const known = this.#cache.get(topic);
     if (known !== undefined) return known;
@@ -99,7 +98,7 @@ export class SubscriptionIndex<S> {
     return found;
   }
 
-  /** Those who receive the topic inside its shard's space. */
+  /** The subscribers of the topic under its shard prefix. */
   matchShard(shard: number, topic: string, isFed = isIngestedMeshTopic(topic)): readonly Receiver<S>[] {
     const one = this.#shards.get(shard);
     const any = this.#shards.get('+');
@@ -128,7 +127,7 @@ export class SubscriptionIndex<S> {
   }
 }
 
-/** Takes `$shard/{n}/{filter}` or `$shard/+/{filter}` apart; undefined for any other filter. */
+/** Parses `$shard/{n}/{filter}` or `$shard/+/{filter}`; undefined for any other filter. */
 export function parseShardFilter(filter: string): { shard: number | '+'; filter: string } | undefined {
   if (!filter.startsWith('$shard/')) return undefined;
   if (filter.startsWith('$shard/+/') && filter.length > 9) return { shard: '+', filter: filter.slice(9) };

@@ -4,13 +4,13 @@ import type { BrokerRecord, WillPacket } from './records.ts';
 export interface Will extends WillPacket {
   clientId: string;
   brokerId: string;
-  /** Number of the connection that it belongs to. */
+  /** The number of the connection that owns it. */
   connection?: number | undefined;
   payload: Buffer;
   appliedPosition: number;
 }
 
-/** The last wills of connections, by client id. */
+/** Keyed by client id. */
 export class Wills extends Map<string, Will> {
   keep(position: number, record: BrokerRecord & { kind: 'will' }): void {
     const { clientId, brokerId, connection, payload } = record;
@@ -18,7 +18,7 @@ export class Wills extends Map<string, Will> {
     this.set(clientId, { ...record.will, clientId, brokerId, connection, payload, appliedPosition: position });
   }
 
-  /** A will goes with the connection that it belongs to; the one of a newer connection under the same client id stays. */
+  /** Deletes a connection's will, but not that of a newer connection with the same client id. */
   spend(position: number, clientId: string, connection: number | undefined): void {
     const will = this.get(clientId);
     if (will === undefined || isApplied(position, will)) return;

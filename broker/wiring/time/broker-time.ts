@@ -25,16 +25,16 @@ export interface BrokerTimeDeps {
 }
 
 /**
- * The clock of a broker that follows the gateways: its wall time is the mesh's once it is synchronised, and the machine's before. It asks
- * under the broker's own name, with the password that the site key gives a device of that name.
+ * A broker's clock: mesh time once synchronized with the gateways, system time before. It authenticates with the device password
+ * that the site key derives for the broker's id.
  */
 export class BrokerTime {
-  /** Gateways do not tell a broker why they stepped, so it judges by its own system clock. */
+  /** Gateways do not report why they stepped, so the broker infers it from its system clock. */
   readonly trust: StepLog;
   readonly #udp: UdpTime;
   readonly #system: SystemClockWatch;
   readonly #machine: Clock;
-  /** The suspend that the clock has yet to make up for. */
+  /** Suspend time not yet added to the clock. */
   #sleptMs = 0;
 
   constructor(
@@ -69,17 +69,16 @@ export class BrokerTime {
     return this.#udp.clock;
   }
 
-  /** Begins to report steps of the system clock, which are this clock's until it is synchronized. */
+  /** Starts reporting system clock steps, which affect this clock until it is synchronized. */
   watchSystemClock(): void {
     this.#system.start();
   }
 
-  /** Begins to ask. */
   start(): void {
     this.#udp.start();
   }
 
-  /** The clock goes on by what it knows. Safe twice. */
+  /** The clock keeps running on its last estimate. Idempotent. */
   stop(): void {
     this.#udp.stop();
     this.#system.stop();
