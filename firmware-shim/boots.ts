@@ -6,22 +6,21 @@ import type { DurableLog } from '../core/wal/index.ts';
 
 interface Boot {
   id: string;
-  /** The first position of the log that is numbered under it, as 1. */
+  /** The log position that has sequence number 1 under this id. */
   fromPosition: number;
 }
 
 const LINE = /^([A-Za-z0-9_-]{1,32})(?: (\d{1,15}))?$/;
 
 /**
- * Which boot id and sequence number a position of the log has. Both follow from the position alone, so that a reading that
- * is published again has the same bytes; and no two readings ever have both the same, or the gateways would take the later
- * one for a copy. Numbers go on for the life of the log, but when its end may have been lost (DurableLog.isTailCut), its
- * next positions may have been given before: from there on they count from 1 under a new id.
+ * Maps log positions to boot id and sequence number. The mapping is deterministic, so a republished reading has the same bytes,
+ * and unique, or gateways would drop a reading as a duplicate. If the log's tail may be lost (DurableLog.isTailCut), positions
+ * may be reused, so numbering restarts at 1 under a new id.
  */
 export class Boots {
-  /** In order of position; the first holds for everything below the second. */
+  /** Sorted by position; the first also covers all earlier positions. */
   readonly #boots: readonly Boot[];
-  /** Puts the ids on the disk; undefined once they are there. */
+  /** Persists the ids; undefined once they are durable. */
   #write: (() => Promise<void>) | undefined;
 
   constructor(boots: readonly Boot[], write?: () => Promise<void>) {
@@ -29,12 +28,12 @@ export class Boots {
     this.#write = write;
   }
 
-  /** Whether the next position may be given. */
+  /** Appends must wait until this is true. */
   get isDurable(): boolean {
     return this.#write === undefined;
   }
 
-  /** Makes the ids durable. Rejects with DISK_FAILED. */
+  /** Rejects with DISK_FAILED. */
   async save(): Promise<void> {
     await this.#write?.();
     this.#write = undefined;
@@ -45,7 +44,7 @@ export class Boots {
     return { boot: id, seq: position - fromPosition + 1 };
   }
 
-  /** The ranges of numbers, one for each id, that the positions from and to below have. */
+  /** The sequence ranges, one per boot id, of the positions [fromPosition, belowPosition). */
   rangesOf(fromPosition: number, belowPosition: number): { boot: string; fromSeq: number; toSeq: number }[] {
     const ranges = [];
     for (let position = fromPosition; position < belowPosition; ) {
@@ -64,9 +63,9 @@ export class Boots {
 }
 
 /**
- * Reads the file of boot ids, one in a line with its first position, and makes a new one durable when it has to begin: for
- * a log that is new, whose ids are lost, or whose end may be. Ids that no position from neededFrom on has are forgotten.
- * A full disk does not keep it from opening; then they have to be saved before anything is appended. Rejects with DISK_FAILED.
+ * Loads the boot ids (one per line, with its first position), dropping those that end before `neededFrom`. Adds an id if the log
+ * is new, its ids are lost, or its tail may be cut. On a full disk it still opens, and `save` must succeed before any append.
+ * Rejects with DISK_FAILED.
  */
 export async function openBoots(
   path: string,
@@ -76,7 +75,7 @@ export async function openBoots(
 ): Promise<Boots> {
   const { nextPosition, isTailCut } = log;
   const known = nextPosition === 0 ? [] : await readBoots(path);
-  // One that would begin only now may have begun before, with records that are gone.
+  // After a cut tail, an id that starts at the log's end may already have numbered lost records.
   const kept = known.filter((boot) => boot.fromPosition < nextPosition || !isTailCut);
   const isNew = isTailCut || kept.length === 0;
   const all = isNew ? [...kept, { id: newBootId(random), fromPosition: kept.length === 0 ? 0 : nextPosition }] : kept;
@@ -114,7 +113,6 @@ async function readBoots(path: string): Promise<Boot[]> {
   return isWhole ? (boots as Boot[]) : [];
 }
 
-/** An id that no other run or log has. */
 export function newBootId(random: Random): string {
   return randomDigits(random, 2, 36);
 }

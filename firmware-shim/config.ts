@@ -26,7 +26,6 @@ const driversSchema = z.strictObject(
   ) as Record<DriverName, z.ZodDefault<z.ZodBoolean>>,
 );
 
-/** The configuration of one shim. */
 export const shimConfigSchema = z
   .strictObject({
     device: name.default(() => meshNameOf(hostname())).describe('Device name in topics. Default: the host name.'),
@@ -156,7 +155,7 @@ export const shimConfigSchema = z
   });
 export type ShimConfig = z.infer<typeof shimConfigSchema>;
 
-/** A host name with everything that cannot stand in a topic replaced. */
+/** Converts a host name to a valid topic segment. */
 export function meshNameOf(host: string): string {
   const text = host.replace(/[^A-Za-z0-9._-]/g, '-').slice(0, 64);
   return isMeshName(text) ? text : 'shim';

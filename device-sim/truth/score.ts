@@ -1,26 +1,25 @@
 import type { Alert } from '../../core/protocol/index.ts';
 import type { FaultTruth } from './truth.ts';
 
-/** An alert with whom it is about. */
 export interface DeviceAlert extends Alert {
   site: string;
   device: string;
 }
 
 export interface Score {
-  /** Alerts that were raised; each is one, however long it lasted. */
+  /** Distinct alerts, regardless of duration. */
   alerts: number;
-  /** Those that no fault explains. */
+  /** Alerts that match no fault. */
   falseAlerts: number;
   faults: number;
   found: number;
-  /** The part of the alerts that a fault explains; null without alerts. */
+  /** Fraction of alerts that match a fault; null without alerts. */
   precision: number | null;
-  /** The part of the faults that an alert found; null without faults. */
+  /** Fraction of faults that match an alert; null without faults. */
   recall: number | null;
-  /** The part of the time of the faults in which an alert held. */
+  /** Fraction of fault time covered by an alert. */
   recallOfTime: number | null;
-  /** The part of the time of the alerts in which there was a fault. */
+  /** Fraction of alert time covered by a fault. */
   precisionOfTime: number | null;
   byKind: Record<string, { faults: number; found: number }>;
 }
@@ -35,8 +34,8 @@ interface AlertStretch extends Stretch {
 }
 
 /**
- * How well alerts tell what was wrong. An alert and a fault belong together when they are of one device, of one metric if the
- * fault has one, and overlap; toleranceMs is how long after its end a fault may still be found.
+ * An alert matches a fault if they overlap in time and have the same device, and the same metric if the fault has one.
+ * `toleranceMs` extends each fault's end.
  */
 export function score(truths: readonly FaultTruth[], alerts: readonly DeviceAlert[], toleranceMs: number): Score {
   const alertsOf = stretchesOf(alerts);
@@ -84,7 +83,7 @@ function belong(truth: FaultTruth, alert: AlertStretch, toleranceMs: number): bo
   return alert.fromMs <= (truth.toMs ?? Number.POSITIVE_INFINITY) + toleranceMs && alert.toMs >= truth.fromMs;
 }
 
-/** By device: an alert that was never over holds for its first moment alone. */
+/** Alert periods by device. An alert that never resolved lasts only until its last message. */
 function stretchesOf(alerts: readonly DeviceAlert[]): Map<string, AlertStretch[]> {
   const stretches = new Map<string, AlertStretch[]>();
   const open = new Map<string, AlertStretch>();
@@ -105,7 +104,7 @@ function stretchesOf(alerts: readonly DeviceAlert[]): Map<string, AlertStretch[]
   return stretches;
 }
 
-/** The same time without overlaps, in order. */
+/** Sorts the periods and merges overlaps. */
 function union(stretches: readonly Stretch[]): Stretch[] {
   const all: Stretch[] = [];
   for (const { fromMs, toMs } of stretches.toSorted((a, b) => a.fromMs - b.fromMs)) {
@@ -124,7 +123,6 @@ function part(some: number, all: number): number | null {
   return all === 0 ? null : some / all;
 }
 
-/** The score for people. */
 export function scoreText(result: Score): string {
   const percent = (value: number | null): string => (value === null ? 'none' : `${(value * 100).toFixed(1)} %`);
   const rows: [string, string][] = [

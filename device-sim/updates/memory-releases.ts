@@ -6,7 +6,7 @@ import {
   type UpdateState,
 } from '../../core/device/updates/index.ts';
 
-/** The releases of a simulated device: it remembers how much of them it has, and not the bytes. */
+/** A simulated release store that tracks download progress but discards the bytes. */
 export class MemoryReleases implements ReleaseStore {
   #state: UpdateState = NEW_DEVICE;
   readonly #parts = new Map<Slot, { root: string; written: number }>();

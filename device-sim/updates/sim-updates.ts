@@ -13,26 +13,26 @@ export interface SimUpdatesOptions {
   device: string;
   account: { username?: string | undefined; password?: string | undefined };
   tls?: DeviceTls | undefined;
-  /** Readings of the device that brokers have taken. */
+  /** The device's count of acknowledged readings. */
   acknowledged: () => number;
   isUp: () => boolean;
-  /** The program runs, and does not know its shadow. */
+  /** Called after a simulated restart, when the shadow must be fetched again. */
   onStarted: () => void;
-  /** What is reported has changed. */
+  /** Called when the reported state changes. */
   onChange: () => void;
   onFault: (error: unknown) => void;
   clock: Clock;
   random: Random;
 }
 
-/** Until a program that has ended runs again. */
+/** Simulated restart time. */
 const START_MS = 100;
 
-/** The updates of a simulated device: those of a real one, but that a start is a pause, and its connection stays. */
+/** Runs the real Updater for a simulated device. A restart is only a pause, and keeps the connection. */
 export class SimUpdates {
   readonly #options: SimUpdatesOptions;
   readonly #releases = new MemoryReleases();
-  /** Which share of the faults a device is hit by: the same ones, whatever the version. */
+  /** Compared with a fault's `share`, so the same devices fail for every version. */
   readonly #luck: number;
   readonly #stopped = new AbortController();
   #updater: Updater | undefined;
@@ -56,7 +56,7 @@ export class SimUpdates {
     return this.#updater?.reported() ?? {};
   }
 
-  /** See Updater. While the program starts, the shadow is heard too early, and is told again. */
+  /** See Updater. Ignored during a restart; the shadow is delivered again afterwards. */
   desire(value: Json): Refusal[] {
     return this.#updater?.desire(value) ?? [];
   }

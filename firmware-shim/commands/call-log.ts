@@ -3,14 +3,14 @@ import { type DeviceReply, deviceReplySchema } from '../../core/protocol/index.t
 import type { Clock } from '../../core/time/index.ts';
 import { openLog, type SegmentedLog } from '../../core/wal/index.ts';
 
-/** Thousands of answers; the oldest are forgotten. */
+/** Enough for thousands of replies; the oldest are dropped. */
 const BYTES_MAX = 1024 * 1024;
 const SEGMENT_BYTES = BYTES_MAX / 8;
 
-/** The calls that a device had, on disk: `{"begun":id}` and answers, one record each. */
+/** A durable log of method calls: one record when a call begins (`{"begun":id}`) and one for its reply. */
 export class CallLog implements CallRecords {
   readonly #log: SegmentedLog;
-  /** The position of the newest record of each id; in the order of positions. */
+  /** Each id's newest record position, in position order. */
   readonly #positions = new Map<string, number>();
 
   private constructor(log: SegmentedLog) {

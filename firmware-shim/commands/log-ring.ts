@@ -1,7 +1,7 @@
 const LINES_MAX = 200;
 const LINE_LENGTH_MAX = 500;
 
-/** The newest lines of the log, for whoever asks from afar: as a second destination of the logger. */
+/** A second logger destination that keeps recent lines for the remote `logs` method. */
 export class LogRing {
   readonly #lines: string[] = [];
 

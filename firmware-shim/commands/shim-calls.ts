@@ -19,7 +19,7 @@ export interface ShimCallsDeps {
   meta: DeviceMeta;
   /** See CallServerOptions. */
   nowMs: () => number | undefined;
-  /** Reads the sensors; their values are published too. */
+  /** Reads the sensors, and also publishes the values. */
   read: () => Promise<Values>;
   recentLog: (linesMax: number) => readonly string[];
   answer: (reply: DeviceReply) => Promise<void>;
@@ -30,7 +30,7 @@ export interface ShimCalls {
   stop(): Promise<void>;
 }
 
-/** What operators can ask of the machine. Rejects with DATA_LOCKED, DISK_FULL, DISK_FAILED. */
+/** Serves the device methods that operators can call. Rejects with DATA_LOCKED, DISK_FULL or DISK_FAILED. */
 export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Promise<ShimCalls> {
   const { clock, log, fs, meta, nowMs, read, recentLog, answer } = deps;
   const { rebootCommand, gpio, dataDir } = config;
@@ -65,7 +65,7 @@ async function reboot([program = '', ...rest]: readonly string[], log: Logger): 
   }
 }
 
-/** What is printed on the board, as its firmware tells the kernel. Documentation/devicetree/usage-model.rst. */
+/** The board's model and serial number, from the device tree. Documentation/devicetree/usage-model.rst. */
 async function boardOf(fs: SensorFs): Promise<{ board?: string; serial?: string }> {
   const textOf = async (name: string): Promise<string | undefined> =>
     (await fs.read(`proc/device-tree/${name}`))?.replaceAll('\0', '');

@@ -1,8 +1,8 @@
 import type { MetricName } from '../../core/protocol/index.ts';
 
 /*
- * The supported sensors. `lattice flash --sensors`, the readers and docs/reference/sensors.md follow from this table. Units are
- * those that each kernel driver really uses, which are not always those of its subsystem's ABI.
+ * The supported sensors; `lattice flash --sensors`, the readers and docs/reference/sensors.md derive from this table. Units are
+ * what each kernel driver really reports, which may differ from its subsystem's ABI.
  */
 
 /** Factors from a sysfs unit to the unit of the metric. */
@@ -49,7 +49,7 @@ export interface SensorModel {
   addresses: readonly number[];
   /** Default: `i2c-sensor` with the model as its parameter. Null if there is none. */
   overlay?: string | null;
-  /** Other values of the sysfs attribute `name` than the model. */
+  /** Other values of the sysfs `name` attribute. */
   aliases?: readonly string[];
   /** Each channel blocks until the chip's next measurement. */
   isSlow?: boolean;

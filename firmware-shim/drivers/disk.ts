@@ -1,6 +1,6 @@
 import type { Driver } from './driver.ts';
 
-/** Disk in use, %, of the file system that holds the root: used / (used + available), as df says. statfs(2). */
+/** Root file system usage in percent, as df computes it: used / (used + available). statfs(2). */
 export const readDisk: Driver = async (fs) => {
   const space = await fs.space('.');
   if (space === undefined) return [];

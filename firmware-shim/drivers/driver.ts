@@ -3,15 +3,15 @@ import type { ReadKind } from '../read-scheduler.ts';
 import type { SensorFs } from '../sensor-fs.ts';
 import type { Quantity } from './catalog.ts';
 
-/** One value of one sensor. A sensor that does not answer gives no sample: never a stale value. */
+/** A sensor that does not respond gives no sample, never a stale one. */
 export interface Sample {
-  /** Which sensor: the same whenever it is plugged in at the same place. */
+  /** A stable id, as long as the sensor is plugged in at the same place. */
   sensor: string;
   metric: MetricName | 'under_voltage' | 'throttled';
   value: number | boolean;
 }
 
-/** Reads all sensors of one kind; finds them anew each time, so that they can be plugged in and out. Never rejects. */
+/** Reads all sensors of one kind, rediscovering them each time to support hot-plugging. Never rejects. */
 export type Driver = (fs: SensorFs) => Promise<Sample[]>;
 
 export interface Channel {
@@ -22,7 +22,7 @@ export interface Channel {
   read(): Promise<number | undefined>;
 }
 
-/** A chip whose reads block while it measures, so that it needs a deadline of its own. */
+/** A chip whose reads block while it measures, so it needs its own deadline. */
 export interface Device {
   id: string;
   kind: ReadKind;

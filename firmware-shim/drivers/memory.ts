@@ -1,6 +1,6 @@
 import type { Driver } from './driver.ts';
 
-/** Memory in use, %: what is not MemAvailable, the kernel's own estimate. proc(5), /proc/meminfo. */
+/** Memory usage in percent, from the kernel's MemAvailable estimate. proc(5), /proc/meminfo. */
 export const readMemory: Driver = async (fs) => {
   const text = await fs.read('proc/meminfo');
   const kibOf = (name: string): number => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(text ?? '')?.[1]);

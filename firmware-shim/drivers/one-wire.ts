@@ -5,7 +5,7 @@ import type { DeviceScanner } from './driver.ts';
 const FOLDER = 'sys/bus/w1/devices';
 /** Families of thermometers: DS18S20, DS1822, DS18B20, DS1825, DS28EA00. The rest of the name is the chip's serial number. */
 const THERMOMETER = /^(?:10|22|28|3b|42)-[0-9a-f]{12}$/i;
-/** What the chip holds before its first measurement: one that did not take place, for want of power. */
+/** The power-on value, read when a conversion did not run for lack of power. */
 const POWER_UP_MILLI_CEL = 85_000;
 /** 0x07ff, the result of a conversion during which the power failed. */
 const BROWNOUT_MILLI_CEL = 127_937;

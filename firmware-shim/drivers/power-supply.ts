@@ -10,7 +10,7 @@ export const readBatteries: Driver = async (fs) => {
   const samples: Sample[] = [];
   for (const name of await batteryNames(fs)) {
     const path = `${FOLDER}/${name}`;
-    // `present` is 0 while the battery's bay is empty; its other values mean nothing then.
+    // `present` is 0 for an empty battery bay, whose other values are meaningless.
     if ((await fs.read(`${path}/present`)) === '0') continue;
     for (const [attribute, quantity] of Object.entries(CHANNELS)) {
       const value = await readNumber(fs, `${path}/${attribute}`);

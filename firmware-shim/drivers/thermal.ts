@@ -3,7 +3,7 @@ import type { Driver, Sample } from './driver.ts';
 
 const FOLDER = 'sys/class/thermal';
 const MILLI = 1_000;
-/** What processors' zones are called: x86_pkg_temp, cpu-thermal (Raspberry Pi), soc_thermal, TCPU … */
+/** CPU zone types, such as x86_pkg_temp, cpu-thermal (Raspberry Pi), soc_thermal and TCPU. */
 const CPU_ZONE = /cpu|pkg|soc|package/i;
 
 /** Thermal zones, m°C. Documentation/driver-api/thermal/sysfs-api.rst and ABI/testing/sysfs-class-thermal. */
@@ -18,7 +18,6 @@ export const readThermalZones: Driver = async (fs) => {
   return samples;
 };
 
-/** The zones with their types; hwmon shows them a second time under a name made of the type. */
 export async function thermalZones(fs: SensorFs): Promise<{ path: string; type: string }[]> {
   const names = (await fs.list(FOLDER)).filter((name) => /^thermal_zone\d+$/.test(name));
   return Promise.all(

@@ -3,12 +3,12 @@ import type { Driver, Sample } from './driver.ts';
 
 const CHIPS = 'sys/class/hwmon';
 const PLATFORM = 'sys/bus/platform/devices';
-/** Bits of the firmware's answer: https://www.raspberrypi.com/documentation/computers/os.html#get_throttled */
+/** Throttling bits of https://www.raspberrypi.com/documentation/computers/os.html#get_throttled */
 const SLOWED_DOWN = 0b1110;
 
 /**
- * Whether a Raspberry Pi gets too little voltage (Documentation/hwmon/raspberrypi-hwmon.rst), and whether its firmware slows it down for
- * that or for heat (drivers/firmware/raspberrypi.c of Raspberry Pi's kernel: get_throttled, hexadecimal).
+ * A Raspberry Pi's under-voltage alarm (Documentation/hwmon/raspberrypi-hwmon.rst) and throttling state (get_throttled, in
+ * drivers/firmware/raspberrypi.c of its kernel).
  */
 export const readThrottling: Driver = async (fs) => {
   const samples: Sample[] = [];

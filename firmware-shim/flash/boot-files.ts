@@ -8,7 +8,7 @@ import { FatVolume } from './target/fat-volume.ts';
 import { bootPartition, type Partition, SECTOR_BYTES } from './target/partition-table.ts';
 import { writeAll } from './target/write.ts';
 
-/** What a plan looks at. */
+/** The boot partition files that planning reads. */
 const NAMES = [
   ...['cmdline.txt', 'config.txt', 'issue.txt', I2C_OVERLAY_PATH],
   ...['user-data', 'meta-data', 'network-config', 'firstrun.sh', 'rpi-preseed.toml'],
@@ -22,7 +22,7 @@ export interface BootFiles {
   read: (path: string) => string | undefined;
 }
 
-/** Looks into an image before anything is written: unpacks it as far as its boot partition goes. Rejects with IMAGE_UNUSABLE. */
+/** Reads an image's boot files, decompressing only as far as the boot partition. Rejects with IMAGE_UNUSABLE. */
 export async function bootFilesOf(image: Image): Promise<BootFiles> {
   if (/(?<![a-z])armhf(?![a-z])/.test(image.name)) throw not64Bit('its name contains armhf');
   const folder = await mkdtemp(join(tmpdir(), 'lattice-image-'));
@@ -33,7 +33,7 @@ export async function bootFilesOf(image: Image): Promise<BootFiles> {
     for await (const chunk of image.chunks()) {
       if (at === 0 && chunk.byteLength < SECTOR_BYTES) break;
       partition ??= bootPartition(chunk);
-      // Most of it is empty, and need not be on this disk.
+      // Skips zero chunks, keeping the temporary file sparse.
       if (!isEmpty(chunk)) await writeAll(file, chunk, at);
       at += chunk.byteLength;
       if (at >= partition.offsetBytes + partition.sizeBytes) break;

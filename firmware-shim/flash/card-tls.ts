@@ -10,7 +10,7 @@ export interface CardTlsInput {
   ca: string | undefined;
   /** The mesh whose credentials the card gets; undefined if it is for another mesh or a third-party broker. */
   mesh: Pick<Endpoints, 'ca' | 'brokers' | 'tlsRequired'> | undefined;
-  /** Whether a URL is known to lead to that mesh itself, rather than to a proxy with its own certificate. */
+  /** Whether a URL is known to reach that mesh directly, rather than a proxy with its own certificate. */
   isDirect: (url: string) => boolean;
 }
 

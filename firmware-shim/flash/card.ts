@@ -19,7 +19,7 @@ import { digestOf, forgetCached, writeAll, writeImage } from './target/write.ts'
 
 export interface Target {
   path: string;
-  /** A block device; else a plain file, which is made when it is not there. */
+  /** False for a plain file, which is created if missing. */
   isDevice: boolean;
 }
 
@@ -31,8 +31,8 @@ export interface CardInput {
 }
 
 /**
- * Writes a card: the image without its partition table, reads it back and compares, adds the files, reads those back, and only then
- * writes the table. Rejects with FLASH_DIFFERS, IMAGE_UNUSABLE, and what the disk says.
+ * Writes and verifies the image, then adds and verifies the files. The partition table is written last, so an interrupted card
+ * cannot boot. Rejects with FLASH_DIFFERS, IMAGE_UNUSABLE or a disk error.
  */
 export async function writeCard(
   image: Image,
@@ -74,13 +74,13 @@ function firstSector(path: string): Promise<Buffer> {
   });
 }
 
-/** What a card with a system has on its boot partition. Rejects with IMAGE_UNUSABLE. */
+/** Reads the boot files of a flashed card. Rejects with IMAGE_UNUSABLE. */
 export async function bootFilesOnCard(path: string): Promise<BootFiles> {
   const partition = bootPartition(await firstSector(path));
   return using(path, constants.O_RDONLY, (file) => readBootFiles(file.fd, partition));
 }
 
-/** Writes the files of a new identity to a card that has a system already. Rejects as writeCard. */
+/** Writes a new identity to a flashed card. Rejects as writeCard does. */
 export async function writeIdentity(input: CardInput): Promise<void> {
   const rest = { fromByte: 0, toByte: 0, sha256: sha256(Buffer.alloc(0)) };
   await addFiles(input, { image: 'as it was', rest });
@@ -91,12 +91,12 @@ async function addFiles(input: CardInput, about: Pick<Manifest, 'image' | 'rest'
   const { node, site, instance } = identity;
   const digests = new Map(files.map(({ path, content }) => [path, sha256(content)]));
   const manifest = await using(target.path, writing(target), async (file) => {
-    // A file that was there may be open to everybody, and gets the secrets of the device now. FAT knows no such thing and refuses.
+    // An existing image file may be world-readable, and now gets secrets. chmod fails on FAT, which is ignored.
     if (!target.isDevice) await file.chmod(0o600).catch(() => {});
     const volume = await FatVolume.open(file.fd, partition);
     volume.write(UNFINISHED_PATH, Buffer.from(node));
     for (const { path, content } of files) volume.write(path, content);
-    // The system's own, from its kernel on: they are worn as quickly as ours.
+    // Also checksums the system's own files, such as the kernel, which can be corrupted just as easily.
     const ours = new Set([...digests.keys(), UNFINISHED_PATH, MANIFEST_PATH].map((path) => path.toLowerCase()));
     for (const path of volume.files()) {
       if (!ours.has(path.toLowerCase())) digests.set(path, sha256(volume.read(path) as Buffer));
@@ -114,8 +114,8 @@ async function addFiles(input: CardInput, about: Pick<Manifest, 'image' | 'rest'
 }
 
 /**
- * Checks a card that has not booted yet. Resolves with what it is; undefined when it has no record of its flash. Rejects with
- * FLASH_UNFINISHED, FLASH_DIFFERS.
+ * Verifies a card that has not booted yet. Resolves with its manifest, if it has one. Rejects with FLASH_UNFINISHED or
+ * FLASH_DIFFERS.
  */
 export async function verifyCard(path: string): Promise<Manifest | undefined> {
   await forgetCached(path);
@@ -165,12 +165,12 @@ async function checkFiles(file: FileHandle, partition: Partition, { files }: Man
   );
 }
 
-/** O_EXCL on a block device: the kernel refuses while anybody else uses it, as a desktop does that has mounted the card meanwhile. */
+/** O_EXCL makes opening a block device fail while it is in use, as after a desktop automounts the card. */
 function writing({ isDevice }: Target): number {
   return constants.O_RDWR | (isDevice ? constants.O_EXCL : 0);
 }
 
-/** Opens a target for some work; says in our own words what people run into. */
+/** Opens a target for `work`, translating common errors into clear messages. */
 async function using<T>(path: string, flags: number, work: (file: FileHandle) => Promise<T>): Promise<T> {
   let file: FileHandle | undefined;
   try {

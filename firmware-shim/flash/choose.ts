@@ -17,16 +17,16 @@ import {
   type TargetLimits,
 } from './target/block-devices.ts';
 
-/** What may be written, and how a person shows that he means it. */
+/** A writable target, and the confirmation that it requires. */
 export interface Choice extends Target {
   description: string;
-  /** To be typed. Undefined for a file that is not there yet. */
+  /** The text that the user must type; undefined for a new file. */
   confirmation: string | undefined;
-  /** Of a device. */
+  /** Undefined for a file. */
   sizeBytes: number | undefined;
 }
 
-/** The disks that may be written, for people. */
+/** Describes the writable disks. */
 export async function candidates(limits: TargetLimits): Promise<string> {
   const fit = (await listDevices()).filter((device) => refusalOf(device, limits) === undefined);
   return fit.length === 0 ? 'no card found' : fit.map(describeDevice).join('; ');
@@ -42,7 +42,7 @@ async function listDevices(): Promise<BlockDevice[]> {
   }
 }
 
-/** Looks at a target. Throws REFUSED_FOR_SAFETY when it may not be written. */
+/** Inspects a target. Throws REFUSED_FOR_SAFETY if it must not be written. */
 export async function choose(path: string, limits: TargetLimits): Promise<Choice> {
   const stats = await stat(path).catch((error: unknown) => {
     if (errnoOf(error) === 'ENOENT' && !resolve(path).startsWith('/dev/')) return undefined;
@@ -78,8 +78,8 @@ export async function checkApart(imagePath: string, targetPath: string): Promise
 }
 
 /**
- * Looks at a target once more and asks before anything is lost; resolves with it. What was asked about has to be what is there when the answer
- * comes: cards are changed while people think. `yes` answers for plain files alone. Rejects with REFUSED_FOR_SAFETY.
+ * Asks for confirmation, then inspects the target again, since the card may have been swapped during the prompt. `yes` applies
+ * only to plain files. Rejects with REFUSED_FOR_SAFETY.
  */
 export async function confirmed(path: string, limits: TargetLimits, yes: boolean, prompter: Prompter): Promise<Choice> {
   const asked = await choose(path, limits);

@@ -28,7 +28,7 @@ export interface FlashOptions extends IdentityOptions {
   labels?: string;
   maxSizeGib: number;
   allowVirtual: boolean;
-  /** Locks out what had the name before. */
+  /** Revokes the credentials of the previous device with this name. */
   reprovision: boolean;
   dryRun: boolean;
   yes: boolean;
@@ -38,15 +38,15 @@ export interface FlashOptions extends IdentityOptions {
 }
 
 const GIB = 1024 ** 3;
-/** Left free on the boot partition, for what the system itself puts there later. */
+/** Left free on the boot partition for the system's later use. */
 const SPARE_BYTES = 8 * 1024 * 1024;
 
-/** The disks that could be written, for people. */
+/** Describes the writable disks. */
 export function candidatesFor(options: FlashOptions): Promise<string> {
   return candidates(limitsOf(options));
 }
 
-/** Checks a card that was written and has not booted. Resolves with the exit code. Rejects with FLASH_UNFINISHED, FLASH_DIFFERS. */
+/** Verifies a card that has not booted yet. Resolves with the exit code. Rejects with FLASH_UNFINISHED or FLASH_DIFFERS. */
 export async function verify(path: string, { json }: Pick<FlashOptions, 'json'>): Promise<number> {
   const manifest = await verifyCard(path);
   if (manifest === undefined) {
@@ -62,7 +62,7 @@ export async function verify(path: string, { json }: Pick<FlashOptions, 'json'>)
 }
 
 /**
- * Writes an image with the shim in it to one card or several. Resolves with the exit code. Rejects with USAGE, REFUSED_FOR_SAFETY,
+ * Writes an image plus the shim to one or more cards. Resolves with the exit code. Rejects with USAGE, REFUSED_FOR_SAFETY,
  * IMAGE_UNUSABLE, RUNTIME_UNAVAILABLE, FLASH_DIFFERS and others.
  */
 export async function flash(
@@ -73,7 +73,7 @@ export async function flash(
 ): Promise<number> {
   try {
     if (options.reprovision) checkReprovision(options);
-    // Whatever can be wrong is found before a card is touched.
+    // Validate everything before touching a card.
     const targets = targetsOf(targetPath, options.count);
     const limits = limitsOf(options);
     const first = await choose(targets[0] as string, limits);
@@ -105,7 +105,7 @@ export async function flash(
   }
 }
 
-/** Gives a card that was written before a new identity, and locks the old one out. Resolves and rejects as flash. */
+/** Gives a flashed card a new identity and revokes the old one. Resolves and rejects as `flash` does. */
 export async function reprovision(
   targetPath: string,
   options: FlashOptions,
@@ -161,7 +161,7 @@ function limitsOf({ maxSizeGib, allowVirtual }: FlashOptions): TargetLimits {
   return { sizeBytesMax: maxSizeGib * GIB, allowVirtual };
 }
 
-/** Cards go into the same slot one after the other; of plain files there is one for each: card-1.img, card-2.img … */
+/** Cards reuse the same device path; files are numbered card-1.img, card-2.img and so on. */
 function targetsOf(path: string, count: number): string[] {
   const { dir, name, ext } = parse(path);
   const isOne = count === 1 || path.startsWith('/dev/');
@@ -176,7 +176,7 @@ function checkReprovision({ passwordFile, siteKeyFile }: FlashOptions): void {
   );
 }
 
-/** Of the device's passwords only those from this identity's on count. */
+/** Revokes the device's passwords issued before this identity's. */
 async function lockOutBefore(
   { site, node, password }: NodeIdentity,
   { data, lockOut }: Pick<FlashOptions, 'data' | 'lockOut'>,

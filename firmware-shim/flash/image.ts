@@ -10,12 +10,12 @@ import { promisify } from 'node:util';
 import yauzl from 'yauzl';
 import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 
-/** An image of a disk, packed or not. */
+/** A disk image, possibly compressed. */
 export interface Image {
   name: string;
-  /** Unpacked. */
+  /** Uncompressed size. */
   sizeBytes: number;
-  /** Its bytes from the first on, unpacked; each call reads it anew. Rejects with IMAGE_UNUSABLE when it is damaged. */
+  /** Streams the uncompressed bytes from the start. Rejects with IMAGE_UNUSABLE if the image is damaged. */
   chunks(): AsyncIterable<Buffer>;
 }
 
@@ -23,7 +23,7 @@ const XZ_MAGIC = Buffer.from([0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00]);
 const ZIP_MAGIC = Buffer.from('PK\x03\x04', 'latin1');
 const CHUNK_BYTES = 1024 * 1024;
 
-/** Opens an image by what it is, whatever its name says. Rejects with IMAGE_UNUSABLE. */
+/** Detects the format by magic number, not by file name. Rejects with IMAGE_UNUSABLE. */
 export async function openImage(path: string): Promise<Image> {
   const name = basename(path);
   try {
@@ -41,8 +41,8 @@ export async function openImage(path: string): Promise<Image> {
 }
 
 /**
- * Compares the file, as it was downloaded, with a digest that is given or lies beside it (`IMAGE.sha256`). Resolves with what it
- * was compared with, undefined when there is nothing. Rejects with IMAGE_UNUSABLE.
+ * Checks the downloaded file against the given digest or `IMAGE.sha256`. Resolves with the source used, or undefined if there is
+ * none. Rejects with IMAGE_UNUSABLE.
  */
 export async function checkDigest(path: string, given?: string): Promise<'given' | 'beside' | undefined> {
   const beside = given === undefined ? await readFile(`${path}.sha256`, 'utf8').catch(() => undefined) : undefined;
@@ -70,7 +70,7 @@ async function firstBytes(path: string, length: number): Promise<Buffer> {
 
 async function xzSize(path: string): Promise<number> {
   const { stdout } = await promisify(execFile)('xz', ['--robot', '--list', path]);
-  // totals, streams, blocks, packed bytes, unpacked bytes …; see xz(1), "Robot mode".
+  // Columns: totals, streams, blocks, compressed bytes, uncompressed bytes. See xz(1), "Robot mode".
   const totals = stdout.split('\n').find((line) => line.startsWith('totals'));
   return Number(totals?.split('\t')[4]);
 }

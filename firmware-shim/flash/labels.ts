@@ -2,7 +2,7 @@ import { renderSVG } from 'uqr';
 import { MESH_ROOT } from '../../core/protocol/index.ts';
 import type { NodeIdentity } from './plan/identity.ts';
 
-/** A page to print: a label for each device, with its topics as a QR code. There is no secret on it. */
+/** A printable page with a label per device and its topic prefix as a QR code. It contains no secrets. */
 export function labelSheet(identities: readonly Pick<NodeIdentity, 'node' | 'site' | 'instance'>[]): string {
   const labels = identities.map(({ node, site, instance }) => {
     const topics = `${MESH_ROOT}/${site}/${node}`;

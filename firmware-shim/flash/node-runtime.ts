@@ -12,28 +12,27 @@ import { progressLine } from './progress.ts';
 const run = promisify(execFile);
 const RELEASE = 'node-v24.21.0-linux-arm64';
 
-/** A release as an archive, and its SHA-256. */
 export interface RuntimeSource {
   url: string;
   sha256: string;
   sizeBytes: number;
 }
 
-/** Node's makers sign the list that the digest is from: https://nodejs.org/dist/v24.21.0/SHASUMS256.txt.asc */
+/** The digest is from Node's signed list: https://nodejs.org/dist/v24.21.0/SHASUMS256.txt.asc */
 const NODEJS_ORG: RuntimeSource = {
   url: `https://nodejs.org/dist/v24.21.0/${RELEASE}.tar.gz`,
   sha256: '724282c3b43aec998aa9527380465b45d229e021b58035f5f4f63095eabfe5d5',
   sizeBytes: 57_824_078,
 };
 
-/** Of an ELF file: its magic number, and at 18 the machine; 183 is AArch64. */
+/** The ELF magic number, and the offset and AArch64 value of e_machine. */
 const ELF = Buffer.from('\x7fELF');
 const MACHINE_OFFSET = 18;
 const AARCH64 = 183;
 
 /**
- * Node for a 64-bit Raspberry Pi, gzipped: a binary that is given, or else that of nodejs.org, which is fetched once and kept. Rejects with
- * RUNTIME_UNAVAILABLE, and USAGE for a file that a Pi cannot run.
+ * A gzipped Node for a 64-bit Raspberry Pi: the given binary, or a cached download from nodejs.org. Rejects with
+ * RUNTIME_UNAVAILABLE, or USAGE for a binary that a Pi cannot run.
  */
 export async function nodeRuntime(cacheDir: string, binary?: string, source = NODEJS_ORG): Promise<Uint8Array> {
   if (binary !== undefined) {

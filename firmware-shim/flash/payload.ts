@@ -18,13 +18,13 @@ const SCRIPTS = [
   'lattice-watchdog.conf',
 ];
 
-/** What every card gets: the shim, its Node, and what installs them. Rejects with RUNTIME_UNAVAILABLE. */
+/** The files common to all cards: the shim, Node and the installer. Rejects with RUNTIME_UNAVAILABLE. */
 export async function makePayload(cacheDir: string, nodeBinary: string | undefined): Promise<Payload> {
   const [node, shim] = await Promise.all([nodeRuntime(cacheDir, nodeBinary), bundleShim()]);
   const scripts = await Promise.all(
     SCRIPTS.map(async (name) => [name, await readFile(new URL(`card/${name}`, import.meta.url))] as const),
   );
-  // Beside an older release of the same version, which may run while this one is installed.
+  // Content hashes let this release install next to a running one of the same version.
   const release = `${VERSION}-${sha256(Buffer.from(shim)).slice(0, 8)}-${sha256(node).slice(0, 8)}`;
   return {
     ...Object.fromEntries(scripts),

@@ -4,7 +4,7 @@ import { systemClock } from '../../core/time/index.ts';
 
 const PARTS_WITHOUT_TERMINAL = 10;
 
-/** Tells how far each step of a card is, and how fast: in one line of a terminal, else in a line for each tenth. */
+/** Reports each step's progress and speed: on one line on a terminal, otherwise a line per 10%. */
 export function progressLine(
   totalBytes: number,
   stream: NodeJS.WriteStream,

@@ -11,7 +11,7 @@ export interface CardPlan {
   files: readonly PlannedFile[];
 }
 
-/** Says what was written, or would be; and prints the labels. */
+/** Prints what was or would be written, and writes the label sheet. */
 export async function report(
   plans: readonly CardPlan[],
   { target, dryRun, json, labels }: { target: string; dryRun: boolean; json: boolean; labels?: string | undefined },
@@ -29,7 +29,7 @@ export async function report(
   } else if (dryRun) process.stdout.write(plans.map(planText).join('\n'));
 }
 
-/** Programs and their like are not worth reading here. */
+/** The contents of Lattice's payload files are not printed. */
 const OURS = /^lattice\//;
 
 function planText({ identity: { node, site }, firstBoot, files }: CardPlan): string {

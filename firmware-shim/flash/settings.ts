@@ -23,7 +23,7 @@ import { cardTls } from './card-tls.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
 import { countryOf, pskOf, type Wifi } from './plan/wifi.ts';
 
-/** Options that say what a card is to know of its mesh and its network. */
+/** A card's mesh and network options. */
 export interface IdentityOptions {
   data: string;
   name: string;
@@ -47,7 +47,7 @@ export interface IdentityOptions {
   sshKey?: string[];
 }
 
-/** Makes the identities of all cards, each with an instance id and a password of its own. Rejects with USAGE and CONFIG_UNREADABLE. */
+/** Creates each card's identity, with its own instance id and password. Rejects with USAGE or CONFIG_UNREADABLE. */
 export async function identitiesOf(
   options: IdentityOptions,
   prompter: Prompter,
@@ -114,7 +114,7 @@ function endpointsOf(dataDir: string): Endpoints | undefined {
   return existsSync(join(dataDir, 'mesh.json')) ? loadEndpoints(dataDir) : undefined;
 }
 
-/** The shim ends at its start when there is one that it does not understand, and nobody is there to read why. */
+/** Validated here because an invalid URL would stop the shim at startup, unseen. */
 function brokerOf(url: string): string {
   const { error } = brokerUrlSchema.safeParse(url);
   if (error === undefined) return url;
@@ -160,7 +160,7 @@ function ownBrokers(dataDir: string): string[] {
   );
 }
 
-/** The password of each device, and the keys by which it knows its releases: without the site key there is none. */
+/** Each device's password, and the release keys, of which there are none without the site key. */
 async function secretsOf(
   options: IdentityOptions,
   dataDir: string,
@@ -195,7 +195,7 @@ async function secretsOf(
   };
 }
 
-/** The number of a password that is made now, see core/auth/issued-passwords.ts. */
+/** The issue number for a new password; see core/auth/issued-passwords.ts. */
 function issueNow(): number {
   return Math.floor(systemClock.wallMs() / 1_000);
 }

@@ -4,7 +4,7 @@ import { prebuilt } from '../../core/prebuilt.ts';
 
 const ENTRY = fileURLToPath(new URL('../standalone.ts', import.meta.url));
 
-/** The shim with all that it imports, as one JavaScript module. */
+/** Bundles the shim into one JavaScript module. */
 export async function bundleShim(): Promise<string> {
   const built = prebuilt('shim.mjs');
   if (built !== undefined) return built;
@@ -14,7 +14,7 @@ export async function bundleShim(): Promise<string> {
     const { output } = await bundle.generate({ format: 'esm', minify: true, codeSplitting: false });
     const [chunk, ...others] = output;
     if (others.length > 0) throw new LatticeError('INTERNAL', 'The shim could not be bundled into a single file.');
-    // V8 keeps a source with a single other letter at two bytes for each.
+    // Escapes non-ASCII characters, since even one makes V8 store the source at two bytes per character.
     return chunk.code.replace(
       /[\u0080-\uffff]/g,
       (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -3,10 +3,10 @@ import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import type { Wifi } from './wifi.ts';
 
-/** Of the first user of Raspberry Pi OS. */
+/** The groups of Raspberry Pi OS's first user. */
 const GROUPS = 'users,adm,dialout,audio,netdev,video,plugdev,games,input,gpio,spi,i2c,render,sudo';
 
-/** The files of cloud-init's NoCloud source, docs.cloud-init.io: `user-data`, `meta-data` and a network in netplan's form. */
+/** The files of cloud-init's NoCloud source (docs.cloud-init.io): `user-data`, `meta-data` and a netplan `network-config`. */
 export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   const { node, instance, wifi } = identity;
   const wasFlashed = read('cmdline.txt')?.includes('ds=nocloud;i=lattice-');
@@ -32,7 +32,7 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
     // For a new instance, cloud-init would replace the installed network configuration with its fallback.
     files['network-config'] = yaml11({ network: { config: 'disabled' } });
   }
-  // With the instance in it cloud-init knows without reading the card again that nothing is new.
+  // With the instance id on the command line, cloud-init need not reread the card on later boots.
   return { files, parameters: [`ds=nocloud;i=${instance}`] };
 }
 

@@ -5,7 +5,7 @@ import { firstRunFiles } from './first-run.ts';
 import type { NodeIdentity } from './identity.ts';
 import { preseedFiles } from './preseed.ts';
 
-/** Finds the form by what lies on the boot partition. Throws IMAGE_UNUSABLE when nothing tells. */
+/** Detects the first-boot mechanism from the boot files. Throws IMAGE_UNUSABLE if it cannot. */
 export function findFirstBoot(read: ReadBootFile, fallback?: FirstBoot): FirstBoot {
   const commandLine = read('cmdline.txt');
   if (commandLine === undefined) {
@@ -17,7 +17,7 @@ export function findFirstBoot(read: ReadBootFile, fallback?: FirstBoot): FirstBo
   const has = (path: string): boolean => read(path) !== undefined;
   if (has('rpi-preseed.toml') || commandLine.includes('rpi-preseed')) return 'rpi-preseed';
   if (has('user-data') || has('meta-data') || commandLine.includes('ds=nocloud')) return 'cloud-init';
-  // The script that enlarges the root partition also cares for firstrun.sh.
+  // Images with the root partition resize script also support firstrun.sh.
   if (has('firstrun.sh') || /raspberrypi-sys-mods|init_resize|\bresize\b/.test(commandLine)) return 'firstrun';
   if (fallback !== undefined) return fallback;
   const forms = FIRST_BOOTS.join(', ');
@@ -40,11 +40,11 @@ export function firstBootFiles(form: FirstBoot, identity: NodeIdentity, read: Re
   }
 }
 
-/** Parameters of an earlier flash, or of Raspberry Pi Imager. */
+/** Parameters left by an earlier flash or by Raspberry Pi Imager. */
 const OURS = /^(ds=nocloud|systemd\.(run|run_success_action|unit)=)/;
 const REGDOM = 'cfg80211.ieee80211_regdom=';
 
-/** cmdline.txt with more parameters, on the one line that the firmware reads. Without `country`, the regulatory domain is kept. */
+/** Adds parameters to cmdline.txt, which must stay one line. Without `country`, the regulatory domain is kept. */
 export function commandLineText(before: string, parameters: readonly string[], country?: string): string {
   const existing = before.split(/\s+/).filter((parameter) => parameter !== '' && !OURS.test(parameter));
   const kept =

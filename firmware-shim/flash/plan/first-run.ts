@@ -8,8 +8,8 @@ export function shellQuoted(text: string): string {
 }
 
 /**
- * `firstrun.sh`, which the parameters below let systemd run once, before anything else. The names of the commands are Raspberry Pi
- * OS's own, of raspberrypi-sys-mods and userconf-pi.
+ * `firstrun.sh`, which systemd runs once, early, through the kernel parameters below. Its commands come from Raspberry Pi OS's
+ * raspberrypi-sys-mods and userconf-pi.
  */
 export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   const custom = '/usr/lib/raspberrypi-sys-mods/imager_custom';
@@ -34,7 +34,7 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
     const ssid = isBeforeBookworm || isKeyfileSafe(wifi.ssid) ? wifi.ssid : `${Buffer.from(wifi.ssid).join(';')};`;
     commands.push(`${custom} set_wlan ${[ssid, wifi.psk, wifi.country].map(shellQuoted).join(' ')}`);
   }
-  // Read as a whole before it runs, since what it starts removes this file.
+  // Wrapped in a function so that the shell parses it all first: the installer removes this file.
   const script = [
     '#!/bin/sh',
     'main() {',

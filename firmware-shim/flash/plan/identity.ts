@@ -1,25 +1,25 @@
 import type { Wifi } from './wifi.ts';
 
-/** All that makes one card different from the next, and what it needs of the mesh. */
+/** One card's unique settings and mesh credentials. */
 export interface NodeIdentity {
-  /** Its name in the mesh, and its host name. */
+  /** The device name and host name. */
   node: string;
   site: string;
-  /** New with each flash: the first boot goes by it. */
+  /** New for each flash, which triggers first-boot setup. */
   instance: string;
   brokers: readonly string[];
   password: string;
-  /** Public keys that sign the releases that it takes; without one it takes none. */
+  /** Trusted release signing keys; without any, updates are off. */
   releaseKeys: readonly string[];
-  /** The text of a PEM file, where the brokers have certificates of an authority of their own. */
+  /** PEM of the brokers' private CA. */
   ca: string | undefined;
   wifi: Wifi | undefined;
-  /** A person's account: it is opened by these keys alone. Without keys there is none. */
+  /** The login account, accessible only by SSH key. Not created without keys. */
   user: string;
   sshKeys: readonly string[];
 }
 
-/** Names that are both a device's in topics and a host's (RFC 1123). */
+/** Valid both as a device name in topics and as a host name (RFC 1123). */
 export function isNodeName(text: string): boolean {
   return /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(text);
 }

@@ -6,14 +6,14 @@ import type { FirstBoot } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import { configText } from './sensors.ts';
 
-/** What is the same on all cards: the shim, the Node that runs it, and how they are installed. By name in the folder `lattice`. */
+/** The files common to all cards (shim, Node and installer), by name in the `lattice` folder. */
 export type Payload = Readonly<Record<string, Uint8Array>>;
 
 export interface PlannedFile {
-  /** On the boot partition. */
+  /** Relative to the boot partition. */
   path: string;
   content: Uint8Array;
-  /** The first boot takes it off the card; it is shown to nobody. */
+  /** Never printed, and removed from the card at first boot. */
   isSecret: boolean;
 }
 
@@ -23,7 +23,7 @@ export interface PlanInput {
   /** Lines of config.txt. */
   overlays: readonly string[];
   firstBoot?: FirstBoot | undefined;
-  /** What is on the boot partition now. */
+  /** Reads the current boot partition. */
   read: (path: string) => string | undefined;
 }
 
@@ -31,10 +31,10 @@ const FOLDER = 'lattice';
 /** card/status.sh replaces it. */
 const INITIAL_STATUS =
   'This card has not run for a minute since it was flashed, or its first boot did not start the installer.\n';
-/** Files that may hold the key of the Wi-Fi. */
+/** Files that may contain the Wi-Fi key. */
 const WITH_WIFI = ['network-config', 'firstrun.sh', 'rpi-preseed.toml'];
 
-/** Every file that is written to the boot partition of one card. Throws IMAGE_UNUSABLE. */
+/** All files to write to one card's boot partition. Throws IMAGE_UNUSABLE. */
 export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: PlannedFile[] } {
   const { identity, payload, overlays, read } = input;
   const firstBoot = input.firstBoot ?? findFirstBoot(read);
@@ -60,13 +60,13 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
           WITH_WIFI.includes(path) && (identity.wifi !== undefined || content.includes(' set_wlan ')),
         ),
       ),
-      // Last: it is what makes the first boot look at the others.
+      // Written last, because it triggers the first-boot setup.
       planned('cmdline.txt', commandLineText(read('cmdline.txt') ?? '', parameters, identity.wifi?.country)),
     ],
   };
 }
 
-/** The configuration of the shim, for shimConfigSchema. */
+/** Must satisfy shimConfigSchema. */
 function shimYaml({ node, site, brokers, password, ca, releaseKeys }: NodeIdentity): string {
   return stringify({
     device: node,
@@ -80,12 +80,12 @@ function shimYaml({ node, site, brokers, password, ca, releaseKeys }: NodeIdenti
     socketGroup: true,
     ...(releaseKeys.length === 0 ? {} : { updates: { keys: [...releaseKeys] } }),
     buffer: { wear: 'low' },
-    // Has lattice-reboot.path do it, since the shim itself may not.
+    // Triggers lattice-reboot.path, since the shim is not allowed to reboot.
     rebootCommand: ['touch', '/run/lattice/reboot'],
   });
 }
 
-/** For `sha256sum --check` on the device: cards lose bits. */
+/** For `sha256sum --check` on the device, to detect card corruption. */
 function sumsText(files: Payload): string {
   return Object.entries(files)
     .map(([name, content]) => `${sha256(content)}  ${name}\n`)
@@ -96,23 +96,20 @@ export function sha256(content: Uint8Array): string {
   return createHash('sha256').update(content).digest('hex');
 }
 
-/** Lies on a card while its files are written anew. */
+/** A marker that exists while a card's files are being rewritten. */
 export const UNFINISHED_PATH = `${FOLDER}/unfinished`;
 
 export const MANIFEST_PATH = `${FOLDER}/flash.json`;
 
-/**
- * What a finished card holds, so that it can be checked before its first boot, which removes this file: the digest of a
- * secret would otherwise let a guess at it be tried for ever.
- */
+/** A finished card's manifest, for verification. The first boot removes it, since a secret's digest would allow offline guessing. */
 export const manifestSchema = z.object({
   node: z.string(),
   site: z.string(),
   instance: z.string(),
   image: z.string(),
-  /** The image behind its boot partition. */
+  /** The image after its boot partition. */
   rest: z.object({ fromByte: z.int(), toByte: z.int(), sha256: z.string() }),
-  /** Digests of all files of the boot partition, by path. */
+  /** Digests of all boot partition files, by path. */
   files: z.record(z.string(), z.string()),
 });
 export type Manifest = z.infer<typeof manifestSchema>;

@@ -2,10 +2,13 @@ import type { FirstBootFiles } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import { isKeyfileSafe } from './wifi.ts';
 
-/** A basic string of TOML 1.0: its escapes are those of JSON, but for DEL. */
+/** A TOML 1.0 basic string: JSON's escapes, plus DEL. */
 const quoted = (text: string): string => JSON.stringify(text).replaceAll('\x7f', '\\u007f');
 
-/** `rpi-preseed.toml`, see rpi-preseed(5). Each section ends with an empty line, by which the installer finds the one of the Wi-Fi. */
+/**
+ * `rpi-preseed.toml`; see rpi-preseed(5). Each section ends with a blank line, which the installer uses to delimit the Wi-Fi
+ * section.
+ */
 export function preseedFiles({ node, wifi, user, sshKeys }: NodeIdentity): FirstBootFiles {
   const sections = [
     ['config_version = "1.0"'],

@@ -13,9 +13,9 @@ interface Placement {
   name: string;
   model: SensorModel;
   line: string;
-  /** The pin or address that it occupies. */
+  /** The pin or address that the sensor occupies. */
   resource: string;
-  /** Each pin or address that it supports, and the text after `@` that selects it. */
+  /** The supported pins or addresses, each with the text after `@` that selects it. */
   choices: { resource: string; suffix: string }[];
 }
 
@@ -121,7 +121,7 @@ const BEGIN = '# lattice: sensors';
 const END = '# lattice: end';
 const BLOCK = new RegExp(`\\n*${BEGIN}\\n[^]*?${END}\\n`);
 
-/** config.txt with these lines, for all models, in place of those of an earlier flash. */
+/** Replaces Lattice's block in config.txt with these lines, under `[all]`. */
 export function configText(before: string, lines: readonly string[]): string {
   const rest = before.replaceAll('\r', '').replace(BLOCK, '\n').trimEnd();
   return lines.length === 0 ? `${rest}\n` : `${rest}\n\n${[BEGIN, '[all]', ...lines, END].join('\n')}\n`;

@@ -5,13 +5,13 @@ export interface Wifi {
   ssid: string;
   /** 64 hexadecimal digits. */
   psk: string;
-  /** ISO 3166, two letters: which channels are allowed. */
+  /** ISO 3166 alpha-2; selects the allowed channels. */
   country: string;
 }
 
 /**
- * The key that a network's name and passphrase give, IEEE 802.11i, annex H.4: what lies on a card opens this network and tells
- * nobody the passphrase. A key of 64 hexadecimal digits is taken as it is. Throws USAGE.
+ * Derives the WPA key (IEEE 802.11i, annex H.4), so that the card does not reveal the passphrase. A 64-digit hex key passes
+ * through. Throws USAGE.
  */
 export function pskOf(ssid: string, passphrase: string): string {
   if (/^[0-9a-f]{64}$/i.test(passphrase)) return passphrase.toLowerCase();
