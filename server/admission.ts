@@ -19,7 +19,6 @@ const TOKEN_ADDRESSES_MAX = 4;
 /** Covers the election that follows the previous join. */
 const QUORUM_TIMEOUT_MS = 20_000;
 
-/** Issues tokens, and adds and removes nodes, one request at a time. */
 export class Admission {
   readonly #node: SiteNode;
   readonly #tokens: TokenStore;

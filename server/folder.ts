@@ -11,7 +11,6 @@ import {
 } from '../core/files/index.ts';
 import { type NodeRecord, nodeSchema } from './roster.ts';
 
-/* The files under node/ in the data folder. */
 const stateSchema = z
   .object({
     /** Distinguishes a restored site from the original, which has the same keys. */
@@ -19,9 +18,9 @@ const stateSchema = z
     /** This node's number. */
     own: z.int(),
     nodes: z.array(nodeSchema),
-    /** The hash of the token that it joined with. */
+    /** The hash of this node's join token. */
     joinedWith: z.string().optional(),
-    /** The store set for which its store has copied the history. */
+    /** The store set for which this node's store has copied the history. */
     seededFor: z.string().optional(),
   })
   .refine(({ own, nodes }) => nodes.some(({ number }) => number === own), 'this node is not among the nodes');
@@ -62,7 +61,6 @@ export function credentialFile(dataDir: string, name: keyof Credentials): string
   return nodeFile(dataDir, CREDENTIAL_FILES[name]);
 }
 
-/** Throws CONFIG_UNREADABLE. */
 export function readCredential(dataDir: string, name: keyof Credentials): string {
   try {
     return readMirrored(credentialFile(dataDir, name)).toString();

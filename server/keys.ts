@@ -30,7 +30,7 @@ export class NodeKeys {
       const saved = await updateKeys(setup.dataDir, (own) =>
         peer ? mergedKeys(own, peer, systemClock.wallMs()) : own,
       );
-      // Not the users' passwords: account records carry their changes without a restart.
+      // Excludes users' passwords, which account records update without a restart.
       setup.secrets = { ...setup.secrets, ...meshKeysOf(saved), consoleToken: saved.consoleToken };
     });
   }

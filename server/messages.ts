@@ -2,14 +2,13 @@ import { z } from 'zod';
 import { meshKeysSchema, savedEnginesSchema, secretsSchema, storeChoiceSchema } from '../core/local-mesh/index.ts';
 import { nodeSchema } from './roster.ts';
 
-/* The bodies of the node API. */
 export const caSchema = z.object({ ca: z.string(), clientAddress: z.string() });
 
 export const joinRequestSchema = z.object({
   secret: z.string(),
   publicKey: z.string(),
   node: nodeSchema.pick({ hostname: true, host: true, portBase: true, roles: true }).strip(),
-  /** The URLs of its --store and --etcd, which must be the site's. */
+  /** The joining node's --store and --etcd, which must match the site's. */
   store: z.string().optional(),
   etcd: z.array(z.string()).optional(),
 });
@@ -33,10 +32,10 @@ export const syncSchema = z.object({
   nodes: z.array(nodeSchema),
   version: z.string(),
   settingsHash: z.string(),
-  /** The store set that its running parts use, and the one for which its store has copied the history. */
+  /** The store set that the node's running parts use, and the one for which its store has copied the history. */
   runsWith: z.string().optional(),
   seededFor: z.string().optional(),
-  /** The keys that its running parts use; see keyStateOf. */
+  /** The keys that the node's running parts use; see keyStateOf. */
   keyState: z.string().optional(),
   /** Secret: only for a node that is in the roster and not removed. */
   keys: meshKeysSchema.optional(),

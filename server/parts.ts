@@ -17,7 +17,7 @@ import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 import { activeNodes, type Roster, removedParts } from './roster.ts';
 
-/** Each stage uses the one before it. */
+/** Each stage depends on the one before it. */
 const STAGES: Role[][] = [
   ['store', 'broker'],
   ['gateway', 'console'],

@@ -27,7 +27,7 @@ import { ROLES, type Role } from './roles.ts';
 import { activeNodes, mergeRosters, type NodeRecord, nodeName, portsOf } from './roster.ts';
 import { decodeToken, hashOf, isLocalToken, type JoinToken } from './tokens.ts';
 
-/** The options of `lattice serve`. Those left out are taken from the data folder. */
+/** The options of `lattice serve`. Omitted ones default to the data folder's. */
 export interface NodeChoice extends NetworkChoice, EngineOptions {
   portBase?: number | undefined;
   roles?: Role[] | undefined;

@@ -14,13 +14,13 @@ export const nodeSchema = z.looseObject({
   /** Only the node itself changes its record, and counts the changes here. */
   revision: z.int().min(0),
   hostname: z.string().max(255),
-  /** The machine's. The first node's is the site's default, so that every gateway reads a local time alike. */
+  /** The first node's time zone is the site's default, so that all gateways parse local times alike. */
   timeZone: z.string().optional(),
-  /** Where the other nodes reach it. */
+  /** The address at which other nodes reach this one. */
   host: z.string().refine((host) => parseHost(host) === host, 'must be an IP address or a host name'),
   portBase: z.int().min(1).max(65_000).optional(),
   roles: z.array(z.enum(ROLES)),
-  /** Of its certificate's key, which is all that identifies it to other nodes. Empty for a node that never enrolled. */
+  /** The pin of the node's key, which alone identifies it to its peers. Empty for a node that never enrolled. */
   keyPin: keyPinSchema.or(z.literal('')),
   /** A permanent tombstone, which any node may set. */
   isRemoved: z.boolean().optional(),
@@ -42,7 +42,6 @@ export function mergeRosters(one: Roster, other: Roster): NodeRecord[] {
   return [...new Map(ascending.map((node) => [node.number, node])).values()];
 }
 
-/** The nodes that are not removed; with `role`, those that have it. */
 export function activeNodes(roster: Roster, role?: Role): NodeRecord[] {
   return roster.filter(({ isRemoved, roles }) => !isRemoved && (role === undefined || roles.includes(role)));
 }

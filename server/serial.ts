@@ -1,4 +1,3 @@
-/** Returns a function that runs tasks one after the other. */
 export function serial(): <T>(task: () => Promise<T>) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();
   return (task) => {

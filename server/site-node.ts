@@ -119,7 +119,7 @@ export class SiteNode {
     return this.#update((state) => ({ ...state, nodes: mergeRosters(state.nodes, nodes) }));
   }
 
-  /** What only the site's own nodes may learn. */
+  /** Only for active nodes of this site. */
   secrets(): Pick<Sync, 'keys' | 'store'> {
     return { keys: this.keys.current, store: this.setup.settings.engines?.store };
   }
@@ -251,7 +251,7 @@ export class SiteNode {
     const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaceAddresses()) : [advertise];
     const host = hosts.includes(own.host) ? own.host : (hosts[0] ?? own.host);
     setup.network = { ...setup.network, deviceHosts: [...new Set([host, ...hosts])] };
-    // Before the other nodes learn of the address. A full disk must not stop the roster exchange.
+    // Renews before other nodes learn of the address. A full disk must not stop the roster exchange.
     await this.#renewCertificate(setup.network, clock.wallMs()).catch((error: unknown) =>
       this.log.warn({ reason: messageOf(error) }, 'failed to renew the server certificate'),
     );

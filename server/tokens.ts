@@ -8,11 +8,11 @@ import type { Clock } from '../core/time/index.ts';
 import { readJson, writeJson } from './folder.ts';
 
 const TOKENS_MAX = 256;
-/** A clock may be set back this far without ending the tokens that it timed. */
+/** Tokens stay valid if the clock is set back by up to this much. */
 const SET_BACK_MS_MAX = 600_000;
 
 const tokenSchema = z.object({
-  /** The node that issued it, and that node's API as host:port. */
+  /** The issuing node, and its API addresses as host:port. */
   node: z.string(),
   at: z.array(z.string().refine((address) => URL.canParse(`https://${address}`))).min(1),
   /** The fingerprint of the site's CA. */
@@ -54,7 +54,7 @@ const issuedSchema = z.object({
 });
 type Issued = z.infer<typeof issuedSchema>;
 
-/** The hashes of the tokens that this node has issued; the oldest give way. Calls must not overlap. */
+/** The hashes of this node's issued tokens; the oldest are evicted at the limit. Calls must not overlap. */
 export class TokenStore {
   readonly #path: string;
   readonly #clock: Pick<Clock, 'wallMs'>;

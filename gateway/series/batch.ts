@@ -19,13 +19,13 @@ export const FLAGS = {
   decoded: 64,
   /** Its device was removed after it was received: it is stored, but leaves no live state. */
   removed: 128,
-  /** The account already had it, so statistics and anomalies skip it. */
+  /** Already counted, so statistics and anomaly detection skip it. */
   known: 256,
   /** Its values are current, but come from the device's hub, so the device does not count as seen. */
   unheard: 512,
 } as const;
 
-/** In an integer column. */
+/** An absent value in an integer column. */
 export const NONE = -1;
 
 /** Readings as columns. Reading `i` has the values from `valueAt[i]` on, one for each field of `shapes[i]`. */
@@ -76,7 +76,6 @@ export class ReadingBatch {
     return index;
   }
 
-  /** Takes the last reading back. */
   pop(): void {
     this.valueCount = this.valueAt[--this.count] as number;
     this.shapes.pop();
@@ -130,7 +129,7 @@ export class ReadingBatch {
     return kind === 'number' ? value : kind === 'boolean' ? value === 1 : (this.strings[value] as string);
   }
 
-  /** One reading as an object, for what is rare: dead letters, traces, overflow. */
+  /** Allocates an object, so it is only for rare paths: dead letters, traces, overflow. */
   reading(index: number): StampedReading {
     const { device: row, series } = this.shapes[index] as Shape;
     const optional = (value: number | undefined): number | undefined => (value === NONE ? undefined : value);

@@ -1,6 +1,6 @@
 import { deviceKey, isProbe, type MetricValue, shardOf } from '../../core/protocol/index.ts';
 
-/** A row of the series table. Its cells hold what the pipeline's stages keep for it, and go when the row goes. */
+/** A row of the series table. Its cells hold the pipeline stages' state, and are deleted with it. */
 export interface Row {
   readonly cells: unknown[];
 }
@@ -107,7 +107,6 @@ export class DeviceRow implements Row {
     return row;
   }
 
-  /** `metricCount` defaults to all fields. */
   shapeOf(stored: StoredFields, metricCount = Object.keys(stored).length, unavailable?: readonly string[]): Shape {
     const missing = unavailable?.join(' ');
     for (const shape of this.#shapes) {

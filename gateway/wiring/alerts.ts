@@ -22,7 +22,7 @@ export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' |
   owns: (shard: number) => boolean;
 }
 
-/** Undefined without an agreement. The site and the fleet have to be open. */
+/** Undefined without consensus. Open the site and the fleet first. */
 export function createAlerts(options: AlertPartsOptions): AlertService | undefined {
   const { config, deps, site, fleet, readings, owns, publish, stores } = options;
   const { agreement, author, meshClock: clock } = site;

@@ -18,14 +18,14 @@ export interface BufferCareOptions extends Omit<BufferLimitsOptions, 'gateway' |
   logger: Logger;
 }
 
-/** What a gateway does for its buffer: keeps it within its bounds, and reads it again to find damage. */
+/** Enforces the buffer's limits, and scrubs it for damage. */
 export class BufferCare {
   readonly bounds: BufferLimits;
   readonly #options: BufferCareOptions;
   readonly #scrubber: Scrubber;
   #timer: Timer | undefined;
   #looking: Promise<void> = Promise.resolve();
-  /** Of the last look, so that a disk that stays in trouble is told of once. */
+  /** The last error, so that a persistent disk fault is logged once. */
   #trouble: string | undefined;
 
   constructor(options: BufferCareOptions) {

@@ -25,18 +25,17 @@ export interface FleetPartsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
   site: SiteParts;
-  /** QoS 0; what is lost on the way is asked for again. */
+  /** QoS 0; lost messages are requested again. */
   publish: (topic: string, payload: Buffer) => void;
-  /** QoS 1; rejects while the broker is away. */
+  /** QoS 1; rejects while the broker is unreachable. */
   publishSurely: (topic: string, payload: string) => Promise<void>;
-  /** Where readings are when they count, and up to where they have been counted. */
+  /** For recovering the statistics after a crash. */
   buffer: Pick<DurableLog, 'read' | 'durablePosition'>;
   takenPosition: () => number;
-  /** Whether this gateway owns a shard. */
   owns: (shard: number) => boolean;
 }
 
-/** What the gateways know together of their fleet: within the site on their own connections, between sites on the brokers' links. */
+/** Wires the shared fleet state, which syncs over gateway connections within a site and over broker links between sites. */
 export class FleetParts implements DeviceNotes {
   readonly #options: FleetPartsOptions;
   readonly #siteLink: SiteLink;
@@ -53,7 +52,7 @@ export class FleetParts implements DeviceNotes {
     this.#siteLink = new SiteLink({ site: config.site, others: otherSitesOf(config), publish, clock, log });
   }
 
-  /** Topics on which other sites speak to this one. */
+  /** The topics on which other sites send to this one. */
   get topics(): string[] {
     return this.#siteLink.topics;
   }
@@ -66,22 +65,21 @@ export class FleetParts implements DeviceNotes {
     return this.#state?.shared;
   }
 
-  /** Undefined where this gateway takes part in no agreement. */
+  /** Undefined without consensus. */
   get shadows(): Shadows | undefined {
     return this.#shadows?.shadows;
   }
 
-  /** Undefined where this gateway holds no artifacts. */
+  /** Undefined if this gateway holds no artifacts. */
   get rollouts(): Rollouts | undefined {
     return this.#rollouts;
   }
 
-  /** Counts the readings that this gateway takes in. */
   get gatherer(): Gatherer | undefined {
     return this.#gatherer;
   }
 
-  /** The agreement and the clock have to be open. */
+  /** Open consensus and the clock first. */
   async open(): Promise<void> {
     const { config, deps, site, buffer, takenPosition, owns } = this.#options;
     this.#state = await FleetState.open({
@@ -114,7 +112,6 @@ export class FleetParts implements DeviceNotes {
     this.#startRollouts(this.#state);
   }
 
-  /** Keeps the last-seen times of this gateway's own devices right when mesh time steps. */
   followClockSteps(registry: Pick<DeviceRegistry, 'devices'>): void {
     shiftLastSeenOnSteps({
       trust: this.#options.site.timeTrust,
@@ -125,7 +122,7 @@ export class FleetParts implements DeviceNotes {
     });
   }
 
-  /** The agreement has to be stopped afterwards. */
+  /** Stop consensus afterwards. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#rollouts?.stop();
@@ -134,9 +131,9 @@ export class FleetParts implements DeviceNotes {
     await this.#state?.stop();
   }
 
-  /** Resolves when the message may be acknowledged; undefined when it is neither one between sites nor about a shadow. */
+  /** Resolves when the message may be acknowledged. Undefined unless it is a shadow or inter-site sync message. */
   take(topic: string, payload: Uint8Array): Promise<void> | undefined {
-    // What devices say comes in the spaces of their shards, what sites say to each other does not.
+    // Device messages arrive on shard topics; inter-site messages do not.
     const ofDevice = parseShardTopic(topic)?.topic;
     if (ofDevice !== undefined && isShadowKind(parseMeshTopic(ofDevice)?.kind ?? '')) {
       return this.#shadows?.requests.take(ofDevice, payload) ?? Promise.resolve();
@@ -160,7 +157,7 @@ export class FleetParts implements DeviceNotes {
     this.#state?.remove(site, device);
   }
 
-  /** The whole fleet, the last heard first; of its own devices a gateway knows most. */
+  /** The whole fleet, most recently seen first. This gateway's own entries override the replicated ones. */
   devices(own: Iterable<DeviceEntry>): DeviceEntry[] {
     const entries = new Map<string, DeviceEntry>();
     for (const entry of this.#state?.devices.entries() ?? []) entries.set(`${entry.site}/${entry.device}`, entry);
@@ -171,13 +168,13 @@ export class FleetParts implements DeviceNotes {
     return [...entries.values()].sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
   }
 
-  /** `own`: its entry in this gateway's registry. */
+  /** `own` is the device's entry in this gateway's registry. */
   device(site: string, device: string, own: DeviceEntry | undefined): DeviceEntry | undefined {
     if (this.#state === undefined) return own;
     return own === undefined ? this.#state.devices.get(site, device) : this.#state.devices.complete(own);
   }
 
-  /** Answers a question about the whole fleet. Throws QUERY_INVALID. */
+  /** Throws QUERY_INVALID. */
   query(text: string): Answer {
     const query = parseQuery(text);
     this.#gatherer?.refresh();

@@ -34,26 +34,23 @@ const ENROL_AGAIN_MS = 1_000;
 export interface LeaderTasksOptions extends GatewayDeps {
   config: GatewayConfig;
   agreement: Consensus;
-  /** In whose name this gateway stands in the ledger. */
   author: AuditAuthor;
   store: TimeSeriesStore;
-  /** Who of the site's gateways is thought to be dead. */
   suspicions: Suspicions;
-  /** The minutes of which this gateway has stored readings. */
+  /** The minutes for which this gateway has stored readings. */
   touched: TouchedMinutes;
-  /** How many records it could not keep for a store that was away too long. */
+  /** The number of records dropped while a store was down. */
   missed: () => number;
-  /** The time by which readings are stamped. */
   meshClock: Clock;
-  /** While it doubts that time, retention does not follow it. */
+  /** Retention does not follow mesh time while that is in doubt. */
   timeTrust: Pick<TimeTrust, 'doubt'>;
 }
 
-/** What this gateway does for its site as a whole while it leads it, and in whose name. */
+/** The site-wide tasks that a gateway runs as leader: jobs, repairs and the shard map. */
 export class LeaderTasks {
   readonly #options: LeaderTasksOptions;
   readonly #runner: JobRunner;
-  /** Undefined where there is one store, or none that can be compared. */
+  /** Undefined unless at least two stores can be compared. */
   readonly #repairs: StoreRepairs | undefined;
   readonly #clients: readonly Pick<TimeSeriesStore, 'close'>[];
   /** Undefined for an engine without retention policies. */
@@ -72,7 +69,7 @@ export class LeaderTasks {
       clock,
       log,
       onLeadership: (listener: (token: number | undefined) => void) => agreement.onLeadership(listener),
-      // Terms of Raft and revisions of etcd are not to be compared.
+      // Raft terms and etcd revisions are not comparable.
       scope: `${config.site}/leader/${agreement.driver}`,
     };
     const { coordinator } = agreement;
@@ -83,7 +80,7 @@ export class LeaderTasks {
     this.#clients = [...sides, ...this.#rollupMembers, ...(influx ? [influx] : [])];
     const schedule = config.jobs.repair;
     const { missed } = options;
-    // What was rolled up without them is rolled up again.
+    // Repaired readings invalidate their rollups.
     const onMadeUp = (atMs: number): void => touched.note(atMs);
     this.#repairs =
       pairs.length === 0 ? undefined : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, onMadeUp });
@@ -113,7 +110,7 @@ export class LeaderTasks {
     this.#stopListening = this.#options.agreement.onMembers((names) => this.#shards.setMembers(names));
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#stopListening();
@@ -121,12 +118,12 @@ export class LeaderTasks {
     await Promise.all(this.#clients.map((client) => client.close()));
   }
 
-  /** How far stores are compared, where this gateway has done so. */
+  /** The repairs that this gateway has started. */
   get repairs(): NonNullable<GatewayStatus['repairs']> {
     return this.#repairs?.status.filter(({ state }) => state !== 'waits') ?? [];
   }
 
-  /** The jobs that keep failing, while this gateway runs them. */
+  /** The jobs that keep failing on this gateway. */
   get problems(): NonNullable<GatewayStatus['problems']> {
     return this.#runner.problems;
   }
@@ -135,14 +132,14 @@ export class LeaderTasks {
     fillJobMetrics(registry, this.#runner);
   }
 
-  /** What the leader does by the clock, as every gateway knows it. */
+  /** The scheduled jobs; available on every gateway. */
   async view(): Promise<JobsView> {
     const { agreement } = this.#options;
     const [{ leader }, records] = await Promise.all([agreement.status(), readJobRecords(agreement.coordinator)]);
     return jobsView(this.#runner.jobs, records, leader);
   }
 
-  /** Runs a job now. Throws JOB_UNKNOWN, JOB_RUNNING, and JOBS_ELSEWHERE where this gateway does not lead. */
+  /** Throws JOB_UNKNOWN, JOB_RUNNING, or JOBS_ELSEWHERE if this gateway is not the leader. */
   runNow(name: string): { startedAtMs: number } {
     return this.#runner.runNow(name);
   }
@@ -191,14 +188,14 @@ export class LeaderTasks {
     return this.#options.config.jobs.rollups !== 'off' && this.#rollupStore !== undefined;
   }
 
-  /** What this gateway does for its site stands in the ledger in its own name. */
+  /** Enrolls this gateway as an audit log author, retrying until it succeeds. */
   async #enrol(): Promise<void> {
     const { author, clock, log } = this.#options;
     const { signal } = this.#stopped;
     while (!signal.aborted) {
       try {
         await author.enrol?.();
-        // What it writes is entered in the ledger.
+        // The reconciler's writes are audited, so it starts only now.
         if (!signal.aborted) this.#shards.start();
         return;
       } catch (error) {

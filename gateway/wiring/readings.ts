@@ -53,8 +53,8 @@ import { Unstored } from './unstored.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
 /**
- * By `buffer.wear`. A checkpoint lists every device, and recovery reads the buffer from it on. It is due sooner (`promptMs`) when
- * it frees a segment or has accounting that the brokers lack.
+ * By `buffer.wear`. Checkpoints list every device, so they are infrequent, unless one frees a segment or has accounting that the
+ * brokers lack (`promptMs`).
  */
 const PACES = {
   normal: { fetchMs: 500, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
@@ -69,23 +69,21 @@ export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataD
 export interface ReadingsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
-  /** Mesh time for stamps. */
   meshClock: Clock;
-  /** Whether it is known yet. Left out: always. */
+  /** Whether mesh time is known yet. Default: always. */
   knowsTime?: () => boolean;
   buffer: DurableLog;
   recovered: Recovered;
-  /** What readings are copied to. */
   stores: readonly TimeSeriesStore[];
-  /** How many of them, from the first on, are what is asked: one (the default), or all stores of a group. */
+  /** How many of the first stores serve queries: one (the default), or a group's members. */
   asked?: number;
-  /** These as one, when they are a group. */
+  /** The client for those stores, if they are a group. */
   group?: BehindNoticesOptions['group'] | undefined;
   letters: DeadLetterStore;
-  /** QoS 1 by default; rejects while the broker is away. */
+  /** QoS 1 by default; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string, retain: boolean, qos?: 0 | 1) => Promise<void>;
   isInUse?: DiscoveryOptions['isInUse'];
-  /** Told what devices say that this gateway owns. */
+  /** Receives the live state of this gateway's devices. */
   devices: DeviceNotes;
   /** Decodes topics outside `mesh/v1`. */
   inputs?: InputDecoder;
@@ -93,11 +91,10 @@ export interface ReadingsOptions {
   declarations?: SharedStore;
   feedClient: FeedClient;
   owns: (shard: number) => boolean;
-  /** See FeedConsumerOptions. */
   beforeCommit: () => void;
 }
 
-/** The way of a reading through a gateway: taken in, kept in the buffer, copied to the store; and the account of it. */
+/** Wires the reading pipeline: ingestion, buffer, replication to the stores, and delivery accounting. */
 export class Readings {
   readonly table = new SeriesTable();
   readonly registry: DeviceRegistry;
@@ -110,7 +107,7 @@ export class Readings {
   readonly retimer: Retimer;
   readonly latency = new RecentLatency();
   readonly alerts: Alerts;
-  /** Evaluates alert rules; undefined without an agreement. */
+  /** Evaluates alert rules; undefined without consensus. */
   watcher: AlertService['engine']['watcher'] | undefined;
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
@@ -244,7 +241,7 @@ export class Readings {
       },
       onCopied: (store, slice, indexes) => {
         this.watch.copied(store.name, slice.span);
-        // Rollups are computed where questions are asked.
+        // Only the stores that serve queries have rollups.
         if (stores.indexOf(store) < asked) this.#noteTouched(slice, indexes);
       },
       keepRejected: (rejected, store) => this.#unstored.rejectedByStore(rejected, store.name),
@@ -306,7 +303,7 @@ export class Readings {
       intervalMs: PACES[config.buffer.wear].fetchMs,
       removed: config.broker.removed,
       isOnlyGateway: config.members.length === 1,
-      // After a crash, the account and the outputs that lag have only the buffer's copy of what is committed.
+      // After a crash, the accounting and lagging outputs have only the buffer's copy of committed messages.
       settledPosition: () =>
         Math.min(
           this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
@@ -318,7 +315,7 @@ export class Readings {
     });
   }
 
-  /** Positions that a damaged log gives again must not be taken for those that an older progress speaks of. */
+  /** Call before appending after a recovery, since an old checkpoint may cover positions that a truncated log will reuse. */
   saveProgress(): Promise<void> {
     return this.#progress.save();
   }
@@ -340,7 +337,7 @@ export class Readings {
     );
   }
 
-  /** The connection to the broker has to be closed before, and the buffer afterwards. */
+  /** Close the broker connection first, and the buffer afterwards. */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.discovery.stop();
@@ -354,7 +351,7 @@ export class Readings {
     await this.#options.letters.close();
   }
 
-  /** The shards have other owners. */
+  /** Call when shards move to other owners. */
   forget(shards: ReadonlySet<number>): void {
     // The sooner their cursors are committed, the less the next owner reads again.
     void this.buffer.sync();
@@ -365,12 +362,12 @@ export class Readings {
     this.#options.devices.gatherer?.forget(shards);
   }
 
-  /** Readings that went at a bound of the buffer since the start. */
+  /** Readings dropped at a buffer limit since startup. */
   get givenUp(): number {
     return this.#care.bounds.givenUp;
   }
 
-  /** Why nothing can be taken in now, if that is so. */
+  /** Why ingestion is blocked, if it is. */
   get refusal(): string | undefined {
     return this.fault === undefined ? undefined : messageOf(this.fault);
   }
@@ -409,7 +406,7 @@ export class Readings {
     return this.#options.recovered;
   }
 
-  /** Every store that readings are copied to, the first the one that is asked. */
+  /** The status of every output, the primary store first. */
   stores(): NonNullable<GatewayStatus['stores']> {
     const { stores } = this.#options;
     return this.replicator.status().map((one, at) => {
@@ -418,7 +415,7 @@ export class Readings {
     });
   }
 
-  /** The buffer has nothing more to give: what should still be in it was damaged. To be called before the account is told. */
+  /** Call before reporting the accounting. Once the buffer is drained, readings still counted as buffered are lost. */
   noteDrained(): void {
     const { dedupIndex, tally } = this.recovered;
     if (this.replicator.position < this.buffer.end) return;
@@ -426,12 +423,11 @@ export class Readings {
     tally.noteDrained();
   }
 
-  /** What stores refused; see gateway/pipeline/dead-letters. */
   get letters(): Pick<DeadLetterStore, 'list' | 'size'> {
     return this.#options.letters;
   }
 
-  /** Writes what stores refused again. `amend` gives them their true time. Rejects with STORE_UNREACHABLE. */
+  /** `amend` corrects the letters' timestamps. Rejects with STORE_UNREACHABLE. */
   replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
     const { letters, stores, recovered } = this.#options;
     const onStored = (record: Readable): void => {
@@ -447,12 +443,11 @@ export class Readings {
     return replay({ letters, stores, onStored, ingest, amend }, choice).finally(() => this.#progress.save());
   }
 
-  /** Lets them go; says how many. */
   discardLetters(choice: Choice): Promise<number> {
     return discard(this.#options.letters, choice);
   }
 
-  /** Of all that this gateway has ever taken. */
+  /** The accounting of everything that this gateway has ingested. */
   account(shards: readonly number[]): ReadingAccount {
     const { dedupIndex, tally, delivery } = this.recovered;
     const plain = shards.map((shard) => delivery.plainAccount(shard));

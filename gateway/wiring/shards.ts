@@ -26,11 +26,11 @@ export interface ShardPartsOptions {
   client: Pick<MeshClient, 'setShards'>;
 }
 
-/** Shards that move: what a gateway that takes part in an agreement needs to own some, and to stand by for others. */
+/** Wires dynamic sharding, which needs consensus. */
 export class ShardParts {
   readonly service: ShardService;
   readonly watermarks: Watermarks;
-  /** Shards in which this gateway was a standby at startup. Their owners got the same messages into their sessions. */
+  /** The shards for which this gateway was a standby at startup. Their owners' sessions got the same messages. */
   readonly mirrored: ReadonlySet<number>;
   readonly #readings: Readings;
   readonly #load: LoadMeter;
@@ -38,7 +38,7 @@ export class ShardParts {
   readonly #covering: Timer | undefined;
   readonly #stopListening: () => void;
 
-  /** The agreement has to be open; undefined where there is none. */
+  /** Open consensus first. Undefined without it. */
   static async open(options: ShardPartsOptions): Promise<ShardParts | undefined> {
     const { agreement } = options.site;
     if (agreement === undefined) return undefined;
@@ -114,7 +114,7 @@ export class ShardParts {
     this.watermarks.start();
   }
 
-  /** The connection to the broker has to be closed before, and the buffer and the agreement afterwards. */
+  /** Close the broker connection first, and the buffer and consensus afterwards. */
   async stop(): Promise<void> {
     this.#covering?.cancel();
     this.#stopListening();

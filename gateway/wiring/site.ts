@@ -13,14 +13,13 @@ import type { TimeSeriesStore } from '../outputs/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
 
-/** What the duties have to know of this gateway's own readings. */
 type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed'>;
 
-/** What a gateway shares with the others of its site: what they agree on, the time, and the duties of who leads. */
+/** Wires a gateway's cluster services: consensus, mesh time and leader tasks. */
 export class SiteParts {
   readonly #config: GatewayConfig;
   readonly #deps: GatewayDeps;
-  /** Mesh time for stamps; the machine's own for all else. */
+  /** Mesh time is only for timestamps; everything else uses the machine's clock. */
   readonly meshClock: Clock;
   /** Doubts about `meshClock`, and its steps. */
   readonly timeTrust: StepLog;
@@ -45,22 +44,21 @@ export class SiteParts {
     this.timeTrust = new StepLog(this.meshClock.monotonicMs, () => this.#timeDoubt());
   }
 
-  /** Whether the time of the mesh is known yet; where there is none, the machine's own is all that there is. */
+  /** Without consensus, the machine's clock counts as mesh time. */
   get knowsTime(): boolean {
     return this.#config.agreement === undefined || this.#time?.isKnown === true;
   }
 
-  /** Mesh time, and how far it may be off: for stamps that order what gateways tell each other. */
+  /** Mesh time and its uncertainty, for hybrid logical timestamps. */
   get stamps() {
     return { clock: this.meshClock, uncertaintyMs: () => this.#time?.uncertaintyMs() ?? Number.POSITIVE_INFINITY };
   }
 
-  /** All of them are undefined in a gateway that takes no part in an agreement, and before `open`. */
+  /** These parts are undefined without consensus, and before `open`. */
   get agreement(): Consensus | undefined {
     return this.#agreement;
   }
 
-  /** In whose name this gateway stands in the ledger. */
   get author(): AuditAuthor | undefined {
     return this.#author;
   }
@@ -91,13 +89,12 @@ export class SiteParts {
     await this.#openArtifacts();
   }
 
-  /** The clock as the HTTP API serves it. */
   timeService(): TimeService | undefined {
     const time = this.#time;
     return time && { status: () => time.status(), set: async (to) => time.set(to) };
   }
 
-  /** `url`: where this gateway listens for HTTP. */
+  /** Announces this gateway's HTTP address for artifact downloads. */
   listens(url: string): void {
     const { id, site, artifacts } = this.#config;
     if (this.#artifacts === undefined || this.#agreement === undefined) return;

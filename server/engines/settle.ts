@@ -54,7 +54,7 @@ export async function withEngineOptions(
   return { ...settings, engines };
 }
 
-/** Remembers the engines before the parts start. Returns what the user should know about them. */
+/** Saves the engines before the parts start, and returns notes for the user. */
 export async function adoptEngines(dataDir: string, settings: SettingsFile, keepDays?: number): Promise<string[]> {
   const { engines = {} } = settings;
   if (!isDeepStrictEqual(engines, readEngines(dataDir))) await saveEngines(dataDir, engines);
@@ -93,7 +93,7 @@ function checkUnset({ file, sections }: SettingsFile, key: string, option: strin
 
 const coordinatorOf = ({ etcd }: Endpoints): string => (etcd ? `etcd at ${etcd.join(', ')}` : "the gateways' Raft log");
 
-/** Those of the last start. A damaged file is about to be replaced. */
+/** The endpoints of the last start. A damaged file is ignored, since it is about to be replaced. */
 function lastEndpoints(dataDir: string): Endpoints | undefined {
   try {
     return existsSync(dataDir) ? loadEndpoints(dataDir) : undefined;

@@ -9,46 +9,42 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
 import { Subscriptions } from './subscriptions.ts';
 
-/** Messages that may wait for their sync at once. */
+/** Limit on messages that are waiting for a disk sync. */
 const IN_FLIGHT_MAX = 2_000;
-/** Own messages (discovery, dead letters) that may wait for their acknowledgement; beyond it publishing is refused. */
+/** Limit on unacknowledged publishes (discovery, dead letters); further ones are refused. */
 const UNACKNOWLEDGED_MAX = 1_000;
 const KEEPALIVE_S = 15;
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Its unread messages wait at the broker that was lost, and one that is started again is back sooner than this. */
+/** Longer than a broker restart, since unread messages wait at the lost broker. */
 const FAILOVER_DELAY_MS = 5_000;
-/** How long the acknowledgements of own messages are awaited before it leaves its broker. */
+/** How long to wait for pending PUBACKs before switching brokers. */
 const LEAVE_TIMEOUT_MS = 2_000;
-/** How long `stop` waits for a clean disconnect. */
 const END_TIMEOUT_MS = 1_000;
 
 export interface MeshClientOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Brokers to begin with, its own first; they tell of others. */
+  /** Seed brokers, the preferred one first. Others are discovered. */
   brokers: readonly string[];
-  /** The gateway's id: user name, and name of the session that the broker keeps. */
   tls?: TlsConfig | undefined;
   gatewayId: string;
   password: string;
-  /** Those to begin with; see `setShards`. */
+  /** The initial shards; see `setShards`. */
   shards: readonly number[];
-  /** Told when the broker keeps a session over exactly these shards: from then on no reading of theirs passes by. */
+  /** Called once the broker's persistent session covers exactly these shards. */
   onSubscribed?: (shards: readonly number[]) => void;
   onClosed?: () => void;
-  /** Filters beside those of the shards. */
+  /** Further topic filters. */
   filters: readonly string[];
-  /** Resolves when the message may be acknowledged (undefined: at once); rejects when the disk does not take it. */
+  /** Resolves when the message may be acknowledged; undefined means at once. Rejects if the disk write fails. */
   take: (topic: string, payload: Uint8Array) => Promise<void> | undefined;
 }
 
 /**
- * A gateway's connection to its broker: a kept session over the shards whose readings it is to get.
- *
- * It stays with its own broker while that one is well. When the connection breaks it waits for it a little, since its unread
- * messages are there, and then goes to another; when the broker drains or turns it away it goes at once. When its own broker
- * is well again it goes back.
+ * A gateway's persistent MQTT session for its shards. After a disconnect it waits briefly for the same broker, which holds its
+ * unread messages, and then fails over. It switches at once if the broker drains or refuses it, and returns to its preferred
+ * broker once that is healthy.
  */
 export class MeshClient {
   readonly #options: MeshClientOptions;
@@ -57,15 +53,15 @@ export class MeshClient {
   #running: Promise<void> | undefined;
   #client: MqttClient | undefined;
   /**
-   * Own messages that wait for their acknowledgement: how to tell each that its connection has ended. One promise for all of them would keep a
-   * record of every message for as long as the connection lasts.
+   * A reject callback for each unacknowledged publish. Racing against one shared promise would leak memory for the connection's
+   * lifetime.
    */
   readonly #unacknowledged = new Set<(error: LatticeError) => void>();
   readonly #subscriptions: Subscriptions;
   #isLeaving = false;
   #hasFault = false;
   #markSubscribed: () => void = () => {};
-  /** Resolves once the broker keeps a session with every filter, so that from then on no reading passes by. */
+  /** Resolves once the broker's session has every filter, so that no message can be missed. */
   readonly subscribed = new Promise<void>((resolve) => {
     this.#markSubscribed = resolve;
   });
@@ -88,12 +84,12 @@ export class MeshClient {
     });
   }
 
-  /** Whether readings come in: connected, and subscribed. */
+  /** Connected and subscribed. */
   get isUp(): boolean {
     return this.#subscriptions.isUp && !this.#stopping.signal.aborted;
   }
 
-  /** Present while it is connected to a broker in this process. */
+  /** Defined while connected to a broker in this process. */
   get localFeed(): LocalFeed | undefined {
     return this.#client && localFeedOf(this.#client);
   }
@@ -103,21 +99,21 @@ export class MeshClient {
   }
 
   /**
-   * From now on these shards: subscribed to before others are given up. `onSubscribed` tells when it is done. Those of `again` are
-   * subscribed to once more, which brings what is retained.
+   * Subscribes to the new shards before unsubscribing from old ones, then calls `onSubscribed`. Shards in `again` are
+   * resubscribed to get their retained messages.
    */
   setShards(shards: readonly number[], again: readonly number[] = []): void {
     this.#subscriptions.set(shards, again);
   }
 
-  /** Resolves when the broker has the message. Rejects at once when it is away or does not keep up. */
+  /** Resolves when the broker has the message. Rejects at once if the broker is unreachable or too slow. */
   async publish(topic: string, payload: string | Uint8Array, options: { qos: 0 | 1; retain: boolean }): Promise<void> {
     const client = this.#client;
     if (client === undefined || !client.connected || this.#isLeaving)
       throw new LatticeError('UNREACHABLE', 'The broker is unreachable.');
     if (this.#unacknowledged.size >= UNACKNOWLEDGED_MAX)
       throw new LatticeError('UNREACHABLE', 'The broker is too slow.');
-    // MQTT.js does not call back for what a connection that breaks had under way.
+    // MQTT.js never settles publishes that are in flight when the connection breaks.
     const lost = Promise.withResolvers<never>();
     this.#unacknowledged.add(lost.reject);
     try {
@@ -146,7 +142,7 @@ export class MeshClient {
     }
   }
 
-  /** One connection from its attempt to its end. */
+  /** Resolves when the connection ends. */
   #connection(broker: string): Promise<ConnectionEnd> {
     const log = this.#options.log.child({ broker });
     return new Promise((resolve) => {
@@ -188,7 +184,7 @@ export class MeshClient {
     });
   }
 
-  /** Messages that are not acknowledged yet stay in the session, and come again over the next connection. */
+  /** Unacknowledged messages stay in the session, and are redelivered on the next connection. */
   #leave(): void {
     const client = this.#client;
     if (client === undefined || this.#isLeaving) return;
@@ -215,15 +211,15 @@ export class MeshClient {
       keepalive: KEEPALIVE_S,
       connectTimeout: CONNECT_TIMEOUT_MS,
       reconnectPeriod: 0,
-      // What was published while the connection was down is old news by then, and readings never go this way.
+      // Messages queued during an outage would be stale, and are never readings.
       queueQoSZero: false,
       resubscribe: false,
-      // Its own words for debugging cost a busy gateway a hundredth of its time, also when nobody reads them.
+      // MQTT.js's debug logging costs 1% of a busy gateway's CPU even when it is disabled.
       log: () => {},
     };
   }
 
-  /** Once for each connection: what the broker had in flight fails together. */
+  /** Logs once per connection, since all in-flight messages fail together. */
   #noteFault(error: unknown, log: Logger): void {
     if (this.#hasFault) return;
     this.#hasFault = true;

@@ -4,21 +4,21 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SHARD_COUNT, shardTopic } from '../../../core/protocol/index.ts';
 
 export interface SubscriptionsOptions {
-  /** Those to begin with. */
+  /** The initial shards. */
   shards: readonly number[];
-  /** Filters beside those of the shards. */
+  /** Further topic filters. */
   filters: readonly string[];
-  /** Told when the broker keeps a session over exactly these shards: from then on no reading of theirs passes by. */
+  /** Called once the broker's persistent session covers exactly these shards. */
   onSubscribed: (shards: readonly number[]) => void;
 }
 
-/** What a gateway's kept session is subscribed to: its shards, which change, and some filters. */
+/** Keeps a persistent session's subscriptions in sync with the gateway's shards. */
 export class Subscriptions {
   readonly #options: SubscriptionsOptions;
   #client: MqttClient | undefined;
   #log: Logger | undefined;
   #shards: readonly number[];
-  /** What the present connection has subscribed to; undefined before the first answer. */
+  /** The shards subscribed on this connection; undefined before the first SUBACK. */
   #granted: readonly number[] | undefined;
   #isSettling = false;
   readonly #again = new Set<number>();
@@ -28,19 +28,16 @@ export class Subscriptions {
     this.#shards = options.shards;
   }
 
-  /** Whether readings come in. */
   get isUp(): boolean {
     return this.#granted !== undefined;
   }
 
-  /** See MeshClient. */
   set(shards: readonly number[], again: readonly number[]): void {
     this.#shards = [...shards];
     for (const shard of again) this.#again.add(shard);
     if (this.#granted !== undefined) void this.#settle();
   }
 
-  /** A connection is up. */
   begin(client: MqttClient, log: Logger): void {
     this.#client = client;
     this.#log = log;
@@ -49,13 +46,12 @@ export class Subscriptions {
     void this.#settle();
   }
 
-  /** It is over. */
   end(): void {
     this.#client = undefined;
     this.#granted = undefined;
   }
 
-  /** Subscribes until the broker has what is wanted, also when that changes meanwhile. One at a time for a connection. */
+  /** Loops until the subscriptions match the wanted shards, which may change meanwhile. One loop per connection. */
   async #settle(): Promise<void> {
     const client = this.#client;
     if (client === undefined || this.#isSettling) return;
@@ -70,7 +66,7 @@ export class Subscriptions {
         this.#options.onSubscribed(wanted);
       }
     } catch (error) {
-      // Connected without its shards a gateway would be idle for ever: the next connection tries again.
+      // Reconnects, since a gateway without its subscriptions would stay idle for ever.
       this.#log?.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to subscribe');
       client.stream.destroy();
     } finally {
@@ -78,7 +74,7 @@ export class Subscriptions {
     }
   }
 
-  /** A kept session may hold any shards of earlier, whose readings are another's now. */
+  /** A resumed session may still hold any shard, so the first call unsubscribes from all unwanted ones. */
   async #subscribe(client: MqttClient, wanted: readonly number[]): Promise<void> {
     const granted = this.#granted;
     const isWanted = new Set(wanted);

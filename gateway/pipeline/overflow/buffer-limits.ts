@@ -9,25 +9,23 @@ import { type DroppedReading, DroppedReadings } from './dropped-readings.ts';
 import { Thinning } from './thinning.ts';
 
 /*
- * A buffer has room again when its oldest segment is trimmed, and that needs every record in it to be settled or given up.
+ * Space is freed by trimming the oldest segment, once all its records are settled or dropped.
  *
- *   bytes of the log   0 ......................... softBytes ........ hardBytes ........ bytesMax
- *                        all is taken             | the oldest goes  | nothing is taken | what the log itself refuses
- *                                                                      but gap records and copies, so that there is always a way out
+ *    log size   0 ......... softBytes ........... hardBytes ................... bytesMax
+ *               accept all  | drop the oldest     | accept only gaps and copies | the log refuses
  *
- * Giving up is: read the segment; append what stays (`thin`) and the gap records; when these are durable, change the account and what
- * counts as settled in one turn; save both; trim. After a crash in between the readings are still there and still to be stored,
- * and the gap records say too much rather than too little, until the same pass says the same again.
+ * To drop a segment: append the gap records and the readings that `thin` keeps; once these are durable, update the accounting and
+ * the settled positions together; checkpoint; trim. After a crash in between, the readings are still buffered, so the gap records
+ * overstate the loss until the pass is repeated.
  */
 export interface Bounds {
   bytesMax: number;
   segmentBytes: number;
   atBound: 'reject' | 'drop-oldest' | 'thin';
-  /** Of each series, when it is thinned out. */
+  /** `thin` keeps every nth reading of each series. */
   keepEvery: number;
-  /** What the disk must have free. */
   freeBytesMin: number;
-  /** Readings that wait for longer are given up; 0 for never. */
+  /** Older readings are dropped; 0 disables this. */
   ageMsMax: number;
 }
 
@@ -35,43 +33,42 @@ export interface BufferLimitsOptions {
   gateway: string;
   bounds: Bounds;
   log: DurableLog;
-  /** Appends to `log`. */
   buffer: Pick<RecordBuffer, 'append'>;
-  /** Wall time is that of the mesh. */
+  /** Its wall time is mesh time. */
   clock: Clock;
-  /** Whether that wall time is known: until then nothing is too old. Left out: always. */
+  /** Nothing is dropped for its age while this is false. Default: always true. */
   knowsTime?: (() => boolean) | undefined;
   dedupIndex: Pick<DedupIndex, 'giveUp'>;
   tally: Pick<Tally, 'giveUpUnnumbered'>;
   intake: Pick<Intake, 'noteKnown'>;
   replicator: Pick<Replicator, 'position' | 'isSettled' | 'giveUpBelow' | 'giveUpBeyondBound'>;
-  /** Saves the progress, and trims what it covers. Never rejects. */
+  /** Saves a checkpoint and trims the log. Never rejects. */
   save: () => Promise<void>;
-  /** Of the disk that the log is on. */
+  /** Free space on the log's disk. */
   freeBytes: () => Promise<number>;
   /** Called for each dropped reading, in the turn in which it is settled. */
   onDropped?: (reading: DroppedReading) => void;
   /** Called when thinning has copied records below a position to the end of the buffer. */
   onMoved?: (below: number) => void;
-  /** Told after each pass. */
+  /** Called after a pass that dropped records. */
   onGivenUp: (what: { readings: number; others: number; why: 'bytes' | 'disk' | 'age' }) => void;
 }
 
-/** Segments below the bound at which the oldest goes, and at which nothing more is taken meanwhile. */
+/** Headroom below the limit at which dropping starts, and at which ingestion pauses. */
 const SOFT_SEGMENTS = 3;
 const HARD_SEGMENTS = 2;
-/** Small enough that decoding it holds nobody up. */
+/** Small, so that decoding does not block the event loop. */
 const READ_BYTES = 128 * 1024;
-/** Readings whose account is changed in one turn. */
+/** Readings dropped per event loop turn. */
 const TURN_READINGS = 2_000;
-/** Each look at ages writes a gap record for every device, so they are seldom. */
+/** Infrequent, since each age check writes a gap record for every device. */
 const AGE_LOOK_MS = 60_000;
 
-/** Keeps the buffer within its bounds of bytes, free disk and age. */
+/** Enforces the buffer's limits on size, free disk space and age. */
 export class BufferLimits {
   readonly #options: BufferLimitsOptions;
   readonly #thinning: Thinning;
-  /** Readings given up since the start. */
+  /** Readings dropped since startup. */
   givenUp = 0;
   #free = { bytes: Number.POSITIVE_INFINITY, logBytes: 0 };
   #ageLookMs = Number.NEGATIVE_INFINITY;
@@ -81,7 +78,7 @@ export class BufferLimits {
     this.#thinning = new Thinning(options.bounds.keepEvery);
   }
 
-  /** Why nothing may be taken from outside now, if that is so. */
+  /** The error that currently blocks ingestion, if any. */
   get fault(): unknown {
     try {
       this.assertRoom();
@@ -91,12 +88,12 @@ export class BufferLimits {
     }
   }
 
-  /** Throws LOG_FULL or DISK_FULL while nothing may be taken from outside. */
+  /** Throws LOG_FULL or DISK_FULL while ingestion must pause. */
   assertRoom(): void {
     const { log, bounds } = this.#options;
     const { atBound, bytesMax, segmentBytes, freeBytesMin } = bounds;
     const isGivingUp = atBound !== 'reject';
-    // Who gives up begins to at the bound, and needs some room for it.
+    // Dropping starts at the limit, and needs some space itself.
     const neededBytes = isGivingUp ? freeBytesMin / 2 : freeBytesMin;
     if (this.#freeBytes < neededBytes) {
       const detail = `The buffer disk has ${inMb(this.#freeBytes)} MB free, below the required ${inMb(neededBytes)} MB (buffer.freeBytesMin).`;
@@ -107,11 +104,11 @@ export class BufferLimits {
     }
   }
 
-  /** To be called every second or so, one at a time. Rejects when the disk refuses; the next look tries again. */
+  /** Call about once a second, never concurrently. Rejects on a disk error; the next call retries. */
   async look(): Promise<void> {
     const { log, replicator, bounds, save, freeBytes, clock } = this.#options;
     this.#free = { bytes: await freeBytes(), logBytes: log.bytes };
-    // First what only a store lacks that is away, while enough others have it; a segment more, since only whole ones can go.
+    // First drops records that only an offline store lacks. One extra segment, since only whole segments can be trimmed.
     const shortBytes = this.#shortBytes;
     replicator.giveUpBeyondBound(shortBytes > 0 ? log.bytes - shortBytes - bounds.segmentBytes : undefined);
     const isAgeDue = clock.monotonicMs() - this.#ageLookMs >= AGE_LOOK_MS && bounds.ageMsMax > 0;
@@ -131,7 +128,7 @@ export class BufferLimits {
     }
   }
 
-  /** As it was at the last look, less what the log has grown by. */
+  /** The last measurement, minus the log's growth since. */
   get #freeBytes(): number {
     return this.#free.bytes - (this.#options.log.bytes - this.#free.logBytes);
   }
@@ -146,7 +143,7 @@ export class BufferLimits {
     return Math.max(this.#options.log.bytes - softBytes, this.#shortBytes);
   }
 
-  /** Gives up what is not settled below the position, or up to the first record that is too good for it. */
+  /** Drops the unsettled records below `end`, stopping at the first that is not `isOld`. */
   async #giveUp(end: number, why: 'bytes' | 'disk' | 'age', isOld?: (record: BufferRecord) => boolean): Promise<void> {
     const { log, replicator, gateway, onGivenUp } = this.#options;
     const isThinned = this.#options.bounds.atBound === 'thin' && why !== 'age';
@@ -170,7 +167,7 @@ export class BufferLimits {
       await this.#append(kept.map(({ payload }) => payload));
       position = (records.at(-1)?.position ?? to - 1) + 1;
     }
-    // Gaps alone are not worth writing again for their age.
+    // Old gap records alone are not worth rewriting.
     if (why === 'age' && givenUp.readings.length + givenUp.others === 0) return;
     await this.#append(givenUp.gaps().map(encodeRecord));
     if (isThinned) this.#options.onMoved?.(to);
@@ -179,13 +176,13 @@ export class BufferLimits {
     if (readings + givenUp.others > 0) onGivenUp({ readings, others: givenUp.others, why });
   }
 
-  /** Copies, and gaps of which the ledger is told otherwise. */
+  /** Appends copies and gap records, which must not be applied to the dedup index again. */
   async #append(payloads: readonly Uint8Array[]): Promise<void> {
     const positions = await Promise.all(payloads.map((payload) => this.#options.buffer.append(payload)));
     for (const position of positions) this.#options.intake.noteKnown(position);
   }
 
-  /** Some thousands in a turn: the account and what counts as settled may be saved between two, and agree. */
+  /** Works in chunks. A checkpoint between two chunks sees consistent accounting and settled positions. */
   async #release(readings: readonly DroppedReading[], end: number): Promise<number> {
     const { replicator, clock } = this.#options;
     let count = 0;
@@ -217,7 +214,7 @@ function stampOf(record: BufferRecord): number {
       return record.reading.tsMs;
     case 'health':
       return record.health.atMs;
-    // Gaps are never given up, but united with what is.
+    // Gaps are never dropped, only merged into new gaps.
     case 'gap':
     case 'linkgap':
     case 'unreadable':

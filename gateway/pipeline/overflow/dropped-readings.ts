@@ -1,9 +1,9 @@
 import type { LinkGap, StampedReading } from '../../../core/protocol/index.ts';
 import { type BufferRecord, isCounted, type Readable } from '../buffer/index.ts';
 
-/** Why, in the gap records; an error's code. */
+/** The error code in the gap records. */
 const CAUSE = 'BUFFER_BOUND';
-/** Who did not get them, in the gaps of what has no number. */
+/** The destination in gap records for unnumbered readings. */
 const TO = 'store';
 
 export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'> {
@@ -13,7 +13,6 @@ export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' |
   seq: number;
 }
 
-/** One life of one device. */
 export interface Life {
   site: string;
   device: string;
@@ -29,12 +28,12 @@ interface LifeGap extends Life {
 }
 
 /**
- * Gathers what is given up into as few gap records as there are lives of devices, so that they take far less room than what they stand for.
- * Gaps that had to go themselves are united with them: none is forgotten, and they do not pile up.
+ * Summarizes dropped readings in one gap record per device boot. Earlier gap records in the dropped range are merged in, so they
+ * are neither lost nor accumulated.
  */
 export class DroppedReadings {
   readonly readings: DroppedReading[] = [];
-  /** Records that are neither readings of the account nor gaps: the mesh's own health, and probes. */
+  /** Dropped health reports and probes. */
   others = 0;
   readonly #gateway: string;
   readonly #lives = new Map<string, LifeGap>();
@@ -67,7 +66,7 @@ export class DroppedReadings {
     }
   }
 
-  /** The gap records. A stamp is that of the newest reading in it: told twice after a crash, it is the same point of the store. */
+  /** Each gap has the timestamp of its newest reading, so a repeat after a crash overwrites the same point. */
   gaps(): Readable[] {
     const numbered = [...this.#lives.values()].map((life): Readable => {
       const { site, device, atMs, boot, fromSeq, toSeq, count, cause } = life;

@@ -1,11 +1,11 @@
 import { type BufferRecord, isCounted } from '../buffer/index.ts';
 
-/** Series whose count is remembered; beyond it all begin anew, which keeps a reading more of each. */
+/** At this limit all counts are reset, which keeps one extra reading per series. */
 const SERIES_MAX = 100_000;
 
 /**
- * Says which readings stay when a buffer is thinned out: every nth of each series. The count goes on from one pass to the next, so that also of
- * series with a single reading in each some go. A device that sends its metrics in turn has a series for each kind of message.
+ * Keeps every nth reading of each series, which is a device and a set of metrics. Counts carry over between passes, so sparse
+ * series are thinned too.
  */
 export class Thinning {
   readonly #keepEvery: number;
@@ -15,7 +15,7 @@ export class Thinning {
     this.#keepEvery = keepEvery;
   }
 
-  /** Gaps are not kept as they are: they are united. */
+  /** Gap records are merged instead of kept. */
   keeps(record: BufferRecord): boolean {
     if (!isCounted(record)) return false;
     const { site, device, metrics } = record.reading;

@@ -8,25 +8,24 @@ export interface CircuitOptions {
   random: Random;
   backoffMsMin: number;
   backoffMsMax: number;
-  /** Told when the other end stops or starts answering. */
+  /** Called when the store goes down or recovers. */
   onState: (isUp: boolean, error: unknown) => void;
 }
 
-/** Why the latest attempt failed. */
 export interface Fault {
   code: ErrorCode;
   reason: string;
 }
 
 /**
- * A circuit breaker (Nygard 2007) for all requests to one store: while it is away only one at a time asks whether it is back, with
- * exponential back-off and full jitter (Brooker 2015), so that gateways that lost one store do not come back in step.
+ * A circuit breaker (Nygard 2007) for one store. While the store is down, one request at a time probes it, with exponential
+ * backoff and full jitter (Brooker 2015) so that gateways do not retry in step.
  */
 export class Circuit {
   readonly #options: CircuitOptions;
   #failures = 0;
   #retryMs = 0;
-  /** From `Retry-After`. It holds even if a request that was already under way succeeds. */
+  /** From `Retry-After`. Applies even if a request in flight succeeds. */
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #fault: Fault | undefined;
   #isProbing = false;
@@ -41,12 +40,11 @@ export class Circuit {
     return this.#failures === 0;
   }
 
-  /** Undefined while it is up. */
   get fault(): Fault | undefined {
     return this.#fault;
   }
 
-  /** Tries until it is done; undefined when the signal aborts before. */
+  /** Retries until it succeeds. Resolves with undefined if the signal aborts first. */
   async run<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T | undefined> {
     while (await this.#enter(signal)) {
       try {
@@ -77,7 +75,7 @@ export class Circuit {
     return false;
   }
 
-  /** Resolves when whoever asks has an answer. */
+  /** Resolves when the current probe has finished. */
   #decided(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {

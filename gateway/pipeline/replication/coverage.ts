@@ -1,16 +1,13 @@
 import { IntervalSet } from '../accounting/index.ts';
 import type { Span } from '../buffer/index.ts';
 
-/** As it is saved: all below the floor, and ranges beyond it, both ends included. */
+/** All positions below `floor`, and inclusive ranges above it. */
 export interface CoverageSnapshot {
   floor: number;
   ranges: [number, number][];
 }
 
-/**
- * Which records of the log are done: all below a floor, and ranges beyond it. There is more than one range only while a
- * backlog is made up for beside what comes live.
- */
+/** The set of finished log positions: a floor, and ranges above it while a backlog is being backfilled. */
 export class Coverage {
   #floor: number;
   readonly #beyond: IntervalSet;
@@ -21,17 +18,16 @@ export class Coverage {
     this.#rise();
   }
 
-  /** Every record below is done. */
   get floor(): number {
     return this.#floor;
   }
 
-  /** Behind the last record that is done. */
+  /** The position after the last finished record. */
   get end(): number {
     return Math.max(this.#floor, (this.#beyond.ranges.at(-1)?.[1] ?? -1) + 1);
   }
 
-  /** How many spans beyond the floor are still to be done, the open end not counted. */
+  /** The number of unfinished spans between the floor and `end`. */
   get holes(): number {
     return this.#beyond.ranges.length;
   }
@@ -47,13 +43,12 @@ export class Coverage {
     this.#rise();
   }
 
-  /** The lowest span that is not done, cut at `end`; undefined when everything below it is. */
+  /** The lowest unfinished span below `end`, if any. */
   firstHole(end: number): Span | undefined {
     if (this.#floor >= end) return undefined;
     return { from: this.#floor, to: Math.min(end, this.#beyond.ranges[0]?.[0] ?? end) };
   }
 
-  /** How many records below `end` are not done. */
   missingBelow(end: number): number {
     return end <= this.#floor ? 0 : this.#beyond.missingIn(this.#floor, end - 1);
   }

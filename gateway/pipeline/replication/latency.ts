@@ -4,7 +4,7 @@ const LATENCY_MS_MAX = 24 * 60 * 60_000;
 /** Latencies below this are counted in an array first, which costs a fraction of the histogram's logarithm. */
 const SHORT_MS = 2_048;
 
-/** Percentiles over the last one to two periods: one histogram is filled while the one before still counts. */
+/** Percentiles over the last one to two periods, from two rotating histograms. */
 export class RecentLatency {
   #current = newHistogram();
   #previous = newHistogram();
@@ -16,7 +16,7 @@ export class RecentLatency {
     else this.#current.recordValue(wholeMs);
   }
 
-  /** To be called once per period. */
+  /** Call once per period. */
   rotate(): void {
     this.#fold();
     [this.#previous, this.#current] = [this.#current, this.#previous];

@@ -1,21 +1,19 @@
-/** Of a backlog that is made up for; see PacerOptions. */
 export interface PacerOptions {
-  /** Records a second, at first and at least. */
+  /** The initial and minimum rate, in records per second. */
   ratePerSecondMin: number;
   ratePerSecondMax: number;
-  /** Above this a store counts as strained, ms. */
+  /** A slower write reduces the rate. */
   latencyMsMax: number;
 }
 
-/** By how much a strained store is relieved, and a store at ease is given more with each write. */
 const DECREASE = 0.7;
 const INCREASE = 0.1;
-/** Seconds of the rate that may be spent at once. */
+/** The bucket's capacity, in seconds at the current rate. */
 const BURST_S = 0.5;
 
 /**
- * How quickly a backlog may go to a store that has to take live readings beside: a token bucket whose rate grows while the store answers
- * quickly and falls by a third when it does not (additive increase, multiplicative decrease: Chiu and Jain 1989).
+ * Paces backfill so that live writes keep flowing: a token bucket whose rate follows the store's latency, with additive increase
+ * and multiplicative decrease (Chiu and Jain 1989).
  */
 export class Pacer {
   readonly #options: PacerOptions;
@@ -32,7 +30,7 @@ export class Pacer {
     return this.#ratePerSecond;
   }
 
-  /** Takes so many records out of the bucket; how long to wait before they are sent, in ms. */
+  /** Takes tokens, and returns the delay in ms before the records may be sent. */
   take(records: number, nowMs: number): number {
     const sinceS = this.#filledMs === undefined ? BURST_S : (nowMs - this.#filledMs) / 1_000;
     this.#filledMs = nowMs;
@@ -40,7 +38,7 @@ export class Pacer {
     return this.#tokens >= 0 ? 0 : (-this.#tokens / this.#ratePerSecond) * 1_000;
   }
 
-  /** A write took so long; `isLiveLate`: what comes live had to wait meanwhile. */
+  /** `isLiveLate`: live records were delayed during this write. */
   note(latencyMs: number, isLiveLate: boolean): void {
     const { ratePerSecondMin, ratePerSecondMax, latencyMsMax } = this.#options;
     const isStrained = latencyMs > latencyMsMax || isLiveLate;

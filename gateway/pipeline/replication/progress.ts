@@ -4,23 +4,23 @@ import type { CoverageSnapshot } from './coverage.ts';
 const count = z.int().min(0);
 const coverageSchema = z.object({ floor: count, ranges: z.array(z.tuple([count, count])).default([]) });
 
-/** How far the copying is, as it is saved with the account that hangs on it. */
+/** Replication progress, checkpointed together with the delivery accounting. */
 export const replicationProgressSchema = z.object({
-  /** How many stores had to have a record for it to count. */
+  /** How many stores must have a record for it to be settled. */
   storesNeeded: z.int().min(1),
-  /** What counts as stored or rejected. */
+  /** Positions that count as stored or rejected. */
   settled: coverageSchema,
-  /** What each store has, by its name. */
+  /** By store name. */
   targets: z.record(z.string(), coverageSchema),
 });
 export type ReplicationProgress = z.output<typeof replicationProgressSchema>;
 
-/** As it was when there was one store: all records below the position were in it. */
+/** Converts the single-store format, in which the store had all records below the position. */
 export function progressBelow(position: number): ReplicationProgress {
   return { storesNeeded: 1, settled: { floor: position, ranges: [] }, targets: {} };
 }
 
-/** What is left of it when the log ends at a position; what comes there next is not what was there. */
+/** Truncates the progress to a shortened log, whose later positions will be reused. */
 export function cutProgress(progress: ReplicationProgress, end: number): ReplicationProgress {
   const cut = ({ floor, ranges }: CoverageSnapshot): CoverageSnapshot => ({
     floor: Math.min(floor, end),
@@ -31,8 +31,8 @@ export function cutProgress(progress: ReplicationProgress, end: number): Replica
 }
 
 /**
- * Where each of these stores begins. When other stores are configured than before, or another number has to have a record, records may count now
- * that did not: then each is written again from the first that does not count, which changes nothing where it is.
+ * Each store's starting coverage. If the stores or `storesNeeded` have changed, every store is rewritten from the first unsettled
+ * record, which is idempotent.
  */
 export function startOf(
   progress: ReplicationProgress,
@@ -41,7 +41,7 @@ export function startOf(
 ): CoverageSnapshot[] {
   const { settled, targets } = progress;
   const known = Object.keys(targets);
-  // Of the time of one store.
+  // A checkpoint in the single-store format.
   if (known.length === 0) return names.map((_name, at) => (at === 0 ? settled : { floor: 0, ranges: [] }));
   const isSame =
     storesNeeded === progress.storesNeeded &&

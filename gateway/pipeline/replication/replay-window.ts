@@ -4,9 +4,9 @@ import type { Span } from '../buffer/index.ts';
 /** Its records stay in the buffer, so only their positions are kept here. */
 interface Write {
   span: Span;
-  /** What the store refused, by position. */
+  /** The store's rejections, by position. */
   rejected: Map<number, string>;
-  /** Of the store before the write was sent. */
+  /** The store's generation before the write was sent. */
   generation: number;
   acknowledgedMs: number;
 }
@@ -26,8 +26,8 @@ export class ReplayWindow {
   }
 
   /**
-   * Removes the writes that a check of the store decides, one that began at `checkedMs`. A write is `flushed` if the same
-   * generation was still running `flushMs` after it, and may be `lost` if its generation has ended.
+   * Removes the writes that a check started at `checkedMs` decides. A write is `flushed` if its generation outlived it by
+   * `flushMs`, and `lost` if its generation has ended.
    */
   take({ generation, flushMs }: FlushState, checkedMs: number): { flushed: Write[]; lost: Write[] } {
     const groups = Object.groupBy(this.#writes, (write) => {
@@ -41,7 +41,7 @@ export class ReplayWindow {
   }
 }
 
-/** Adjacent writes as one, so that the buffer is read once for them. */
+/** Merges adjacent writes, so that the buffer is read once for them. */
 function joined(writes: readonly Write[]): Write[] {
   const runs: Write[] = [];
   for (const write of writes.toSorted((a, b) => a.span.from - b.span.from)) {

@@ -15,53 +15,50 @@ export type Consistency = 'one' | 'majority' | 'all';
 type Fate = 'stored' | 'rejected';
 
 export interface ReplicatorOptions extends QueueOptions {
-  /** The first is the one that is asked. */
+  /** The first is the primary store. */
   stores: readonly TimeSeriesStore[];
-  /** Of those that are to have a record. */
+  /** Relative to a record's owners. */
   consistency: Consistency;
-  /** Which stores are to have which records; all of them everything when left out. */
+  /** Default: every store holds every record. */
   owners?: Owners | undefined;
   latency: RecentLatency;
   start: ReplicationProgress;
-  /** Bytes of the log beyond which nothing more is kept for a store that is away while enough others have it. */
+  /** Above this log size, records that only an offline store lacks are dropped. */
   handOffBytesMax: number;
-  /** Called for each reading, but a probe's, that enough stores have or have refused for good, in the turn in which `position` moves on. */
+  /** Called for each settled reading except probes, in the turn in which `position` advances. */
   onSettled: (batch: ReadingBatch, index: number, fate: Fate, position: number) => void;
-  /** Called in the turn in which a store's progress covers the slice. `indexes`: of the readings that it is to have. */
+  /** Called in the turn in which a store's coverage includes the slice. `indexes` are the readings that the store owns. */
   onCopied?: (store: TimeSeriesStore, slice: Slice, indexes: readonly number[]) => void;
-  /** Keeps what a store refused for good; the replicator moves on once it resolves. Never rejects. */
+  /** Saves permanent rejections; the replicator advances once it resolves. Never rejects. */
   keepRejected: (rejected: readonly RejectedRecord[], store: TimeSeriesStore) => Promise<void>;
-  /** Told of bytes in the log that are no record of this version. */
   onUnreadable: (bytes: Uint8Array) => void;
-  /** Told when a store starts or stops answering. */
   onStoreState: (store: TimeSeriesStore, isUp: boolean, error: unknown) => void;
-  /** Told when records were given up for a store, which will lack them. */
+  /** Called when records are dropped that an offline store still lacks. */
   onMissed: (store: TimeSeriesStore, records: number) => void;
 }
 
 export interface TargetStatus {
   name: string;
   isUp: boolean;
-  /** Records in the buffer that it does not have yet. */
+  /** Buffered records that the store does not have yet. */
   behind: number;
   rejected: number;
-  /** Records that it will lack, since it was away for longer than there was room. */
+  /** Records that were dropped while the store was down. */
   missed: number;
-  /** Why it is down. */
   fault?: Fault;
-  /** Of a store that acknowledges before it is durable: records that it has not flushed, and those resent after its restarts. */
+  /** For a store that acknowledges before it is durable: unflushed records, and those resent after its restarts. */
   replay?: { records: number; recordsMax?: number | undefined; resent: number };
-  /** Text values of readings that it cannot store. */
+  /** Text values that the store cannot hold. */
   textsOmitted?: number;
   warnings?: string[];
 }
 
-/** Refusals that are remembered until enough stores have decided; only with several stores. */
+/** Limit on rejections remembered until enough stores have decided. */
 const REFUSALS_MAX = 10_000;
 
 /**
- * Copies the buffer to every store, each at its own pace. A record is settled once enough of them have it. Writing one again after a lost
- * answer changes nothing, since a point's identity is its series and stamp; what a store refuses for good is handed on, never tried for ever.
+ * Copies the buffer to every store, each at its own pace. A record is settled once enough stores have it. Retries are idempotent,
+ * since a point is keyed by series and timestamp; permanent rejections become dead letters.
  */
 export class Replicator {
   readonly #options: ReplicatorOptions;
@@ -69,7 +66,7 @@ export class Replicator {
   readonly #settled: Coverage;
   readonly #storesNeeded: number;
   readonly #owners: Owners;
-  /** How many stores have refused a record, by its position. */
+  /** By position: how many stores have rejected the record. */
   readonly #refusals = new Map<number, number>();
 
   constructor(options: ReplicatorOptions) {
@@ -106,7 +103,7 @@ export class Replicator {
     return Math.min(this.position, ...online.map(({ coverage }) => coverage.floor));
   }
 
-  /** The names of the stores that are to have a record. */
+  /** The names of the stores that own a record. */
   storesOf(record: BufferRecord): string[] {
     return this.#options.stores.filter((_store, at) => this.#owners.of(record).includes(at)).map(({ name }) => name);
   }
@@ -115,14 +112,14 @@ export class Replicator {
     return this.#settled.has(position);
   }
 
-  /** Whether of every record enough stores take writes. */
+  /** Whether enough stores are up to settle any record. */
   get isStoreUp(): boolean {
     return this.#targets.filter(({ isUp }) => !isUp).length <= this.#owners.copies - this.#storesNeeded;
   }
 
   /**
-   * Resolves once enough stores have room for more, so that an overload waits in the brokers' journals instead of going through the
-   * buffer's disk. A store that is down or stalled holds nothing back.
+   * Backpressure: resolves once enough stores have room, so that an overload queues at the brokers instead of on the buffer's
+   * disk. A store that is down or stalled does not block.
    */
   async waitForRoom(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
@@ -173,14 +170,14 @@ export class Replicator {
     }));
   }
 
-  /** Stores, by their places, that lack something below a position of the log. */
+  /** The indexes of the stores that lack a record below the position. */
   lacking(below: number): number[] {
     return this.#targets.flatMap(({ coverage }, at) => (coverage.floor < below ? [at] : []));
   }
 
   /**
-   * Keeps a store that is away from filling the disk, while enough others have what it lacks (hinted hand-off with a bound). To be called now
-   * and then; `bytesMax`: what the log may have for it, when that is less than usual.
+   * Limits hinted handoff, so that an offline store cannot fill the disk with records that enough others have. Call periodically.
+   * `bytesMax` lowers the configured limit.
    */
   giveUpBeyondBound(bytesMax = this.#options.handOffBytesMax): void {
     const { buffer, handOffBytesMax, onMissed } = this.#options;
@@ -196,16 +193,13 @@ export class Replicator {
     }
   }
 
-  /**
-   * Gives up all records below the position, for every store: the caller has declared those that were not settled. A write of them that is
-   * tried again leaves them out.
-   */
+  /** Skips all records below the position for every store, including retries. The caller has declared the unsettled ones as gaps. */
   giveUpBelow(position: number): void {
     for (const target of this.#targets) target.giveUpBelow(position);
     this.#settled.add({ from: 0, to: position });
   }
 
-  /** Positions without a record are settled too: what was damaged is waited for by nobody. */
+  /** Positions of damaged records are settled too. */
   #noteCopied({ slice, rejected, heldMs = 0 }: Copied): void {
     const { clock, latency, onSettled, onUnreadable } = this.#options;
     const { span, batch, positions, others } = slice;
@@ -244,7 +238,7 @@ export class Replicator {
     this.#refusals.set(position, (this.#refusals.get(position) ?? 0) + 1);
   }
 
-  /** Undefined until enough stores have decided; rejected when all of those refused it. */
+  /** Undefined until enough stores have decided; `rejected` only if all of those rejected the record. */
   #fateOf(position: number, owners: readonly number[]): Fate | undefined {
     let decided = 0;
     for (const owner of owners) if (this.#targets[owner]?.coverage.has(position)) decided++;

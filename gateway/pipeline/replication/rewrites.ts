@@ -3,10 +3,7 @@ import type { Rewrites, TimeSeriesStore } from '../../outputs/index.ts';
 
 const AGAIN_MS = 30_000;
 
-/**
- * Finds out what each store does with a point that comes again, on which it depends whether a reading that was written twice counts once.
- * A store that was away may have come back with other settings, so it is looked at anew.
- */
+/** Probes whether each store deduplicates points. A store is probed again after an outage, since its settings may have changed. */
 export class RewriteProbes {
   readonly #clock: Clock;
   readonly #found = new Map<TimeSeriesStore, Rewrites>();
@@ -17,12 +14,11 @@ export class RewriteProbes {
     this.#clock = clock;
   }
 
-  /** `unknown` until it has been found out, and for stores that cannot be asked. */
   of(store: TimeSeriesStore): Rewrites {
     return this.#found.get(store) ?? 'unknown';
   }
 
-  /** Goes on until the store answers; once at a time for each. */
+  /** Retries until the store responds; at most one probe per store. */
   look(store: TimeSeriesStore): void {
     if (this.#looks.has(store) || this.#stopping.signal.aborted) return;
     const look = this.#look(store).finally(() => this.#looks.delete(store));
@@ -41,7 +37,7 @@ export class RewriteProbes {
         this.#found.set(store, await store.probe(signal));
         return;
       } catch {
-        // Why it does not answer is told by those who write to it.
+        // The writers report the failure.
         await delay(this.#clock, AGAIN_MS, signal);
       }
     }

@@ -10,58 +10,55 @@ import { Pacer } from './pacer.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { type Selection, type SliceResult, writeSlice } from './write-slice.ts';
 
-/** What holds for each store that the buffer is copied to. */
 export interface QueueOptions {
   buffer: RecordBuffer;
   clock: Clock;
   random: Random;
   batchBytesMax: number;
-  /** How long live records are gathered before a write. */
   lingerMs: number;
   backoffMsMin: number;
   backoffMsMax: number;
-  /** Live records that are later than half of this slow down what is made up for beside them. */
+  /** Backfill slows down when live records are later than half of this. */
   liveLateMsMax: number;
-  /** Of the backlog, records a second. */
+  /** In records per second. */
   backfillRateMin: number;
   backfillRateMax: number;
-  /** A write of the backlog that takes longer slows it down, ms. */
+  /** A slower write reduces the backfill rate. */
   backfillLatencyMsMax: number;
   /** Writes pause while a store has not flushed this many records. Default: no limit. */
   replayRecordsMax?: number;
 }
 
-/** What one write brought to the store; all of it has an end there now. */
+/** The final outcome of one write. */
 export interface Copied {
   slice: Slice;
-  /** Of the readings that the store is to have. */
+  /** The readings that the store owns. */
   indexes: number[];
-  /** What the store refused for good, and why, by position. */
+  /** Permanent rejections, by position. */
   rejected: ReadonlyMap<number, string>;
-  /** How long ago the store acknowledged it, if it then waited in the replay window. */
+  /** The time spent in the replay window since the acknowledgement. */
   heldMs?: number;
 }
 
-/** The store's response to a write; `generation` only if it may still lose it. */
+/** `generation` is set only if the store may still lose the write. */
 interface Acknowledged extends SliceResult {
   generation?: number | undefined;
 }
 
-/** A record that a store refuses for good. */
 export interface RejectedRecord {
   record: Readable;
   reason: string;
 }
 
 export interface TargetEvents {
-  /** Before the coverage grows: nothing that was refused is forgotten in a crash. */
+  /** Awaited before the coverage grows, so that a crash cannot lose a rejection. */
   keepRejected: (rejected: readonly RejectedRecord[]) => Promise<void>;
-  /** In the turn in which the coverage grew. */
+  /** Called in the turn in which the coverage grows. */
   onCopied: (copied: Copied) => void;
   onState: (isUp: boolean, error: unknown) => void;
 }
 
-/** The store is to have the records of which `place` is an owner; the others are skipped. */
+/** The store gets only the records whose owners include `place`. */
 interface Share {
   owners: Owners;
   place: number;
@@ -69,27 +66,27 @@ interface Share {
 
 const NOTHING_REJECTED: ReadonlyMap<number, string> = new Map();
 
-/** Writes of the backlog that may be under way: one is decoded while the other is written. */
+/** Concurrent backfill writes: one is decoded while the other is sent. */
 const BACKFILL_WRITES_MAX = 2;
-/** So many batches behind it, and the live lane does not try to catch up by itself. */
+/** Beyond this lag, the live loop leaves the backlog to the backfill loop. */
 const BEHIND_BATCHES_MAX = 12;
-/** Spans left out beyond which the live lane does not leave out another. */
+/** With this many holes, the live loop no longer skips ahead. */
 const HOLES_MAX = 64;
 /** How often a store with unflushed writes is checked for a restart. */
 const FLUSH_CHECK_MS = 2_000;
-/** Beyond this many bytes that wait for the live lane of a healthy store, the feed pauses. */
+/** The feed pauses when this many bytes wait for a healthy store's live loop. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** Decoding more at once would block the event loop for too long. */
 const DISK_READ_BYTES_MAX = 128 * 1024;
-/** Devices in the table of a backlog, beyond which it starts empty again. */
+/** At this size, the series table for disk reads is reset. */
 const DISK_DEVICES_MAX = 20_000;
 
 /**
- * Copies the buffer to one store, on two lanes. The live lane follows the end of the log. When it has fallen behind for too long it leaves out
- * what waits and goes on at the end, and the second lane makes up for the holes, oldest first, as quickly as the store bears it.
+ * Copies the buffer to one store with two loops. The live loop follows the end of the log, and skips ahead if it lags for too
+ * long. The backfill loop fills the holes, oldest first, at an adaptive rate.
  *
- * What a store acknowledges before it is durable waits in the replay window, and is covered only once it has been flushed. Until
- * then neither the checkpoint nor the brokers' cursors pass it, so a restarted gateway or a shard's next owner writes it again.
+ * Writes that a store acknowledges before they are durable stay in the replay window until it has flushed them. Neither the
+ * checkpoint nor the brokers' cursors pass them, so a restarted gateway or a shard's next owner writes them again.
  */
 export class Target {
   readonly coverage: Coverage;
@@ -100,17 +97,16 @@ export class Target {
   readonly #events: TargetEvents;
   readonly #share: Share;
   readonly #circuit: Circuit;
-  /** A disk that cannot be read says nothing of the store. */
+  /** Separate, so that a disk error does not mark the store as down. */
   readonly #disk: Circuit;
   readonly #pacer: Pacer;
   readonly #stopping = new AbortController();
-  /** Of the coverage, and what is being written. */
+  /** The coverage plus the writes in flight. */
   readonly #claimed: Coverage;
-  /** Where the live lane goes on. */
   #livePosition: number;
-  /** When the live lane last had all that there was; before it has, there may be any backlog. */
+  /** When the live loop last reached the end of the log. */
   #caughtUpMs = Number.NEGATIVE_INFINITY;
-  /** When the live lane last woke up or began a write. */
+  /** When the live loop last woke up or began a write. */
   #activeMs = Number.NEGATIVE_INFINITY;
   #eased: PromiseWithResolvers<void> | undefined;
   /** For readings from disk, whose devices may be gone from the gateway's own table. */
@@ -169,14 +165,14 @@ export class Target {
     this.#running ??= Promise.all([this.#followLive(), this.#makeUp(), volatility && this.#followFlushes(volatility)]);
   }
 
-  /** Ends after the writes under way, or cuts them off: the same points are written again at the next start. */
+  /** Aborts the writes in flight; they are repeated at the next start. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#holeOpened?.();
     await this.#running;
   }
 
-  /** What is below is not kept for this store any longer; says how many records it will lack. */
+  /** Skips the records below the position, and returns how many the store will lack. */
   giveUpBelow(position: number): number {
     const missed = this.coverage.missingBelow(position);
     this.counters.missed += missed;
@@ -213,8 +209,8 @@ export class Target {
   }
 
   /**
-   * Whether what was read is left to the second lane, because there was much more of it up to `end` and the lane has not caught up for a while. Neither
-   * alone is a reason: what is left out waits for the whole backlog, and after a moment's standstill it is sooner there by itself.
+   * Whether to leave the backlog to the backfill loop. The live loop must be both far behind and late, since it recovers from a
+   * brief stall faster by itself.
    */
   #leavesOut(span: Span, end: number): boolean {
     const { buffer, clock, liveLateMsMax } = this.#options;
@@ -261,7 +257,7 @@ export class Target {
     return this.window.records >= replayRecordsMax && !this.#stopping.signal.aborted;
   }
 
-  /** Covers what the store has flushed, and writes again what a restart may have lost. */
+  /** Covers the writes that the store has flushed, and resends those that a restart may have lost. */
   async #followFlushes(volatility: Volatility): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
@@ -283,7 +279,7 @@ export class Target {
     }
   }
 
-  /** A span of the replay window in batches, without what was given up meanwhile. */
+  /** Reads a span of the replay window in batches, skipping dropped records. */
   async *#reread({ from, to }: Span, refusals: ReadonlyMap<number, string>): AsyncGenerator<Copied> {
     let position = from;
     while (Math.max(position, this.coverage.floor) < to && !this.#stopping.signal.aborted) {
@@ -300,12 +296,12 @@ export class Target {
     const startMs = clock.monotonicMs();
     await this.#write(slice);
     const endMs = clock.monotonicMs();
-    // When nothing comes, nothing is late.
+    // An idle live loop is not late.
     const isLiveWaiting = buffer.end > this.#livePosition;
     this.#pacer.note(endMs - startMs, isLiveWaiting && endMs - this.#caughtUpMs > liveLateMsMax / 2);
   }
 
-  /** The first records of a span; undefined when it was stopped before the disk gave them. */
+  /** The first records of a span; undefined if stopped during the disk read. */
   async #read(span: Span, bytesMax = this.#options.batchBytesMax): Promise<Slice | undefined> {
     const { buffer } = this.#options;
     return buffer.recent.read(span, bytesMax) ?? this.#disk.run(() => this.#readDisk(span), this.#stopping.signal);
@@ -318,7 +314,7 @@ export class Target {
     const end = Math.min(to, buffer.log.durablePosition);
     const found = await buffer.log.read(from, this.#diskReadBytes);
     const records = found.filter(({ position }) => position < end);
-    // Nothing readable up to the end means that all of it was damaged or dropped: there is nothing to wait for.
+    // No readable record means that the whole span was damaged or dropped, so skip it.
     const isAll = records.length < found.length || records.length === 0;
     if (this.#diskTable === undefined || this.#diskTable.size > DISK_DEVICES_MAX) this.#diskTable = new SeriesTable();
     return decodeSlice({ from, to: isAll ? end : (records.at(-1)?.position ?? 0) + 1 }, records, this.#diskTable);
@@ -334,13 +330,13 @@ export class Target {
     return { indexes, others: own };
   }
 
-  /** One attempt, without what was given up since the one before. */
+  /** One write attempt, without the records dropped since the last one. */
   async #try(slice: Slice, selection: Selection): Promise<Acknowledged> {
     const { signal } = this.#stopping;
     const { floor } = this.coverage;
     const wanted = floor > slice.span.from ? narrowed(slice, selection, (position) => position >= floor) : selection;
     if (sizeOf(wanted) === 0) {
-      // Whoever asks for all whether the store is back still has to find out.
+      // Nothing is left to write, but the circuit breaker's probe still needs a real response.
       await this.store.ping(signal);
       return { rejected: NOTHING_REJECTED };
     }
@@ -348,7 +344,7 @@ export class Target {
     return { ...(await writeSlice(this.store, slice, wanted, signal)), generation: before?.generation };
   }
 
-  /** `refusedBefore`: given for a slice that is resent, and what the store refused of it the first time. */
+  /** `refusedBefore` is set for a resend, and holds the first attempt's rejections. */
   async #write(slice: Slice, refusedBefore?: ReadonlyMap<number, string>): Promise<void> {
     const own = this.#ownOf(slice);
     const wanted = refusedBefore ? narrowed(slice, own, (position) => !refusedBefore.has(position)) : own;

@@ -15,7 +15,7 @@ export interface SliceResult {
 
 const NOTHING: WriteResult = { rejected: [] };
 
-/** Writes readings as a batch if the store takes one, and all else as points. Rejects as the store does. */
+/** Writes readings as a batch if the driver supports that, and everything else as points. */
 export async function writeSlice(
   store: TimeSeriesStore,
   slice: Slice,

@@ -4,7 +4,7 @@ import { DISAGREEMENT_MS, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts
 import type { RecordRun } from '../../../core/wal/index.ts';
 import { decodeRecord } from '../buffer/index.ts';
 
-/** Something that depends on the clock of an era. */
+/** A record whose time depends on an era's clock. */
 export type Entry =
   /** Its timestamp is the receive time, or derived from it. */
   | { kind: 'received'; reading: StampedReading }
@@ -17,7 +17,7 @@ export type Entry =
 
 export const KINDS = { received: 0, synced: 1, late: 2, refused: 3 } as const;
 
-/** How long after a step a device may still be on the earlier time. */
+/** How long after a step a device may still use the earlier time. */
 export const FOLLOWER_LAG_MS_MAX = 15 * 60_000;
 
 /** Whether the era's timestamps are wrong, or may turn out to be. */
@@ -25,7 +25,7 @@ export function isProvisional({ isOpen, offsetsMs, fromMs }: ClockEra): boolean 
   return isOpen || offsetsMs.length > 0 || fromMs < PLAUSIBLE_SINCE_MS;
 }
 
-/** A message's era; undefined if its clock is beyond doubt, as on a site with NTP. */
+/** A message's era; undefined if its clock is trusted, as on a site with NTP. */
 export function eraOf(
   eras: readonly ClockEra[] | undefined,
   eraTag: number | undefined,

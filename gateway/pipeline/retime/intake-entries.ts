@@ -8,7 +8,7 @@ import { isOnEarlierClock, isProvisional, KINDS, writeReadingEntry, writeRefused
 /** A batch of the feed, once it is in the buffer and the dead letters. */
 export interface Taken {
   batch: ReadingBatch;
-  /** Its readings as buffer records. */
+  /** The batch's readings as buffer records. */
   encoded?: RecordRun;
   /** By index in the batch. */
   eras: (ClockEra | undefined)[];
@@ -26,7 +26,7 @@ type Chunk = EntryChunk & { isFull: boolean };
 const CHUNK_BYTES = 256 * 1_024;
 const SYNC = TIME_QUALITIES.indexOf('sync');
 
-/** Sorts out what depends on a provisional clock, by era. Of an era that `isFull`, the readings are only counted. */
+/** Collects the entries that depend on a provisional clock, by era. For an era that `isFull`, readings are only counted. */
 export function entriesOf(
   { batch, encoded = encodeRecords(batch, []), eras, refusals }: Taken,
   previousOf: (era: ClockEra) => ClockEra | undefined,

@@ -3,7 +3,7 @@ import type { DeadLetterStore, StoredDeadLetter } from '../dead-letters/index.ts
 import type { Entry } from './entries.ts';
 import { shifted } from './move.ts';
 
-/** Gives a dead letter its true time. */
+/** Corrects a dead letter's timestamp. */
 export type Amendment = (letter: StoredDeadLetter) => StoredDeadLetter;
 
 const PAGE = 1_000;

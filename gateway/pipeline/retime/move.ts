@@ -11,7 +11,7 @@ export interface RetimeTarget {
   isOwner: (reading: StampedReading) => boolean;
 }
 
-/** Where an era's readings belong, and where a store may have them instead. */
+/** The offset to the true time, and the offsets at which a store may still have the readings. */
 export interface Correction {
   offsetMs: number;
   staleOffsetsMs: number[];
@@ -23,7 +23,6 @@ export interface MoveOptions extends Correction {
   writes: boolean;
   clock: Clock;
   signal: AbortSignal;
-  /** Called with the time of each point that is written or deleted. */
   onTouched: (atMs: number) => void;
 }
 
@@ -32,7 +31,7 @@ export interface MoveResult {
   removed: number;
   /** Readings that the store still has at a wrong time. */
   remaining: number;
-  /** Some of their devices. */
+  /** A sample of their devices. */
   devices: Set<string>;
 }
 
@@ -51,7 +50,7 @@ export function shifted(reading: StampedReading, offsetMs: number): StampedReadi
   return { ...reading, tsMs: reading.tsMs + offsetMs };
 }
 
-/** Writes readings at their true time, and only then deletes their old points. A repeat changes nothing. Rejects as the store does. */
+/** Writes readings at their true time, and only then deletes their old points. Idempotent. Rejects with the store's errors. */
 export async function move(batches: AsyncIterable<StampedReading[]>, options: MoveOptions): Promise<MoveResult> {
   const { target, offsetMs, staleOffsetsMs, writes, clock, signal, onTouched } = options;
   const { store, deleter, isOwner } = target;
@@ -76,7 +75,7 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
     result.written += moved.length - rejected.length;
     const kept = new Set(deleter === undefined ? own : rejected.map(({ index }) => own[index] as StampedReading));
     result.remaining += kept.size;
-    // Also those of other owners: a store keeps the parts that it had before the group changed.
+    // Includes other owners' readings, since a store keeps its old data after the group changes.
     for (const reading of readings) {
       const { site, device } = reading;
       if (kept.has(reading)) result.devices.add(deviceKey(site, device));

@@ -21,17 +21,17 @@ const READ_BYTES = 256 * 1_024;
 const stateSchema = z.object({
   era: clockEraSchema,
   origin: z.string(),
-  /** The position at which its entries begin. */
+  /** The position at which the era's entries begin. */
   from: z.int(),
-  /** Readings that there was no room for. */
+  /** Readings omitted for lack of space. */
   omitted: z.int(),
-  /** The stores are right for this many of the era's steps, and the entries below this position. */
+  /** The stores are corrected for this many of the era's steps, and for the entries below this position. */
   settled: z.object({ steps: z.int(), below: z.int() }),
   isReleased: z.literal(true).optional(),
 });
 type State = z.infer<typeof stateSchema>;
 
-/** An era of which the log has entries. */
+/** An era that has entries in the log. */
 export interface HeldEra extends State {
   /** The position after its last entries. */
   end: number;
@@ -59,12 +59,11 @@ export class ProvisionalLog {
     this.#options = options;
   }
 
-  /** Call before anything else. */
   async open(): Promise<void> {
     if (existsSync(this.#options.directory)) await this.#recover();
   }
 
-  /** Whether an era takes no more entries. It is cheap, so that a clock that is never confirmed stops costing anything. */
+  /** Whether an era accepts no more entries. Cheap, so that a clock that is never confirmed stops costing anything. */
   isFull(era: ClockEra): boolean {
     const held = this.eras.get(eraKey(era));
     return held !== undefined && (held.omitted > 0 || held.bytes >= this.#options.bytesMax / 2);
@@ -102,7 +101,6 @@ export class ProvisionalLog {
     await (await this.#opened()).append(state);
   }
 
-  /** Deletes an era's entries. */
   async release(held: HeldEra): Promise<void> {
     this.eras.delete(eraKey(held.era));
     await this.save({ ...held, isReleased: true });

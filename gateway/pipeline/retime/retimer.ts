@@ -21,19 +21,19 @@ export interface RetimerOptions {
   clock: Clock;
   log: Logger;
   buffer: Pick<RecordBuffer, 'end' | 'syncSoon'>;
-  /** The targets, by index, that have yet to be sent something below a position of the buffer. */
+  /** The indexes of the targets that lack a record below a buffer position. */
   lacking: (below: number) => number[];
   letters: Pick<DeadLetterStore, 'list'>;
   replayLetters: (ids: number[], amend: Amendment) => Promise<unknown>;
   delivery: Pick<Delivery, 'addLoss'>;
-  /** Saves `delivery` and what `onTouched` was told. */
+  /** Saves `delivery` and the times passed to `onTouched`. */
   save: () => Promise<void>;
   onTouched: (atMs: number) => void;
 }
 
 type Mark = HeldEra['settled'];
 
-/** What a restart may forget, since it only repeats work. */
+/** Not persisted; losing it only repeats work. */
 interface Progress {
   /** The buffer has the era's readings below this position. */
   bufferEnd: number;
@@ -53,7 +53,7 @@ interface Unsynced extends EntryChunk {
 
 /** Entries are gathered into one record up to this size. */
 const GATHERED_BYTES_MAX = 256 * 1_024;
-/** Beyond this many records that wait, or flushes, the feed waits too. */
+/** With this many pending records or flushes, the feed waits. */
 const UNSYNCED_MAX = 8;
 const INTERVAL_MS = 1_000;
 const RETRY_MS = 5_000;
@@ -73,7 +73,7 @@ export class Retimer {
   readonly #stopped = new AbortController();
   /** Entries that wait for `flush`. */
   readonly #unsynced: Unsynced[] = [];
-  /** Of `#unsynced`, and of what is being flushed: the buffer's end when they were kept. */
+  /** For `#unsynced` and each flush in progress: the buffer's end when its first entry was added. */
   readonly #unsyncedEnds: number[] = [];
   #flushing: Promise<void> = Promise.resolve();
   #running: Promise<void> | undefined;
@@ -113,7 +113,7 @@ export class Retimer {
     }
   }
 
-  /** Keeps what a later step would have to correct; it is durable after `flush`. Call once the batch is in the buffer. */
+  /** Keeps the readings that a later step would have to correct; durable after `flush`. Call once the batch is in the buffer. */
   async keep(origin: string, taken: Taken): Promise<void> {
     const { provisional, buffer } = this.#options;
     const previousOf = ({ run, tag }: ClockEra): ClockEra | undefined =>
@@ -154,7 +154,6 @@ export class Retimer {
     return this.#flushing;
   }
 
-  /** Whether no correction has anything left to do. */
   get isSettled(): boolean {
     if (this.#unsyncedEnds.length > 0) return false;
     return [...this.#options.provisional.eras.values()].every((held) => this.#correctionDue(held) === undefined);

@@ -5,14 +5,13 @@ const RESOLUTION_MS = 100;
 const NS_PER_MS = 1_000_000;
 
 export interface LoadSources {
-  /** Messages that were taken in or kept so far. */
+  /** Messages received so far. */
   messages: () => number;
   bufferBytes: () => number;
   bufferBytesMax: number;
   monotonicMs: () => number;
 }
 
-/** Measures how much a gateway has to do, from one report to the next. */
 export class LoadMeter {
   readonly #sources: LoadSources;
   readonly #lag = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
@@ -31,7 +30,7 @@ export class LoadMeter {
     this.#lag.disable();
   }
 
-  /** Since the last report, or the start. */
+  /** The load since the last report. */
   report(): LoadReport {
     const { messages, bufferBytes, bufferBytesMax, monotonicMs } = this.#sources;
     const now = { messages: messages(), atMs: monotonicMs() };

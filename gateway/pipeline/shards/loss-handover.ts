@@ -5,8 +5,8 @@ import { type Delivery, lostJournalSchema } from '../accounting/index.ts';
 const CHANNEL = 'lost-journals';
 
 /**
- * Only the gateways remember a lost journal. They pass its gap and its last counts on when the shard map changes, so that
- * replacing their disks one after another does not erase the loss.
+ * Only gateways remember a lost journal. They share its gap and last counts when the shard map changes, so that replacing their
+ * disks one by one does not erase the loss.
  */
 export function handOverLosses(
   transport: Pick<Transport, 'send' | 'onFrame'>,

@@ -2,12 +2,9 @@ import { errnoOf } from '../../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
 import { decodeShardMap, encodeShardMap, type ShardMap } from '../../../core/protocol/index.ts';
 
-/*
- * The map that a gateway went by last. After a start it goes on by it until it hears of a newer one: its session at the broker
- * holds the readings of these shards, and without a majority there is nobody to ask.
- */
+/* The last applied shard map. A restarted gateway uses it until it gets a newer one, which lets it ingest without a quorum. */
 
-/** Undefined on the first start, and when the file cannot be read: then the rule without a map holds until there is one. */
+/** Undefined on the first start or for an invalid file; shards are then assigned by hashing. */
 export async function loadMap(path: string): Promise<ShardMap | undefined> {
   try {
     const map = await loadMirrored(path, (content) => decodeShardMap(content.toString()), { isPlain: true });

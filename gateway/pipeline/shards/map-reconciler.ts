@@ -12,31 +12,31 @@ import type { Suspicions } from './suspicions.ts';
 
 export interface MapReconcilerOptions {
   group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch'>;
-  /** Tells when this gateway leads its site, with a token that grows from leader to leader, and when it does no more. */
+  /** The listener gets a fencing token when this gateway becomes leader, and undefined when it steps down. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
-  /** What the tokens are of; as for the jobs. */
+  /** The scope of the fencing tokens. */
   scope: string;
-  /** In whose name the gateway changes the map; it has to be an author of the ledger. */
+  /** Must be enrolled in the audit log. */
   author: AuditAuthor;
   suspicions: Suspicions;
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Until it is tried again, ms, half of it random. Default 500: a dead owner's shards wait for it. */
+  /** Retry delay, half of it jitter. Default 500, since a dead owner's shards wait for it. */
   retryMs?: number;
-  /** Between two looks at the load of the gateways, ms. Default 10,000. */
+  /** The load check interval. Default 10,000. */
   balanceMs?: number;
 }
 
 const RETRY_MS = 500;
 const BALANCE_MS = 10_000;
 
-/** Word of the ledger for a new map. */
+/** The audit event for a new map. */
 const SET_MAP = 'fleet.shards.map';
 
 /**
- * While this gateway leads its site, it sees to it that the map of shards fits the members, who of them is dead, what they
- * report and what operators have set. It writes under the fence of its leadership, so of two that think they lead one writes.
+ * On the leader, reconciles the shard map with the membership, failures, reports and weights. Writes are fenced, so a deposed
+ * leader cannot commit.
  */
 export class MapReconciler {
   readonly #options: MapReconcilerOptions;
@@ -44,7 +44,7 @@ export class MapReconciler {
   #members: readonly string[] = [];
   #balances: Map<string, Balance> = new Map();
   #token: number | undefined;
-  /** Ends what belongs to one leadership. */
+  /** Aborted when the leadership ends. */
   #leading = new AbortController();
   #watching: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
@@ -65,13 +65,13 @@ export class MapReconciler {
     );
   }
 
-  /** The gateways that the shards are divided among, as this gateway knows them; none while it does not know yet. */
+  /** `names` is empty while the membership is unknown. */
   setMembers(names: readonly string[]): void {
     this.#members = [...names].sort();
     this.#look();
   }
 
-  /** Safe twice. */
+  /** Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const stop of this.#stops.splice(0)) stop();
@@ -93,7 +93,7 @@ export class MapReconciler {
     this.#look();
   }
 
-  /** What gateways report and operators set is looked at as soon as it changes. */
+  /** Reconciles as soon as a report or weight changes. */
   async #watch(signal: AbortSignal): Promise<void> {
     const { group } = this.#options;
     while (!signal.aborted) {
@@ -119,7 +119,7 @@ export class MapReconciler {
       const { reports, map } = await readShards(group, { signal });
       this.#keepFactors(map);
       const dead = this.#options.suspicions.dead();
-      // What the dead said last says nothing of how they will be.
+      // Ignores the stale reports of dead gateways.
       const present = new Set(this.#members.filter((member) => !dead.has(member)));
       const loads = new Map(
         [...reports].flatMap(([gateway, { load }]) => (load && present.has(gateway) ? [[gateway, load] as const] : [])),
@@ -131,7 +131,7 @@ export class MapReconciler {
     }
   }
 
-  /** A new leader goes on with the weights that the one before came to. */
+  /** A new leader continues with its predecessor's factors. */
   #keepFactors(map: ShardMap | undefined): void {
     for (const [gateway, { factor }] of Object.entries(map?.weights ?? {})) {
       if (!this.#balances.has(gateway)) this.#balances.set(gateway, { ...NEW_BALANCE, factor });
@@ -145,7 +145,7 @@ export class MapReconciler {
     this.#working = this.#work();
   }
 
-  /** Never rejects. Ends when there is nothing to do for now. */
+  /** Runs until the map is up to date. Never rejects. */
   async #work(): Promise<void> {
     const { clock, random, log, scope, retryMs = RETRY_MS } = this.#options;
     for (;;) {
@@ -164,7 +164,7 @@ export class MapReconciler {
     this.#isWorking = false;
   }
 
-  /** Rejects with FENCED when a later leader was there. */
+  /** Rejects with FENCED if there is a newer leader. */
   async #write(fence: FencingToken): Promise<void> {
     const { group, clock, author, log } = this.#options;
     for (;;) {

@@ -16,7 +16,7 @@ export interface MapWatchOptions {
   log: Logger;
 }
 
-/** Yields the map as it is and then each that follows; maps in between may be left out. Ends when the signal aborts. */
+/** Yields the current map and later ones, possibly skipping some, until the signal aborts. */
 export async function* watchMap(options: MapWatchOptions, signal: AbortSignal): AsyncGenerator<ShardMap, void, void> {
   const { group, clock, log } = options;
   let epoch = 0;
@@ -39,7 +39,7 @@ export async function* watchMap(options: MapWatchOptions, signal: AbortSignal): 
       }
     } catch (error) {
       if (signal.aborted) return;
-      // Compacted while the watch was away: what stands now is read above.
+      // After a compaction, the next iteration reads the current map.
       if (codeOf(error) === 'REVISION_COMPACTED') continue;
       log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the shard map');
       await delay(clock, RETRY_MS, signal);

@@ -13,7 +13,7 @@ export interface ReporterOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Between two reports of the load, ms. Default 15,000. */
+  /** The load report interval. Default 15,000. */
   loadMs?: number;
 }
 
@@ -21,7 +21,7 @@ const LOAD_MS = 15_000;
 const RETRY_MS = 250;
 const PUT_TIMEOUT_MS = 2_000;
 
-/** Tells the leader what this gateway is ready for, at once, and how much it has to do, now and then. The newest is told until it stands. */
+/** Reports readiness to the leader at once, and load periodically. Retries until the latest report is committed. */
 export class Reporter {
   readonly #options: ReporterOptions;
   readonly #stopped = new AbortController();
@@ -43,7 +43,7 @@ export class Reporter {
     });
   }
 
-  /** The shards that this gateway was named `next` for by the map of this epoch, and gets the readings of. */
+  /** Reports the subscribed shards for which the map of this epoch names this gateway `next`. */
   ready(epoch: number, shards: readonly number[]): void {
     const isNews = shards.length > 0 && JSON.stringify([epoch, shards]) !== JSON.stringify(Object.values(this.#wanted));
     this.#wanted = { epoch, ready: [...shards] };

@@ -1,22 +1,21 @@
 import { roleIn, SHARD_COUNT, type ShardEntry, type ShardMap, type ShardRole } from '../../../core/protocol/index.ts';
 import { planShards } from './core/index.ts';
 
-/** What changed for a gateway from one map to the next. */
 export interface RoleChange {
-  /** Shards that it owns from now on; `fromDead`: those that nobody handed over, since their owner died. */
+  /** `fromDead` is the subset of `gained` whose owner died without a handover. */
   gained: Set<number>;
   fromDead: Set<number>;
   lost: Set<number>;
 }
 
-/** What one gateway is to each shard. */
+/** One gateway's role in each shard. */
 export class Roles {
   readonly #gateway: string;
   readonly #members: readonly string[];
   #map: ShardMap | undefined;
   #entries: readonly ShardEntry[];
 
-  /** Without a map the members divide the shards by hashing alone, as the first map will. */
+  /** Without a map, shards are assigned by hashing, as in the first map. */
   constructor(gateway: string, members: readonly string[], map: ShardMap | undefined) {
     this.#gateway = gateway;
     this.#members = members;
@@ -40,25 +39,25 @@ export class Roles {
     return roleIn(this.#entries[shard], this.#gateway);
   }
 
-  /** Whether the gateway is named as the next of a shard, whatever else it is to it. */
+  /** True even if the gateway is also the standby. */
   isNext(shard: number): boolean {
     return this.#entries[shard]?.next === this.#gateway;
   }
 
-  /** The shards with this role, or with any. */
+  /** Without `role`, the shards in which the gateway has any role. */
   with(role?: ShardRole): number[] {
     const shards = [...Array(SHARD_COUNT).keys()];
     return shards.filter((shard) => (role === undefined ? this.of(shard) !== undefined : this.of(shard) === role));
   }
 
-  /** The other gateways that have to do with a shard. */
+  /** The other gateways with a role in the shard. */
   othersOf(shard: number): string[] {
     const { owner, standBy, next } = this.#entries[shard] as ShardEntry;
     const named = [owner, standBy, next].filter((name) => name !== undefined && name !== this.#gateway);
     return [...new Set(named as string[])];
   }
 
-  /** Goes by this map from now on, but owns the shards of the `covered` gateways too. */
+  /** Applies a map, and also takes over the shards of the `covered` gateways. */
   change(map: ShardMap, covered: readonly string[] = []): RoleChange {
     const before = this.#entries;
     this.#map = map;

@@ -15,9 +15,8 @@ const LATE_MS = 10_000;
 
 export interface ShardServiceOptions {
   gateway: string;
-  /** The gateways that divide the shards before there is a map. */
+  /** The gateways that share the shards until there is a map. */
   members: readonly string[];
-  /** Where the map is kept, and what was kept there. */
   mapFile: string;
   savedMap: ShardMap | undefined;
   group: Pick<Coordinator, 'get' | 'range' | 'watch' | 'put'>;
@@ -25,11 +24,10 @@ export interface ShardServiceOptions {
   random: Random;
   log: Logger;
   load: () => LoadReport;
-  /** From now on messages of exactly these shards are wanted; of `again` also what is retained. */
+  /** Subscribes to exactly these shards. Those in `again` also get their retained messages. */
   subscribe: (shards: readonly number[], again: readonly number[]) => void;
-  /** How long a gateway that was taken out keeps its shards. Default 10,000. */
+  /** How long a removed gateway keeps its shards. Default 10,000. */
   leaveAfterMs?: number;
-  /** This gateway owns the shards no more. */
   onLost: (shards: ReadonlySet<number>) => void;
 }
 
@@ -37,9 +35,9 @@ export interface ShardServiceOptions {
 export class ShardService {
   readonly #options: ShardServiceOptions;
   readonly #roles: Roles;
-  /** Aborted when this gateway, which was taken out, is in the group again. */
+  /** Aborted when this gateway rejoins after a removal. */
   #staying: AbortController | undefined;
-  /** The newest map of the group. */
+  /** The newest map from the leader. */
   #told: ShardMap | undefined;
   #covered: readonly string[] = [];
   readonly #reporter: Reporter;
@@ -66,7 +64,7 @@ export class ShardService {
     this.#watching = this.#watch();
   }
 
-  /** The connection to the broker has to be closed before. */
+  /** Close the broker connection first. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await Promise.all([this.#watching, this.#saving, this.#reporter.stop()]);
@@ -77,14 +75,13 @@ export class ShardService {
     return this.#roles.with().filter((shard) => this.#roles.of(shard) === 'owner' || this.#roles.isNext(shard));
   }
 
-  /** The broker delivers exactly these shards from now on. */
+  /** Call when the broker's session covers exactly these shards. */
   subscribed(shards: readonly number[]): void {
     const got = new Set(shards);
     const ready = [...got].filter((shard) => this.#roles.isNext(shard));
     this.#reporter.ready(this.#roles.epoch, ready);
   }
 
-  /** The map that this gateway goes by. */
   view(): ShardsView {
     const { map, epoch, entries } = this.#roles;
     const members = map?.members ?? this.#options.members;
@@ -104,8 +101,8 @@ export class ShardService {
   }
 
   /**
-   * The others have taken this gateway out of their group, and hand its shards on to others. It hears of that no more, so it keeps them for as
-   * long as that may take.
+   * Call when this gateway is removed from the cluster. It gets no more maps, so it keeps its shards for as long as a handover
+   * may take.
    */
   leave(): void {
     const { clock, gateway, leaveAfterMs = LATE_MS } = this.#options;
@@ -114,12 +111,12 @@ export class ShardService {
     void delay(clock, leaveAfterMs, AbortSignal.any([staying.signal, this.#stopped.signal])).then(() => {
       const { map } = this.#roles;
       if (staying.signal.aborted || this.#stopped.signal.aborted || map === undefined) return;
-      // Whatever map the group has is newer, should this gateway come back.
+      // Epoch 0, so that any real map supersedes this one after a rejoin.
       this.#goBy({ ...map, epoch: 0, shards: withoutGateway(map, gateway) });
     });
   }
 
-  /** This gateway is one of the group, perhaps again. */
+  /** Call when this gateway joins or rejoins the cluster. */
   join(): void {
     this.#staying?.abort();
     if (this.#told !== undefined && this.#told.epoch > this.#roles.epoch) this.#goBy(this.#told);
@@ -133,7 +130,7 @@ export class ShardService {
     this.#goBy(map);
   }
 
-  /** Asks the leader to give a gateway that weight; it stands in the next map. Rejects as the group does. */
+  /** The leader applies the weight in its next map. */
   async setWeight(gateway: string, weight: number): Promise<void> {
     await this.#options.group.put(weightKey(gateway), String(weight));
   }
@@ -162,7 +159,7 @@ export class ShardService {
     this.takenOver += fromDead.size;
     if (lost.size > 0) {
       onLost(lost);
-      // Messages that were on their way bring some of it back.
+      // Messages in flight can recreate state for the lost shards, so clear it again later.
       const { signal } = this.#stopped;
       void delay(clock, LATE_MS, signal).then(() => {
         if (!signal.aborted) onLost(new Set([...lost].filter((shard) => this.#roles.of(shard) !== 'owner')));
@@ -178,7 +175,7 @@ export class ShardService {
   }
 }
 
-/** Until there is a new map its shards are those of whoever stands by, or of any other. */
+/** Reassigns a gateway's shards to their standbys, or else to any other member. */
 function withoutGateway({ members, shards }: ShardMap, gateway: string): ShardEntry[] {
   const [anyone = ''] = members.filter((name) => name !== gateway);
   return shards.map(({ owner, standBy, next }) => {

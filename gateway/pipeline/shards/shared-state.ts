@@ -4,18 +4,17 @@ import type { Coordinator, KeyValue, ReadOptions } from '../../cluster/coordinat
 import { decodeReport, type ShardReport } from './core/index.ts';
 import { kindOfKey, SHARDS_KEY } from './keys.ts';
 
-/** What the gateways of a site have agreed on about its shards, as of one revision. */
+/** The shard keys in the KV store, as of one revision. */
 export interface SharedShards {
   map: ShardMap | undefined;
-  /** Revision of the last change of the map; 0 while there is none. */
+  /** The map's revision; 0 if there is none. */
   modRevision: number;
   setWeights: Map<string, number>;
   reports: Map<string, ShardReport>;
-  /** Of the whole store. */
   revision: number;
 }
 
-/** Rejects with COORDINATION_REJECTED when the key of the map holds something else, and as the group does. */
+/** Rejects with COORDINATION_REJECTED for an invalid map. */
 export async function readShards(group: Pick<Coordinator, 'range'>, options?: ReadOptions): Promise<SharedShards> {
   const { keyValues, revision } = await group.range({ prefix: SHARDS_KEY }, options);
   const shared: SharedShards = {
@@ -41,7 +40,7 @@ export async function readShards(group: Pick<Coordinator, 'range'>, options?: Re
   return shared;
 }
 
-/** Undefined before the first leader has written one. Rejects with COORDINATION_REJECTED when the key holds something else. */
+/** Undefined until a leader has written a map. Rejects with COORDINATION_REJECTED for an invalid one. */
 export async function currentMap(
   group: Pick<Coordinator, 'get'>,
   options?: ReadOptions,
@@ -50,7 +49,7 @@ export async function currentMap(
   return found && mapIn(found);
 }
 
-/** Throws COORDINATION_REJECTED: to begin anew would give an epoch twice. */
+/** Throws COORDINATION_REJECTED, since starting over would reuse epochs. */
 export function mapIn({ value }: Pick<KeyValue, 'value'>): ShardMap {
   try {
     return decodeShardMap(value);
@@ -59,7 +58,6 @@ export function mapIn({ value }: Pick<KeyValue, 'value'>): ShardMap {
   }
 }
 
-/** Undefined for what is no weight. */
 export function weightIn(text: string): number | undefined {
   const weight = Number(text);
   return text.trim() !== '' && weight >= 0 && weight <= SHARD_WEIGHT_MAX ? weight : undefined;

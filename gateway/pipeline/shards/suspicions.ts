@@ -1,7 +1,7 @@
-/** Which gateways do not seem to be there. Whoever knows only suspects: the leader decides what follows from it. */
+/** The failure detector's view. The leader decides what follows from it. */
 export interface Suspicions {
-  /** Names of gateways that are believed dead; those that left of their own will are among them. */
+  /** Includes gateways that left gracefully. */
   dead(): ReadonlySet<string>;
-  /** Told after each change of what dead() says. Returns how to stop listening. */
+  /** Returns an unsubscribe function. */
   onChange(listener: () => void): () => void;
 }

@@ -5,7 +5,7 @@ import type { Transport } from '../../cluster/transport/index.ts';
 import { type DedupIndex, deviceFatesSchema, type Journals } from '../accounting/index.ts';
 
 const CHANNEL = 'watermarks';
-/** Asks for everything, since the connections are up before a starting gateway listens. */
+/** Requests a full resend, since connections come up before a starting gateway listens. */
 const HELLO_CHANNEL = 'watermarks-hello';
 const DEVICES_PER_FRAME_MAX = 100;
 

@@ -12,10 +12,10 @@ import {
   traceHopSchema,
 } from '../../../core/protocol/index.ts';
 
-/** What one gateway, and the brokers that it can reach, know of a device. */
+/** One gateway's findings about a device, and those of the brokers that it can reach. */
 export const findingsSchema = z.object({
   gateway: z.string(),
-  /** The broker that it is connected to. */
+  /** The broker that the gateway is connected to. */
   via: z.string().optional(),
   /** Null for a broker that did not respond. */
   brokers: z.array(z.tuple([z.string(), brokerFindingsSchema.nullable()])),
@@ -24,7 +24,7 @@ export const findingsSchema = z.object({
   bufferFault: traceHopSchema.pick({ code: true, detail: true }).optional(),
   rejections: z.array(rejectionSchema),
   sightings: z.array(sightingSchema).optional(),
-  /** Its trace covers the messages received from this time on. */
+  /** The gateway's trace covers the messages received from this time on. */
   sinceMs: z.number().optional(),
   isFull: z.boolean(),
 });

@@ -18,7 +18,7 @@ export interface PipelineState {
 }
 
 interface StoreProgress {
-  /** Buffer positions that it has yet to take. */
+  /** Buffer positions that the store has yet to accept. */
   pending: Set<number>;
   atMs?: number;
   rejection?: string;

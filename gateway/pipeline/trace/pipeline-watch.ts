@@ -20,14 +20,14 @@ export interface PipelineWatchOptions {
   /** Its wall time is mesh time. */
   clock: Clock;
   matcher: DeviceMatcher;
-  /** The names of the stores that are to have a record. */
+  /** The names of the stores that own a record. */
   storesOf: (record: Readable) => string[];
   stores: () => TargetStatus[];
-  /** Why the buffer takes nothing now. */
+  /** Why the buffer is refusing records, if it is. */
   bufferFault: () => Pick<TraceHop, 'code' | 'detail'> | undefined;
 }
 
-/** A broker's clock may be behind by this much without its first messages passing for a backlog. */
+/** Tolerated broker clock lag, so that new messages are not mistaken for a backlog. */
 const CLOCK_SLACK_MS = 250;
 /** A trace takes no more messages once it follows this many readings. */
 const READINGS_MAX = 10_000;
@@ -133,7 +133,7 @@ export class PipelineWatch implements IntakeObserver {
   }
 }
 
-/** What a message gave for one device; undefined if nothing. */
+/** A message's results for one device, if any. */
 function partOf({ records, refusals, duplicates }: DecodedMessage, subject: Subject): DecodedMessage | undefined {
   const isOwn = (source: Pick<StampedReading, 'site' | 'device'> | undefined): boolean =>
     source?.device === subject.device && source.site === subject.site;

@@ -29,7 +29,6 @@ export interface SiteInspectorOptions {
   feed: Pick<FeedClient, 'request'>;
   /** Without it, other gateways cannot be asked. */
   agreement: Pick<Consensus, 'transport' | 'onMembers'> | undefined;
-  /** The owner of each shard. */
   owners: () => string[];
   lastSeenMs: (site: string, device: string) => number | undefined;
   unread: (sampled: string | undefined) => UnreadList;
@@ -42,8 +41,8 @@ const UNREAD = defineMethod({ name: 'inputs.unread', request: z.string().nullabl
 const INSPECT = defineMethod({ name: 'trace.inspect', request: inquirySchema, reply: findingsSchema });
 
 /**
- * Asks the whole site about a device. Every gateway asks every broker: gateways reach each other without the brokers, so
- * together they see both sides of a link that is down.
+ * Queries the whole site about a device. Every gateway queries every broker: gateways connect directly, so together they see both
+ * sides of a broken broker link.
  */
 export class SiteInspector {
   readonly #options: SiteInspectorOptions;
@@ -87,7 +86,6 @@ export class SiteInspector {
     };
   }
 
-  /** The unread topics that each reachable gateway knows. */
   async unread(sampled: string | undefined): Promise<UnreadList[]> {
     const limit = { deadlineMs: BROKER_TIMEOUT_MS };
     const others = await this.#askPeers((rpc, peer) => rpc.call(peer, UNREAD, sampled ?? null, limit));
@@ -102,7 +100,7 @@ export class SiteInspector {
 
   /** Gateways start before brokers, so that none misses a message that a broker reports. */
   async #arm(inquiry: Inquiry): Promise<void> {
-    // Refuses a user who may not read the device before any trace takes up room.
+    // Authorizes the user before a trace slot is allocated.
     await this.#gather({ ...inquiry, trace: undefined });
     if (this.#options.watch.inspect(inquiry).sightings === undefined) {
       const { tracesMax, tracesPerUserMax } = TRACE_LIMITS;

@@ -31,7 +31,7 @@ export interface Example {
   rules: PayloadRules | undefined;
 }
 
-/** Equal `key`s mean equal templates. Undefined if the payload can have none. `decode` must have no side effects. */
+/** Equal `key`s mean equal templates. Undefined if the payload cannot have a template. `decode` must have no side effects. */
 export function compile(
   example: Example,
   decode: (message: InputMessage) => DeviceUpdate[],
@@ -103,7 +103,7 @@ export function isStateTopic(topic: string): boolean {
   return /^mesh\/(?:[^/]+\/){3}state$/.test(topic);
 }
 
-/** An object on `state`, or a bare value. One that is named like a timestamp becomes the timestamp if it is large enough. */
+/** An object on `state`, or a bare value, unless its name could make it a timestamp. */
 function isSimple({ message, reading }: Example, text: string): boolean {
   return text.includes('{') ? isStateTopic(message.topic) : !Object.keys(reading.metrics).some(isHeaderKey);
 }
@@ -121,7 +121,7 @@ function variations(slots: readonly Slot[], sent: readonly string[]): string[][]
   );
 }
 
-/** All of an update but its values. */
+/** An update's structure, without its values. */
 function outlineOf({ reading, toPayload: _, basis, ...update }: DeviceUpdate): string {
   const kinds = Object.entries(reading?.metrics ?? {}).map(([name, value]) => [name, typeof value]);
   return JSON.stringify([update, basis?.isReusable, basis?.values, { ...reading, metrics: kinds }]);

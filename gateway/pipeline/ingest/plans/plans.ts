@@ -21,23 +21,22 @@ interface Plan {
   shape: Shape;
   units: Shape['units'];
   account: string;
-  /** Of its readings. */
   shard: number;
   boot: string | undefined;
-  /** Those of the template's `boundSlots`. */
+  /** The texts of the template's `boundSlots`. */
   texts: readonly string[] | undefined;
   /** The declarations that it depends on. */
   basis: Basis | undefined;
-  /** When the last message that the general decoder took for this plan was received. */
+  /** The receive time of the last message that the general decoder handled for this plan. */
   checkedMs: number;
   next: Plan | undefined;
 }
 
 interface Topic {
-  /** Its bytes, as Latin-1. */
+  /** The topic's bytes, as Latin-1. */
   name: string;
   shard: number;
-  /** The latest first. */
+  /** A linked list, newest first. */
   plans: Plan | undefined;
   /** Each message earns one, and compiling costs COMPILE_COST. */
   credit: number;
@@ -53,10 +52,10 @@ export const PLAN_LIMITS = {
   topicsMax: 40_000,
   templatesMax: 1_000,
   plansPerTopicMax: 4,
-  /** After this long a message takes the general decoder, which repeats the device's input, label and units to the CRDT state. */
+  /** After this long, a message takes the general decoder, which refreshes the device's input, label and units in the CRDT state. */
   ageMsMax: 5 * 60_000,
 } as const;
-/** In messages. It limits what a topic whose payloads keep changing shape pays for plans that it never uses. */
+/** In messages. Limits wasted compilation for a topic whose payloads keep changing shape. */
 const COMPILE_COST = 256;
 const CREDIT_MAX = PLAN_LIMITS.plansPerTopicMax * COMPILE_COST;
 const ESTIMATED = TIME_QUALITIES.indexOf('est');
@@ -183,7 +182,7 @@ export class Plans {
     return topic;
   }
 
-  /** Starts over, but rarely: with more topics than fit, most keep their plans and the rest take the general decoder. */
+  /** Clears the cache, but rarely: with too many topics, most keep their plans and the rest take the general decoder. */
   #noteFull(receivedMs: number): undefined {
     if (Math.abs(receivedMs - this.#clearedMs) < PLAN_LIMITS.ageMsMax) return;
     this.#clearedMs = receivedMs;

@@ -6,7 +6,7 @@ export const SLOTS_MAX = 128;
 
 /** A field of the reading: a slot's value, converted if it has a unit, or else a constant. */
 export interface FieldSource {
-  /** Or NONE. */
+  /** NONE for a constant. */
   slot: number;
   convert: Converter | undefined;
   constant: number | string;
@@ -17,7 +17,6 @@ export interface FieldSource {
 
 /** How payloads that differ only in their values become a reading. Devices with the same firmware share one. */
 export interface Template {
-  /** The payload without its values. */
   constants: DataView;
   /** Where each constant part ends in `constants`. A slot follows every part but the last. */
   partEnds: Uint16Array;

@@ -8,7 +8,6 @@ import type { Shape } from '../../../series/index.ts';
 import { compile, type Example, isStateTopic } from './compile.ts';
 import type { Template } from './template.ts';
 
-/** The templates that plans share. */
 export class Templates {
   readonly #decoding: DecodeOptions;
   readonly #countMax: number;
@@ -26,7 +25,7 @@ export class Templates {
     this.#byForm.clear();
   }
 
-  /** Undefined if the example can have none. */
+  /** Undefined if the example cannot have a template. */
   of(example: Example, shape: Shape, matches: (template: Template) => boolean): Template | 'full' | undefined {
     const { topic } = example.message;
     const { input, basis } = example.update;

@@ -1,36 +1,33 @@
 import type { LoadReport } from './report.ts';
 
 /*
- * Weights follow the load, slowly: a gateway gives weight away only after it had too much to do at several looks in a row
- * while another had room, a tenth at a time, and gets it back in half as large steps after a longer calm. In between nothing
- * moves, since every change moves shards. The factor never leaves [0.2, 1].
- *
- * A gateway that has too much to do with what it got back would give and take for ever. So each time that this happens it has
- * to be calm for twice as long before it gets more, and with its whole weight back for as long before that is forgotten.
+ * Adapts weights to load, slowly, since every change moves shards. A gateway's factor drops by 0.1 after several consecutive busy
+ * checks while another gateway is calm, and rises by 0.05 after a longer calm period, within [0.2, 1]. To prevent oscillation,
+ * the required calm period doubles whenever a rise makes the gateway busy again.
  */
 export const FACTOR_MIN = 0.2;
 const STEP_DOWN = 0.1;
 const STEP_UP = 0.05;
-/** Looks in a row. */
+/** Consecutive checks. */
 const BUSY_LOOKS = 3;
 const CALM_LOOKS = 6;
-/** By so much at most the calm before a step up grows; with a look every 10 s that is 64 minutes. */
+/** With a check every 10 s, the longest calm period is 64 minutes. */
 const BACKOFF_MAX = 64;
 
-/** Busy from the first bound on, calm below the second; what lies between is neither. */
+/** Hysteresis: values between the two thresholds are neither busy nor calm. */
 const LOOP_LAG_MS = { busy: 200, calm: 50 };
 const BUFFER_SHARE = { busy: 0.5, calm: 0.2 };
-/** Readings per second by those of the mean gateway; below `least` a second nobody is busy by it. */
+/** The reading rate relative to the mean. Rates below `least` per second are ignored. */
 const RATE_SHARE = { busy: 2, calm: 1.25, least: 500 };
 
-/** How a gateway looked lately, and by what its weight is multiplied. */
+/** A gateway's weight factor and recent load history. */
 export interface Balance {
   factor: number;
   busyLooks: number;
   calmLooks: number;
-  /** How many times the usual calm it needs before it gets weight back. */
+  /** Multiplies the calm period required for a rise. */
   backoff: number;
-  /** The last step was up: if it is too busy now, that was too much. */
+  /** The last step was a rise, so becoming busy now increases the backoff. */
   isTrying: boolean;
 }
 
@@ -38,7 +35,7 @@ export const NEW_BALANCE: Balance = { factor: 1, busyLooks: 0, calmLooks: 0, bac
 
 export type LoadState = 'busy' | 'calm' | 'between';
 
-/** `meanPerS`: readings per second of the mean gateway. */
+/** `meanPerS`: the mean reading rate of all gateways. */
 export function loadState(load: LoadReport, meanPerS: number): LoadState {
   const bufferShare = load.bufferBytes / load.bufferBytesMax;
   const rateShare = load.readingsPerS < RATE_SHARE.least || meanPerS <= 0 ? 0 : load.readingsPerS / meanPerS;
@@ -51,14 +48,14 @@ export function loadState(load: LoadReport, meanPerS: number): LoadState {
   return isCalm ? 'calm' : 'between';
 }
 
-/** One look at all gateways that have told of their load. Those that have not keep what they had. */
+/** One balancing check. Gateways without a load report keep their balance. */
 export function lookAtLoads(
   before: ReadonlyMap<string, Balance>,
   loads: ReadonlyMap<string, LoadReport>,
 ): Map<string, Balance> {
   const meanPerS = [...loads.values()].reduce((sum, { readingsPerS }) => sum + readingsPerS, 0) / (loads.size || 1);
   const states = new Map([...loads].map(([gateway, load]) => [gateway, loadState(load, meanPerS)]));
-  // When all have too much to do, as while the store is away, moving shards helps nobody.
+  // If no gateway has room, as during a store outage, moving shards does not help.
   const hasRoom = [...states.values()].some((state) => state === 'calm');
   const after = new Map(before);
   for (const [gateway, state] of states) {
@@ -81,7 +78,7 @@ function step(before: Balance, state: LoadState): Balance {
       };
     case 'calm':
       if (calmLooks + 1 < CALM_LOOKS * backoff) return { ...still, calmLooks: calmLooks + 1 };
-      // The whole weight, and calm with it for as long: what was is over.
+      // Calm at full weight resets the backoff.
       if (factor === 1) return NEW_BALANCE;
       return { ...still, factor: rounded(Math.min(1, factor + STEP_UP)), isTrying: true };
     case 'between':
@@ -89,7 +86,7 @@ function step(before: Balance, state: LoadState): Balance {
   }
 }
 
-/** Sums of tenths would show up as 0.30000000000000004 in the map. */
+/** Avoids values such as 0.30000000000000004 in the map. */
 function rounded(factor: number): number {
   return Math.round(factor * 100) / 100;
 }

@@ -5,18 +5,18 @@ import { isReadyBy, type ShardReport } from './report.ts';
 export interface SiteView {
   members: readonly string[];
   dead: ReadonlySet<string>;
-  /** What operators have set, by gateway. */
+  /** Weights set by operators, by gateway. */
   setWeights: ReadonlyMap<string, number>;
-  /** By what the load multiplies them, by gateway. */
+  /** Load factors, by gateway. */
   factors: ReadonlyMap<string, number>;
   reports: ReadonlyMap<string, ShardReport>;
 }
 
-/** The map that is to follow, written by the leader with this token; undefined when the one that stands is right. */
+/** The next map, written under the leader's `term`; undefined if the current map is still right. */
 export function nextMap(before: ShardMap | undefined, view: SiteView, term: number): ShardMap | undefined {
   const members = [...view.members].sort();
   const weights = weightsOf(members, view);
-  // Where the group began anew, gateways still go by a later map of the one before, and would pass over what follows.
+  // After the cluster is recreated, gateways may still hold a higher epoch, and would ignore a lower one.
   const known = Math.max(0, ...[...view.reports.values()].map((report) => report.epoch));
   const epoch = Math.max(before?.epoch ?? 0, known) + 1;
   const shards = planShards(before?.shards ?? [], {
@@ -35,12 +35,11 @@ export function nextMap(before: ShardMap | undefined, view: SiteView, term: numb
   return isRight ? undefined : { epoch, term, members, weights, shards };
 }
 
-/** A gateway's part of the whole is in proportion to it. */
 export function effectiveWeights(weights: ShardMap['weights']): Map<string, number> {
   return new Map(Object.entries(weights).map(([gateway, { set, factor }]) => [gateway, set * factor]));
 }
 
-/** In the order of names, so that equal weights are written alike. */
+/** `members` is sorted, so equal weights serialize identically. */
 function weightsOf(members: readonly string[], { setWeights, factors }: SiteView): Record<string, ShardWeight> {
   const entries = members.map((member): [string, ShardWeight] => [
     member,
@@ -49,7 +48,7 @@ function weightsOf(members: readonly string[], { setWeights, factors }: SiteView
   return Object.fromEntries(entries.filter(([, { set, factor }]) => set !== 1 || factor !== 1));
 }
 
-/** Shards whose owner another map has changed; for the log and the ledger. */
+/** The number of shards whose owner changed. */
 export function movedShards(before: ShardMap | undefined, after: ShardMap): number {
   return after.shards.filter(({ owner }, shard) => before?.shards[shard]?.owner !== owner).length;
 }

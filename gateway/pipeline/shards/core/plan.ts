@@ -1,29 +1,23 @@
 import { SHARD_COUNT, type ShardEntry, shardPreference, type Weights } from '../../../../core/protocol/index.ts';
 
 /*
- * Who has which shard from now on. The map before decides as much as the hashing: a shard stays with its owner until the
- * gateway that is to have it gets its readings too. So a gateway that joins, comes back or gains weight is first named as
- * `next`, subscribes, says so, and only then becomes the owner; nothing pauses. Only death moves a shard at once, to its
- * stand-by, which has what the owner had not stored.
+ * Shard handover has two steps. A gateway that joins, returns or gains weight is first named `next`, subscribes and reports
+ * ready, and only then becomes the owner, so ingestion never pauses. Only an owner's death moves a shard at once, to its standby.
  */
 
 export interface PlanInput {
-  /** The gateways that the site has agreed on. */
   members: readonly string[];
-  /** Gateways that are thought to be dead, members or not. */
+  /** Suspected gateways, including non-members. */
   dead: ReadonlySet<string>;
-  /** 1 for who is not named. */
+  /** The default weight is 1. */
   weights: Weights;
-  /** Epoch of the map that is planned. */
+  /** The epoch of the map being planned. */
   epoch: number;
-  /** Whether the gateway has said that it gets the readings of the shard, as it was asked to by the map of epoch `since` or a later one. */
+  /** Whether the gateway has reported ready for the shard, under a map of epoch `since` or later. */
   isReady: (gateway: string, shard: number, since: number) => boolean;
 }
 
-/**
- * The next map on the one before (none, or all 64 entries). The same entries, also by identity, where nothing changes. With no
- * live member at all everything stays as it is.
- */
+/** `before` is empty or has all 64 entries. Unchanged entries keep their identity. Without a live member, nothing changes. */
 export function planShards(before: readonly ShardEntry[], input: PlanInput): ShardEntry[] {
   const live = input.members.filter((member) => !input.dead.has(member));
   const ranked = live.length > 0 ? live : input.members;
@@ -50,7 +44,7 @@ export function isSame(one: ShardEntry, other: ShardEntry): boolean {
   );
 }
 
-/** One shard. `preference`: the live members, the one first that is to own it. */
+/** Plans one shard. `preference` lists the live members, the intended owner first. */
 class ShardPlan {
   readonly #shard: number;
   readonly #before: ShardEntry;
@@ -79,21 +73,21 @@ class ShardPlan {
     return this.#entry(owner, standBy, owner !== first ? first : standBy !== second ? second : undefined);
   }
 
-  /** One that leaves, as a member no more that lives, owns its shards until the next is ready. */
+  /** A removed gateway that is still alive keeps its shards until the next owner is ready. */
   #survivingOwner(): string {
     const { owner, standBy, next } = this.#before;
     if (!this.#input.dead.has(owner)) return owner;
     return [standBy, next].find((gateway) => this.#isLive(gateway)) ?? (this.#preference[0] as string);
   }
 
-  /** A shard without a stand-by gets one at once; it would be no better off waiting for it to be ready. */
+  /** A missing standby is replaced at once, without waiting for readiness. */
   #survivingStandBy(owner: string): string | undefined {
     const { standBy } = this.#before;
     if (this.#isLive(standBy) && standBy !== owner) return standBy;
     return this.#preference.find((gateway) => gateway !== owner);
   }
 
-  /** Where it is as good as another, the old owner, since it has had all readings so far. */
+  /** Prefers the old owner where it is a valid choice, since it has seen all readings so far. */
   #standByAfterHandOver(oldOwner: string, standBy: string | undefined, owner: string): string | undefined {
     const isBest = oldOwner === this.#preference[1];
     if (standBy !== undefined && standBy !== owner && !isBest) return standBy;
