@@ -18,7 +18,7 @@ describe('who may connect', () => {
     }
     await expect(connect(port, OPERATOR)).rejects.toMatchObject({ code: 3 });
     expect(codes()).toContain('AUTH_THROTTLED');
-    // A machine's password cannot be guessed, so a device behind the same address is let in.
+    // Generated passwords cannot be guessed, so a device at the same address is not throttled.
     await connect(port, credentials('device', 'd1'));
   });
 
@@ -35,12 +35,12 @@ describe('who may connect', () => {
     const topic = 'mesh/v1/home/d1/access';
     await operator.mqtt.publishAsync(topic, '{"issuedSince":200}', { qos: 1, retain: true });
     await eventually(() => expect(connected.map(({ mqtt }) => mqtt.connected)).toEqual([false, false]));
-    // Where several brokers are one, each hears of it a little later.
+    // In a federation, the revocation takes a moment to reach each broker.
     await eventually(() => expect(login(lost)).rejects.toMatchObject({ code: 4 }));
     const plain = credentials('device', 'd1');
     await eventually(() => expect(connect(port, plain)).rejects.toMatchObject({ code: 4 }));
     const device = await login(young);
-    // It may not let others in again.
+    // A device may not lift the revocation.
     await device.mqtt.publishAsync(topic, '', { retain: true }).catch(() => {});
     await eventually(() => expect(device.mqtt.connected).toBe(false));
     await expect(login(lost)).rejects.toMatchObject({ code: 4 });

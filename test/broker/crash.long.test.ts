@@ -6,7 +6,7 @@ import { newFolder } from './support/store.ts';
 
 const KEPT = { clientId: 'kept', clean: false } as const;
 
-/** Publishes 0, 1, 2 and so on to a topic, several at a time, until the connection ends; returns what was acknowledged. */
+/** Publishes 0, 1, 2… concurrently until the connection closes. Returns the acknowledged numbers. */
 async function publishUntilGone(client: TestClient, topic: string, inFlight: number): Promise<Set<number>> {
   const acknowledged = new Set<number>();
   let next = 0;
@@ -23,7 +23,7 @@ async function publishUntilGone(client: TestClient, topic: string, inFlight: num
   return acknowledged;
 }
 
-/** First arrivals by topic: what came again after the crash is left out. */
+/** The numbers received on a topic, without redeliveries. */
 function firstArrivals(received: Received[], topic: string): number[] {
   return [...new Set(received.filter((each) => each.topic === topic).map(({ payload }) => Number(payload)))];
 }
@@ -62,7 +62,7 @@ describe('SIGKILL', () => {
       expect(whileAway).toEqual(whileAway.toSorted((a, b) => a - b));
       const inAll = firstArrivals([...connected.received, ...again.received], topic);
       expect(wanted.filter((number) => !inAll.includes(number))).toEqual([]);
-      // Each connection by itself is in order; the second begins again with what was not acknowledged.
+      // Order holds per connection. The second connection starts with the unacknowledged messages.
       const afterCrash = firstArrivals(again.received, topic);
       expect(afterCrash).toEqual(afterCrash.toSorted((a, b) => a - b));
     }

@@ -26,7 +26,7 @@ describe('acknowledged is durable', () => {
       publisher.mqtt.publishAsync(TOPIC, 'two', { qos: 2 }).then(() => done.push('pubcomp')),
       subscriber.mqtt.subscribeAsync(TOPIC, { qos: 1 }).then(() => done.push('suback')),
     ];
-    // Whole connections are made meanwhile, so what could be answered has been by now.
+    // Five full connects give the broker time to send any pending response.
     for (let round = 0; round < 5; round++) await connect(port);
     expect(journal.records.length).toBeGreaterThanOrEqual(before + 3);
     expect(done).toEqual([]);
@@ -54,7 +54,7 @@ describe('acknowledged is durable', () => {
     const other = await connect(port, { clientId: 'q' });
     await other.mqtt.publishAsync(TOPIC, 'volatile', { qos: 0 });
     await eventually(() => expect(subscriber.payloads(TOPIC)).toEqual(['volatile']));
-    // Nor does the broker's own health, for whoever listens.
+    // The broker's health messages need no disk either.
     const heard = (): number => subscriber.received.filter(({ topic }) => topic.endsWith('/health')).length;
     const before = heard();
     await eventually(() => expect(heard()).toBeGreaterThan(before));
@@ -116,7 +116,7 @@ describe('nothing is lost to reordering', () => {
     other.mqtt.publish('mesh/v1/home/d2/state', 'of another', { qos: 2 });
     await eventually(() => expect(syncs).toHaveLength(2));
     publisher.mqtt.publish(TOPIC, 'two', { qos: 0 });
-    // Whole connections are made meanwhile, so the broker has read it.
+    // Five full connects give the broker time to read the message.
     for (let round = 0; round < 5; round++) await connect(port);
     syncs[0]?.();
     await first;
@@ -203,7 +203,7 @@ describe('retained messages', () => {
     const subscriptions = ['mesh/v1/home/d1/#', 'mesh/v1/home/+/state'].map((topic) => ({ topic, qos: 2 as const }));
     first.send({ cmd: 'subscribe', messageId: 1, subscriptions });
     await eventually(() => expect(first.count('pubrel')).toBe(2));
-    // What is behind the last PUBCOMP has been read when this is answered.
+    // PINGRESP proves that the broker has read the last PUBCOMP.
     first.send({ cmd: 'pingreq' });
     await eventually(() => expect(first.count('pingresp')).toBe(1));
     first.end();

@@ -16,7 +16,7 @@ const TOPIC = 'mesh/v1/home/d1/state';
 const KEPT = { clean: false, reconnectPeriod: 50 } as const;
 const COUNT = 2_000;
 
-/** How the bridge may speak to Mosquitto. */
+/** Protocol variants that the bridge can use with Mosquitto. */
 const DIALECTS = [
   { name: 'MQTT 5', options: { protocolVersion: 5 } },
   { name: 'MQTT 3.1.1 with the bridge bit', options: { protocolVersion: 4 } },
@@ -65,7 +65,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
         client.payloads(TOPIC).map((payload) => [payload, qosOf(payload)]),
       );
     }
-    // What could still come back would have come by the time that these have gone round.
+    // Any echo would arrive before these end markers do.
     await there.mqtt.publishAsync(TOPIC, 'end', { qos: 1 });
     await here.mqtt.publishAsync(TOPIC, 'end here', { qos: 1 });
     for (const client of [here, there]) {
@@ -147,7 +147,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     const folder = await newFolder();
     const alone = await startBroker({}, {}, folder);
     const early = await connect(alone.port);
-    // More than Mosquitto takes at once without an acknowledgement.
+    // More than Mosquitto's in-flight limit.
     const topics = Array.from({ length: 60 }, (_, at) => `mesh/v1/home/d${at}/meta`);
     for (const [at, topic] of topics.entries()) {
       await there.mqtt.publishAsync(topic, 'theirs', { qos: 1, retain: true });
@@ -156,7 +156,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     await alone.stop();
     const ours = await startBroker(bridgeTo(mosquitto, options), {}, folder);
     await up(ours);
-    // Behind all that crosses at first.
+    // This marker arrives after the initial exchange of retained messages.
     const end = 'mesh/v1/home/end/meta';
     const here = await connect(ours.port);
     await there.mqtt.subscribeAsync(end, { qos: 1 });
@@ -193,7 +193,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     await eventually(() => expect(missing(there.payloads(TOPIC))).toEqual([]));
     await eventually(() => expect(missing(here.payloads('mesh/v1/home/in/state'))).toEqual([]));
     await eventually(() => expect(stateOf(ours)).toMatchObject({ state: 'up', queued: 0 }));
-    // Each line of the log is a change.
+    // A reason is logged only when it changes.
     const told = ours.log.filter(({ code }) => code === 'BRIDGE_DOWN').map((line) => line['reason']);
     expect(told.length).toBeGreaterThan(0);
     expect(told.filter((reason, at) => reason === told[at - 1])).toEqual([]);

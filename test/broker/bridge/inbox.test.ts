@@ -7,7 +7,7 @@ import { bridgesSchema } from '../../../broker/config/bridge.ts';
 
 const MESSAGE: InMessage = { topic: 'far/a', payload: Buffer.from('on'), qos: 1, retain: false, path: [] };
 
-/** An inbox over a broker whose journal syncs when the test says so. */
+/** An inbox over a fake broker whose journal syncs under the test's control. */
 function setUp() {
   const published: unknown[] = [];
   const counters = new BridgeCounters();

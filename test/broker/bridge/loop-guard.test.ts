@@ -35,7 +35,7 @@ describe('the memory of echoes', () => {
 describe('the breaker of loops', () => {
   const plain = { topic: 'a', payload: 'on', retain: false, mayFlood: true };
 
-  /** How many of `tries` may leave, with one coming in before each if so told. */
+  /** Counts how many of `tries` outgoing messages pass. With `comesIn`, the same message arrives before each try. */
   function left(breaker: LoopBreaker, tries: number, parts: object, comesIn: boolean, nowMs = 0): number {
     let count = 0;
     for (let number = 0; number < tries; number++) {

@@ -35,7 +35,7 @@ const crossings = ({ broker }: TestBroker): number =>
     .bridges()
     .reduce((sum: number, { sent, received, dropped }: BridgeState) => sum + sent + received + dropped.loop, 0);
 
-/** Waits until nothing has crossed for half a second; what has crossed by then. */
+/** Waits until no message has crossed a bridge for half a second, and returns the total of crossings. */
 async function quiet(...brokers: TestBroker[]): Promise<number> {
   let last = -1;
   await eventually(
@@ -61,7 +61,7 @@ async function publish(client: TestClient, from: string, qos: 0 | 1): Promise<vo
   for (let number = 0; number < COUNT; number++) await client.mqtt.publishAsync(TOPIC, `${from} ${number}`, { qos });
 }
 
-/** How often each of the numbers from a place came. */
+/** Counts the deliveries of each numbered message from one publisher. */
 function copies(client: TestClient, from: string): number[] {
   const counts = Array.from({ length: COUNT }, () => 0);
   for (const payload of client.payloads(TOPIC)) {
@@ -76,7 +76,7 @@ const ONCE = Array.from({ length: COUNT }, () => 1);
 describeWithPeers('the loop guard of bridges', ['mosquitto'], () => {
   it.each(DIALECTS)('lets two meshes share one Mosquitto: each message once everywhere, $name', async ({ options }) => {
     const mosquitto = await Mosquitto.start();
-    // The same broker id in two meshes is not the same broker.
+    // Brokers with the same id in different meshes are distinct.
     const a = await startBroker({ siteKey: 'the key of mesh number one', bridges: [bridge('m', mosquitto, options)] });
     const b = await startBroker({ siteKey: 'the key of mesh number two', bridges: [bridge('m', mosquitto, options)] });
     await allUp(a, b);
@@ -114,7 +114,7 @@ describeWithPeers('the loop guard of bridges', ['mosquitto'], () => {
         await Promise.all(clients.map((client, at) => publish(client, names[at] as string, qos)));
       }
       const crossed = (await quiet(a, b)) - before;
-      // Copies there are, which is why one broker of a mesh is to run a bridge, but as many as a few for each message.
+      // Duplicates occur, which is why only one broker per mesh should run a bridge, but their number is limited.
       expect(crossed).toBeLessThan(2 * 3 * COUNT * 40);
       for (const client of clients) {
         for (const name of names) expect(Math.min(...copies(client, name))).toBeGreaterThanOrEqual(1);

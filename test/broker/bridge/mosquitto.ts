@@ -8,7 +8,7 @@ import { freePort } from '../../support/free-port.ts';
 import { cleanup } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 
-/** Debian's Mosquitto on a port of its own; it keeps sessions and retained messages across a restart in order. */
+/** Debian's Mosquitto on a free port. Sessions and retained messages survive a graceful restart. */
 export class Mosquitto {
   readonly port: number;
   readonly #configFile: string;
@@ -19,7 +19,7 @@ export class Mosquitto {
     this.#configFile = configFile;
   }
 
-  /** Starts it with more lines of configuration; it ends with the test. */
+  /** Starts Mosquitto with extra configuration lines, and stops it when the test ends. */
   static async start(lines: readonly string[] = ['allow_anonymous true']): Promise<Mosquitto> {
     const folder = await newFolder();
     const port = await freePort();
@@ -43,14 +43,14 @@ export class Mosquitto {
     return `mqtt://127.0.0.1:${this.port}`;
   }
 
-  /** Starts it (again) over the same data. */
+  /** Starts or restarts Mosquitto on the same data. */
   async run(): Promise<void> {
     const environment = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:/usr/local/sbin:/usr/sbin` };
     this.#child = spawn('mosquitto', ['-c', this.#configFile], { stdio: 'ignore', env: environment });
     await eventually(() => answers(this.port));
   }
 
-  /** Ends it in order: what it acknowledged is on its disk. */
+  /** Stops Mosquitto gracefully, so that it persists all acknowledged messages. */
   async stop(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;

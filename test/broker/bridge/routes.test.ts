@@ -53,7 +53,7 @@ describe('routes of a bridge', () => {
       { direction: 'out', filter: 'x/y', qos: 1 },
     );
     expect(many.remoteSubscriptions).toEqual([{ topic: 'a/#', qos: 1 }]);
-    // Of QoS 0 as it is, `x/#` does not stand for `x/y`.
+    // `x/#` has only QoS 0, so it does not cover `x/y` at QoS 1.
     expect(many.localSubscriptions).toEqual([
       { topic: 'a/b', qos: 1 },
       { topic: 'x/#', qos: 0 },

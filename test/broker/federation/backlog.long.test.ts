@@ -13,12 +13,12 @@ import { RawClient } from '../support/raw-client.ts';
 import { newFolder } from '../support/store.ts';
 
 const MESSAGES = 300_000;
-/** Published at a time, then their PUBACKs are awaited. */
+/** Messages published before waiting for their PUBACKs. */
 const BLOCK = 1_000;
 const PAYLOAD_BYTES = 512;
-/** By then the heap has the size that the load itself needs. */
+/** After this many messages the heap has reached its steady size. */
 const WARM_UP = 100_000;
-/** A broker that kept the other 200,000 messages would need 98 MiB for their payloads alone; a young generation of V8 takes 32. */
+/** Holding the other 200,000 messages would take 98 MiB in payloads alone. V8's young generation takes 32 MiB. */
 const GROWTH_BYTES_MAX = 64 * 1024 * 1024;
 const TOPIC = meshTopic(SITE, 'd1', 'state');
 const PUBACK_BYTES = 4;
@@ -35,7 +35,7 @@ interface Pair {
 async function startPair(journal: Record<string, number> = {}): Promise<Pair> {
   const [folderOfA, folderOfB] = [await newFolder(), await newFolder()];
   const host = '127.0.0.1';
-  // The port of a is never dialled.
+  // Nothing dials a, so its port is a dummy.
   const b = await startProcess(folderOfB, {
     id: 'b',
     links: { listen: { port: 0 }, peers: [{ id: 'a', host, port: 1 }] },
@@ -53,7 +53,7 @@ async function rssBytes({ child }: BrokerProcess): Promise<number> {
 async function folderBytes(folder: string): Promise<number> {
   const entries = await readdir(folder, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
-  // A segment may go between the listing and the look at it.
+  // A segment may be deleted between readdir and stat.
   const sizes = await Promise.all(
     files.map((file) =>
       stat(file).then(
@@ -105,7 +105,7 @@ async function publishNumbers(port: number, onBlock: (published: number) => Prom
   }
 }
 
-/** Stops b without a word, publishes at a, and lets b go on; what a needed meanwhile. */
+/** Freezes b, publishes at a, then resumes b. Returns a's memory growth and peak disk use. */
 async function pileUp({ a, b, dataDirOfA }: Pair): Promise<{ growthBytes: number; diskBytesMax: number }> {
   const rss: number[] = [];
   let diskBytesMax = 0;
@@ -143,7 +143,7 @@ describe(`${MESSAGES} messages behind a broker that stands still`, () => {
     expect(subscriber.delivered.length).toBeLessThan(MESSAGES);
     await pair.restartA();
     await eventually(() => expect(Number(subscriber.delivered.at(-1)?.payload)).toBe(MESSAGES - 1));
-    // What the sender had sent and knew nothing of any more came again.
+    // The restarted sender resends messages whose acknowledgements it has forgotten.
     const arrivals = [...new Set(numbersOf(subscriber))];
     expect(arrivals.length).toBe(MESSAGES);
     expect(arrivals.every((number, index) => number === index)).toBe(true);
@@ -158,7 +158,7 @@ describe(`${MESSAGES} messages behind a broker that stands still`, () => {
     await gaps.mqtt.subscribeAsync(meshTopic(SITE, 'a', 'linkgap'), { qos: 1 });
     const { growthBytes, diskBytesMax } = await pileUp(pair);
     expect(growthBytes).toBeLessThan(GROWTH_BYTES_MAX);
-    // Beside the journal there is a checkpoint, and for a moment the next one.
+    // The margin covers the checkpoint, and briefly its successor.
     expect(diskBytesMax).toBeLessThan(1.25 * bytesMax);
     await eventually(() => expect(Number(subscriber.delivered.at(-1)?.payload)).toBe(MESSAGES - 1));
     const numbers = numbersOf(subscriber);

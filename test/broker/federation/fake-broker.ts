@@ -9,15 +9,15 @@ import { systemClock } from '../../../core/time/index.ts';
 import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 
 interface StoredMessage extends Omit<FederatedMessage, 'payload'> {
-  /** Latin-1, so that bytes of every value come back. */
+  /** Latin-1, so that arbitrary bytes round-trip. */
   payload: string;
 }
 
 interface StoredRecord {
   messages: StoredMessage[];
-  /** Of a batch that came from another broker. */
+  /** Set for a batch from another broker. */
   source?: BatchSource;
-  /** Of retained messages that a comparison brought. */
+  /** Set for retained messages merged by a comparison. */
   merged?: true;
 }
 
@@ -27,34 +27,34 @@ export interface Delivery {
   topic: string;
   payload: string;
   qos: number;
-  /** The broker that it was published at. */
+  /** The broker where the message was published. */
   origin: string;
 }
 
 /**
- * The least that a broker must be for its federation: a journal on the real disk, one subscriber who notes what he gets,
- * retained messages, and the accepted positions, all of which come back from the journal after a crash.
+ * Minimal broker for federation tests: a journal on disk, one recording subscriber, retained messages and accepted positions. All
+ * state is restored from the journal after a crash.
  */
 export class FakeBroker implements FederationPort {
   readonly brokerId: string;
   incarnation: string;
   readonly journal: DurableLog;
   readonly deliveries: Delivery[] = [];
-  /** Messages that links handed over to be stored. */
+  /** Number of messages received from links for storage. */
   accepted = 0;
-  /** Batches that lead to no new position: the federation should have known them. */
+  /** Number of batches that did not advance the position, which the federation should have deduplicated. */
   duplicates = 0;
-  /** Retained messages that a comparison brought and that won. */
+  /** Number of retained messages that a comparison added or replaced. */
   merges = 0;
-  /** Answers the next so many batches with a full disk. */
+  /** Number of upcoming batches to reject with a disk-full error. */
   rejections = 0;
   readonly #filters = new Set<string>();
   readonly #filterCallbacks = new Set<(filter: string, isWanted: boolean) => void>();
   readonly #volatileCallbacks = new Set<(message: FederatedMessage) => void>();
   readonly #acceptedUntil = new Map<string, number>();
-  /** As #acceptedUntil, with what is not synced yet. */
+  /** Like #acceptedUntil, but includes unsynced batches. */
   readonly #takenUntil = new Map<string, number>();
-  /** By stream, the batches that were refused and not told so yet; what comes meanwhile lies behind them. */
+  /** Per stream, the number of rejections not yet reported. Batches that arrive meanwhile follow a rejected one. */
   readonly #refused = new Map<string, number>();
   readonly #retained = new Map<string, RetainedEntry>();
   #retainedCallback: RetainedCallback = () => {};
@@ -143,7 +143,7 @@ export class FakeBroker implements FederationPort {
     return this.#acceptedUntil.get(`${origin}/${incarnation}`) ?? 0;
   }
 
-  /** From now on nothing that is accepted becomes durable, until the function that is returned is called. */
+  /** Keeps accepted batches from becoming durable until the returned function is called. */
   holdAccepts(): () => void {
     let release = (): void => {};
     this.#gate = new Promise((resolve) => {
@@ -163,7 +163,7 @@ export class FakeBroker implements FederationPort {
     };
   }
 
-  /** The retained set as text, tombstones among it, for comparing two brokers. */
+  /** The retained set as text, including tombstones, for comparing two brokers. */
   retainedText(): string[] {
     return [...this.#retained.values()]
       .map(({ topic, payload, stampMs, stampBroker }) => `${topic}=${Buffer.from(payload)}@${stampMs}/${stampBroker}`)
@@ -182,7 +182,7 @@ export class FakeBroker implements FederationPort {
     return winners.length;
   }
 
-  /** What was given up, as `{to} {cause}`. */
+  /** Counts of dropped messages, keyed by `{to} {cause}`. */
   readonly gaps = new Map<string, number>();
 
   noteGap(to: string, cause: string, count: number): void {
@@ -211,7 +211,7 @@ export class FakeBroker implements FederationPort {
     for (const callback of this.#filterCallbacks) callback(filter, false);
   }
 
-  /** What a local client publishes; resolves when it would be acknowledged. */
+  /** Publishes as a local client would. Resolves when the message would be acknowledged. */
   async publish(topic: string, payload: string, { qos = 1 as 0 | 1 | 2, retain = false } = {}): Promise<void> {
     const message: FederatedMessage = { topic, payload: Buffer.from(payload, 'latin1'), qos, retain };
     if (qos === 0 && !retain) {
@@ -233,7 +233,7 @@ export class FakeBroker implements FederationPort {
     return this.deliveries.filter((one) => topic === undefined || one.topic === topic).map(({ payload }) => payload);
   }
 
-  /** Takes a record into the state; returns its messages but for retained ones that are older than what is there. */
+  /** Applies a record and returns its messages, except outdated retained ones. */
   #keep({ messages, source }: StoredRecord): FederatedMessage[] {
     if (source !== undefined) {
       const key = `${source.origin}/${source.incarnation}`;
@@ -282,7 +282,7 @@ function parse(record: Uint8Array): StoredRecord {
   return JSON.parse(Buffer.from(record).toString()) as StoredRecord;
 }
 
-/** Folders and fakes of one test; close() stops and removes all. */
+/** Owns one test's folders and fake brokers; close() cleans them up. */
 export class Bench {
   readonly #cleanups: (() => unknown)[] = [];
 

@@ -18,7 +18,7 @@ describe('a link that breaks', () => {
     await Promise.all(texts.map((text) => a.publish('t/x', text)));
     await a.publish('later', 'kept');
     await a.publish('unwanted', '');
-    // What came from elsewhere is in the journal too, and is nothing of a's to send.
+    // Messages from other brokers are journaled too, but do not count towards a's backlog.
     await a.mergeRetained([{ topic: 'r', payload: Buffer.from('v'), qos: 1, stampMs: 1, stampBroker: 'c' }]);
     expect(linkOf(fa, 'b')).toMatchObject({ backlogMessages: 403 });
     expect(fa.streams()).toMatchObject([{ to: 'b', isReachable: false, path: [], backlogMessages: 403 }]);
@@ -144,7 +144,7 @@ describe('a link that breaks', () => {
     const texts = Array.from({ length: 100 }, (_, i) => `${i} ${'x'.repeat(500)}`);
     await Promise.all(texts.map((text) => a.publish('t', text)));
     await eventually(() => expect(b.accepted).toBeGreaterThan(10));
-    // Longer than an answer is waited for: asking must not make it send more.
+    // Wait past the resend timeout: retries must not exceed the send window.
     await new Promise((resolve) => setTimeout(resolve, 600));
     expect(b.accepted).toBeLessThan(25);
     expect(b.deliveries).toEqual([]);

@@ -37,7 +37,7 @@ import {
 const bench = newBench();
 
 interface Scene {
-  /** Linked with c; also has a peer a, whom the test plays. */
+  /** Linked to c. The test plays its other peer, a. */
   b: FakeBroker;
   c: FakeBroker;
   fb: LinkFederation;
@@ -61,7 +61,7 @@ async function scene(limits: Partial<LinkLimits> = {}): Promise<Scene> {
   return { b, c, fb, fc, lines, clock };
 }
 
-/** The link to c was up all the time, and carries messages. */
+/** Asserts that the link to c stayed up and still carries messages. */
 async function othersLiveOn({ b, c, fb, lines }: Scene): Promise<void> {
   const before = c.deliveries.length;
   await b.publish('t', 'still here');
@@ -70,12 +70,12 @@ async function othersLiveOn({ b, c, fb, lines }: Scene): Promise<void> {
   expect(lines.filter(({ peer, level }) => peer === 'c' && level >= 40)).toEqual([]);
 }
 
-/** What the test says over a connection, and what comes. */
+/** A raw link connection driven by the test. */
 interface Line {
   socket: Socket;
   closed: Promise<void>;
   received(): ControlFrame[];
-  /** Payloads of the messages that came. */
+  /** Payloads of the received messages. */
   messages(): string[];
 }
 
@@ -101,7 +101,7 @@ function dial(federation: LinkFederation): Line {
 const HELLO = { type: 'hello', protocol: LINK_PROTOCOL_VERSION, incarnation: 'i', nonce: 'n' } as const;
 const NOTHING_MORE = { isLeaf: false, accepts: [] };
 
-/** A peer that knows the key and speaks for itself from there on. */
+/** Completes the handshake with the right key, then leaves the connection to the test. */
 async function impostor(federation: LinkFederation, incarnation = 'life-of-a') {
   const line = dial(federation);
   const own = { node: 'a', incarnation, nonce: 'n', ...NOTHING_MORE };
@@ -113,7 +113,7 @@ async function impostor(federation: LinkFederation, incarnation = 'life-of-a') {
   return line;
 }
 
-/** The same, also known to everybody as a neighbour of b. */
+/** An impostor that has also advertised itself as b's neighbour. */
 async function neighbour(federation: LinkFederation) {
   const line = await impostor(federation);
   line.socket.write(advertisement());
@@ -243,7 +243,7 @@ describe('a peer that breaks the protocol', () => {
       expect(warning).toMatchObject({ code: 'LINK_PROTOCOL' });
     });
     expect(linkOf(all.fb, 'a').state).toBe('refused');
-    // What cannot be cut into frames ends the connection below the link, which then has no words any more.
+    // A framing error closes the transport, so the link cannot send a refusal.
     if (bytes !== FOUR_GIB) expect(received().at(-1)).toMatchObject({ type: 'refuse', code: 'LINK_PROTOCOL' });
     await othersLiveOn(all);
     expect(all.b.accepted).toBe(0);

@@ -18,7 +18,7 @@ const FILTERS = [
   ...PLAIN,
   ...['g', 'h'].flatMap((group) => PLAIN.slice(1, 4).map((filter) => `$share/${group}/${filter}`)),
 ];
-/** `n` stands in no filter, so it is matched by wildcards alone. */
+/** No filter contains `n`, so only wildcards match it. */
 const TOPICS = ['x', 'n', 'x/y', 'x/n', 'n/y', 'n/n', 'x/y/z', 'n/y/z', 'x/n/z'].map(inMesh);
 
 const bench = newBench();
@@ -27,14 +27,14 @@ function inMesh(text: string): string {
   return `mesh/v1/${text}`;
 }
 
-/** What a client has of a session, as MQTT says it; nothing of the broker's own bookkeeping goes in. */
+/** A session as MQTT specifies it, independent of the broker's implementation. */
 interface ModelSession {
   client: TestClient | undefined;
   isKept: boolean;
   filters: Set<string>;
 }
 
-/** A broker with real clients, driven at random, beside a model of its sessions. */
+/** A broker with real clients that act at random, and a model of its sessions. */
 class Driven {
   readonly sessions = new Map<string, ModelSession>();
   readonly #random: Random;
@@ -58,7 +58,7 @@ class Driven {
       return this.#federation;
     };
     const links = { peers: [{ id: 'n', host: '127.0.0.1', port: this.#neighbourPort }] };
-    // The neighbour answers no claims of client ids.
+    // The neighbour does not respond to client id claims.
     const sessions = { claimTimeoutMs: 10 };
     this.#broker = await startBroker({ id: 'b', links, sessions }, { federate: federateQuickly }, dataDir);
   }
@@ -121,7 +121,7 @@ class Driven {
     await this.start(dataDir);
   }
 
-  /** What a SIGKILL leaves: the folder as it stood while the broker ran. */
+  /** Simulates SIGKILL by restarting from a copy of the live data folder. */
   async #crash(): Promise<void> {
     this.steps.push('crash');
     const { dataDir } = this.#broker as TestBroker;
@@ -141,7 +141,7 @@ class Driven {
   }
 }
 
-/** The topics that are wanted, and by which share groups, if the sessions are what the model says. */
+/** For each topic, whether the model's sessions subscribe to it, and through which share groups. */
 function expectedOf(sessions: readonly ModelSession[]): Map<string, { isWanted: boolean; shares: string[] }> {
   const filters = [...new Set(sessions.flatMap((session) => [...session.filters]))];
   const isServed = (filter: string): boolean =>

@@ -24,7 +24,7 @@ describe('interestSettled', () => {
       const publisher = mesh.broker(ids[(at + 1 + random.below(ids.length - 1)) % ids.length] as string);
       subscriber.subscribe(topic);
       expect(await mesh.federation(subscriber.brokerId).interestSettled(5_000)).toBe(true);
-      // Nothing keeps a QoS 0 message until somebody wants it.
+      // QoS 0 is not stored, so the message arrives only if the subscription has propagated.
       await publisher.publish(topic, 'x', { qos: 0 });
       await eventually(() => expect(subscriber.payloads(topic)).toEqual(['x']), undefined, 5);
     };

@@ -5,7 +5,7 @@ import { at, drained, federate, interestKnown, linked, linkOf, newBench, portOf 
 
 const bench = newBench();
 
-/** Two hubs that are linked, and a leaf with an uplink to each, through a proxy. */
+/** Two linked hubs, and a leaf with a proxied uplink to each. */
 async function hubs() {
   const [h1, h2, leaf] = [await bench.broker('h1'), await bench.broker('h2'), await bench.broker('leaf')];
   const f2 = await federate(bench, h2, { peers: [{ id: 'h1' }], acceptsLeaves: true });

@@ -8,7 +8,7 @@ describe('the filters of a link', () => {
   it('hold back what is not to leave, whoever asks for it, and count it where it passes through', async () => {
     const [a, b, c] = [await bench.broker('a'), await bench.broker('b'), await bench.broker('c')];
     const fc = await federate(bench, c, { peers: [{ id: 'b' }] });
-    // b passes on to c what is public, of its own clients and of others.
+    // b exports only public topics to c, whichever broker they come from.
     const toC = { id: 'c', address: at(portOf(fc)), exports: ['public/#'] };
     const fb = await federate(bench, b, { peers: [{ id: 'a' }, toC] });
     const fa = await federate(bench, a, { peers: [{ id: 'b', address: at(portOf(fb)) }] });
@@ -61,14 +61,14 @@ describe('the filters of a link', () => {
     await linked(fa, fb);
     const comparisons = 10;
     for (let round = 1; round <= comparisons; round++) {
-      // No stream brings it: only a comparison can.
+      // The entry bypasses the streams, so only a comparison can deliver it.
       await a.mergeRetained([entry('mesh/x', round, `round ${round}`)]);
       await eventually(() => expect(b.retainedText()).toEqual([expect.stringContaining(`round ${round}`)]));
     }
     expect(b.merges).toBe(comparisons);
-    // 100 KB of what b does not let in would cross with each of them.
+    // Otherwise each comparison would send the 100 KB that b's import filter rejects.
     expect(linkOf(fa, 'b').bytesSent).toBeLessThan(100_000);
-    // In the other direction nothing is in the way.
+    // The other direction is unfiltered.
     await b.mergeRetained([{ ...entry('other/y', 1, 'from b'), stampBroker: 'b' }]);
     await eventually(() => expect(a.retainedText()).toContainEqual(expect.stringContaining('from b')));
   });

@@ -16,7 +16,7 @@ import { Bench, type FakeBroker } from './fake-broker.ts';
 
 export const SITE_KEY = 'a site key of the tests';
 
-/** Short times, so that a test waits little. */
+/** Short timeouts keep the tests fast. */
 export const QUICK: Partial<LinkLimits> = {
   keepAliveMs: 200,
   reconnectMsMin: 10,
@@ -35,21 +35,21 @@ export interface LogLine {
   state?: string;
 }
 
-/** A pino logger that keeps its lines. */
+/** A pino logger that records its lines. */
 export function keptLog(): { log: Logger; lines: LogLine[] } {
   const lines: LogLine[] = [];
   const log = pino({ level: 'debug' }, { write: (line: string) => lines.push(JSON.parse(line) as LogLine) });
   return { log, lines };
 }
 
-/** For all tests of a file: what a test puts there is gone when it ends. */
+/** Creates a Bench that is cleaned up after each test. */
 export function newBench(): Bench {
   const bench = new Bench();
   afterEach(() => bench.close());
   return bench;
 }
 
-/** Where somebody listens on this machine; TCP unless said otherwise. */
+/** A loopback link address, plain TCP by default. */
 export function at(port: number, { isTls = false, isWebSocket = false } = {}): LinkAddress {
   return { host: '127.0.0.1', port, isTls, isWebSocket, path: '/' };
 }
@@ -61,7 +61,7 @@ export interface NodeOptions extends Partial<FederationConfig> {
   clock?: Clock;
 }
 
-/** Starts the federation of one broker, listening on a port that the system chooses unless one is given. */
+/** Starts one broker's federation, by default on an ephemeral port. */
 export async function federate(
   bench: Bench,
   broker: FakeBroker,
@@ -91,7 +91,6 @@ export function portOf(federation: LinkFederation): number {
   return federation.listening()?.port as number;
 }
 
-/** What a broker says of its link to a peer. */
 export function linkOf(federation: LinkFederation, peer: string) {
   const state = federation.states().find((each) => each.peer === peer);
   if (state === undefined) throw new Error(`${federation.brokerId} has no link to ${peer}`);
@@ -110,7 +109,7 @@ export async function linked(...federations: LinkFederation[]): Promise<void> {
   });
 }
 
-/** Resolves once no sender has anything left for another broker. */
+/** Resolves once every stream's backlog is empty. */
 export async function drained(...federations: LinkFederation[]): Promise<void> {
   await eventually(() => {
     for (const federation of federations) {
@@ -122,7 +121,7 @@ export async function drained(...federations: LinkFederation[]): Promise<void> {
   });
 }
 
-/** Resolves once everybody routes by what the clients of these brokers have subscribed to. */
+/** Resolves once these brokers' subscriptions have propagated to all brokers. */
 export async function interestKnown(...federations: LinkFederation[]): Promise<void> {
   const settled = await Promise.all(federations.map((federation) => federation.interestSettled(10_000)));
   if (settled.includes(false)) throw new Error('the subscriptions were not known everywhere within 10 s');
@@ -130,7 +129,7 @@ export async function interestKnown(...federations: LinkFederation[]): Promise<v
 
 export interface MeshOptions extends Omit<NodeOptions, 'clock'> {
   edges: readonly (readonly [string, string])[];
-  /** Brokers by id that exist before the mesh; the others are made. */
+  /** Existing brokers to use. Missing ones are created. */
   brokers?: Iterable<FakeBroker>;
 }
 
@@ -141,11 +140,11 @@ export class Mesh {
   readonly federations = new Map<string, LinkFederation>();
   readonly #proxies = new Map<string, FaultProxy>();
 
-  /** Resolves when everybody reaches everybody. */
+  /** Resolves once every broker reaches every other. */
   static async start(bench: Bench, { edges, brokers = [], ...options }: MeshOptions): Promise<Mesh> {
     const mesh = new Mesh();
     for (const broker of brokers) mesh.brokers.set(broker.brokerId, broker);
-    // Of two the smaller id dials, so the greater has to listen before.
+    // The smaller id dials, so start the greater ids first.
     const ids = [...new Set(edges.flat())].sort().toReversed();
     for (const id of ids) {
       if (!mesh.brokers.has(id)) mesh.brokers.set(id, await bench.broker(id));
@@ -179,7 +178,7 @@ export class Mesh {
     return this.#proxies.get([a, b].sort().join('-')) as FaultProxy;
   }
 
-  /** Everybody subscribes; resolves when everybody knows. */
+  /** Subscribes at every broker and waits for the subscriptions to propagate. */
   async subscribe(filter: string): Promise<void> {
     for (const broker of this.brokers.values()) broker.subscribe(filter);
     await interestKnown(...this.federations.values());

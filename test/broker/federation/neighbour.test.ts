@@ -12,7 +12,7 @@ import {
 import type { LatticeError } from '../../../core/errors/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 
-/** Two ends joined by a line in memory on a clock that stands still: what production runs, without sockets or timers. */
+/** Two production Neighbours joined by an in-memory link on a virtual clock. */
 function joined({ delayMs = 10, creditBytes = 10_000, queueBytesMax = 5_000 } = {}) {
   const clock = new VirtualClock();
   const line = { isUp: true };
@@ -118,7 +118,7 @@ describe('the end of a link on a virtual clock', () => {
     clock.advance(500);
     a.neighbour.onTick();
     expect(a.end.failures).toEqual([]);
-    // With nothing to be read either, the next tick is the last, late or not.
+    // With no data received either, the next tick takes the link down even if it is late.
     for (let tick = 0; tick < 2; tick++) {
       clock.advance(20_000);
       a.neighbour.onTick();

@@ -6,7 +6,7 @@ import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench
 
 const bench = newBench();
 
-/** Long enough for a dozen attempts. */
+/** Waits long enough for a dozen connection attempts. */
 async function attempts(): Promise<void> {
   await delay(new SteppedClock(), 400);
 }

@@ -23,7 +23,7 @@ describe('a broker that ends', () => {
       const fb = await federate(inner, b, { peers: [{ id: 'a' }], listen: at(listenPort) });
       const fa = await federate(inner, a, { peers: [{ id: 'b', address: at(listenPort) }] });
       await Promise.all(texts.slice(100 * life, 100 * (life + 1)).map((text) => a.publish('t', text)));
-      // In the first two lives it ends with some under way.
+      // The first two runs stop with messages in flight.
       await eventually(() => expect(b.deliveries.length).toBeGreaterThan(5));
       if (life === 2) {
         await linked(fa, fb);
@@ -63,7 +63,7 @@ describe('a broker that ends', () => {
     expect(b2.payloads('t')).toEqual(['meanwhile', 'after']);
     await eventually(() => expect(b2.retainedText()).toEqual(a.retainedText()));
     expect(b2.merges).toBe(1);
-    // What b publishes in its new life is news to a, though its journal begins at 0 again.
+    // a accepts messages from b's new incarnation, although its journal restarts at position 0.
     await b2.publish('u', 'new 0');
     await drained(fb2);
     expect(a.payloads('u')).toEqual([...Array.from({ length: 20 }, (_, i) => `old ${i}`), 'new 0']);
@@ -123,7 +123,7 @@ describe('a broker that ends', () => {
     bench.onClose(() => proxy.close());
     proxy.cut();
     const fa = await federate(bench, restored, { peers: [{ id: 'b', address: at(proxy.port) }], log });
-    // Its journal is longer than what b has had when it meets b again.
+    // Grow the restored journal beyond b's accepted position before reconnecting.
     for (let i = 0; i < 15; i++) await restored.publish('t', `restored ${i}`);
     proxy.mend();
     await eventually(() => expect(lines.map(({ code }) => code)).toContain('JOURNAL_OLDER'));

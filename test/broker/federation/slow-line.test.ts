@@ -9,7 +9,7 @@ describe('a slow line', () => {
     b.subscribe('t');
     await interestKnown(fb);
     const before = proxy.connections;
-    // Silence ends a link after 500 ms; this takes three times as long.
+    // An idle link times out after 500 ms; this transfer takes three times as long.
     proxy.impair({ bytesPerSecondMax: 40_000 });
     await a.publish('t', 'x'.repeat(60_000));
     await drained(fa);

@@ -22,7 +22,7 @@ function full(...ids: string[]): Edge[] {
   return ids.flatMap((id, at) => ids.slice(at + 1).map((other): Edge => [id, other]));
 }
 
-/** Messages that crossed any link. */
+/** Number of messages sent over all links. */
 function crossings(mesh: Mesh): number {
   const states = [...mesh.federations.values()].flatMap((federation) => federation.states());
   return states.reduce((sum, { sent, forwarded }) => sum + sent + forwarded, 0);
@@ -54,7 +54,7 @@ describe(`${MESSAGES} messages`, () => {
           expect(numbersFrom(mesh, id, origin), `${origin} at ${id}`).toEqual(expected.get(origin));
         expect(mesh.broker(id).duplicates).toBe(0);
       }
-      // Each message takes one link for each broker but its own, and more only where something was sent again.
+      // Each message crosses one link per other broker, plus retransmissions.
       expect(crossings(mesh)).toBeGreaterThanOrEqual(MESSAGES * (ids.length - 1));
       expect(crossings(mesh)).toBeLessThan(1.2 * MESSAGES * (ids.length - 1));
     },
@@ -83,7 +83,7 @@ describe(`${MESSAGES} messages`, () => {
   });
 });
 
-/** Publishes numbers at a until it is stopped; resolves with how many were acknowledged. */
+/** Publishes numbers at broker a. stop() resolves with the number acknowledged. */
 function publishing(mesh: Mesh): { stop(): Promise<number> } {
   let isStopped = false;
   const run = async (): Promise<number> => {

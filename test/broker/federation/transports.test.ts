@@ -8,7 +8,7 @@ import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench
 
 const bench = newBench();
 
-/** A certificate for 127.0.0.1 that is its own authority; both ends may show it. */
+/** A self-signed certificate for 127.0.0.1 that both ends can use. */
 async function certificate() {
   const folder = await bench.folder();
   const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];

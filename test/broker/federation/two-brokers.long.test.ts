@@ -15,7 +15,7 @@ async function linkParts(): Promise<[a: Record<string, unknown>, b: Record<strin
   return [a, b];
 }
 
-/** Publishes 0, 1, 2… with ten in flight, over one connection after the other; notes what was acknowledged. */
+/** Publishes 0, 1, 2… with ten in flight, across successive connections, and records the acknowledged numbers. */
 class Stream {
   readonly acknowledged = new Set<number>();
   readonly #topic: string;
@@ -93,14 +93,14 @@ describe('two real brokers', () => {
     const lost = [...stream.acknowledged].filter((number) => !arrivals.includes(number));
     expect(lost).toEqual([]);
     expect(arrivals).toEqual(arrivals.toSorted((x, y) => x - y));
-    // Over one connection that stayed, nothing came twice: the link itself doubles nothing.
+    // The link creates no duplicates, so an unbroken client connection sees none.
     expect(new Set(second.payloads(topic)).size).toBe(second.payloads(topic).length);
   });
 
   it('lose nothing when a link falls silent and the sender is killed in the middle of the replay', async () => {
     const [partsA, partsB] = await linkParts();
     const topic = 'mesh/v1/home/d1/state';
-    // The replay comes faster than the reader reads; what it is about is the link, not the reader's queue.
+    // The replay outpaces the reader. Raise its queue limits, since this test is about the link.
     const b = await startBroker({
       ...partsB,
       limits: { sessionQueueMessagesMax: 10_000_000, sessionQueueBytesMax: 2 ** 31 },
@@ -117,7 +117,7 @@ describe('two real brokers', () => {
     await eventually(() => expect(reader.payloads().length).toBeGreaterThan(100));
     proxy.stall();
     await stream.more(4_000);
-    // The links of both ends find the silence by themselves; then the way is free again, and narrow.
+    // Wait for the link to time out, then restore it with low bandwidth.
     await eventually(() => expect(b.log.some(({ code }) => code === 'LINK_DOWN')).toBe(true));
     const before = reader.payloads().length;
     proxy.mend();

@@ -7,7 +7,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { feedMessagesOf } from '../../core/protocol/feed-messages-of.ts';
 
 const STEP_MS = 100;
-/** How fast a loop publishes when nothing stops it. */
+/** Rate of an unthrottled publish loop. */
 const FLOOD_PER_S = 100_000;
 
 interface Client {
@@ -16,7 +16,7 @@ interface Client {
   perS: number;
   payload: Buffer;
   share: IntakeShare;
-  /** Messages in its socket. */
+  /** Messages waiting in the client's socket. */
   due: number;
   sent: number;
   isPaused: boolean;
@@ -53,7 +53,7 @@ class Site {
     return client;
   }
 
-  /** Returns the longest that the journal was. */
+  /** Returns the journal's peak length. */
   run(seconds: number): number {
     let longest = 0;
     for (let ms = STEP_MS; ms <= seconds * 1_000; ms += STEP_MS) {

@@ -30,7 +30,7 @@ const shards = fc.constantFrom(
   ...['mesh/v1/site/d1/state', 'mesh/v1/site/d2/state'].map((reading) => String(shardOfTopic(reading))),
 );
 
-/** Plain filters, shared ones, those of shards, and private ones. */
+/** Plain, shared, shard and private filters. */
 export const filter = fc.oneof(
   { weight: 6, arbitrary: plain },
   { weight: 2, arbitrary: fc.tuple(shards, plain).map(([shard, inner]) => `$shard/${shard}/${inner}`) },
@@ -45,13 +45,13 @@ export function isPrivateFilter(text: string): boolean {
   return /^(\$share\/[^/]+\/)?\$SYS(\/|$)/.test(text);
 }
 
-/** What the cover does with its tree, said for two filters. */
+/** Reference implementation of filter covering for two filters. */
 export function covers(wide: string, narrow: string): boolean {
   if (parseShareFilter(wide) !== undefined || parseShareFilter(narrow) !== undefined) return wide === narrow;
   return filterCovers(wide, narrow);
 }
 
-/** Whether one of the filters wants a topic, by itself or in its shard's space; `$share` aside. */
+/** Whether any filter matches the topic or its shard topic. Ignores `$share`. */
 export function wants(filters: Iterable<string>, one: string): boolean {
   const shard = shardOfTopic(one);
   return [...filters].some(
@@ -59,7 +59,7 @@ export function wants(filters: Iterable<string>, one: string): boolean {
   );
 }
 
-/** The shared filters among them that match a topic. */
+/** The shared filters that match a topic. */
 export function sharesOf(filters: Iterable<string>, one: string): string[] {
   return [...filters].filter((each) => {
     const shared = parseShareFilter(each);

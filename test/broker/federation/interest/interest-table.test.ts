@@ -28,7 +28,7 @@ function longFilters(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, at) => `${prefix}/${'x'.repeat(100)}/${at}`);
 }
 
-/** A broker whose clients come and go, with what its sessions would be in a restore. */
+/** Models a broker whose clients come and go, and whose persistent sessions survive a crash. */
 class ModelBroker {
   readonly sessions = new Map<number, { isKept: boolean; filters: Set<string> }>();
   #boots = 0;
@@ -62,7 +62,7 @@ class ModelBroker {
     this.sessions.delete(client);
   }
 
-  /** Only what is kept comes back, under a new boot whose versions begin again. */
+  /** Only persistent sessions are restored. Versions restart under the new boot id. */
   crash(): void {
     this.#boots += 1;
     this.cover = new FilterCover();
@@ -107,7 +107,7 @@ describe('the interest of other brokers', () => {
             else if (kind === 'crash') broker.crash();
             flying.push(...broker.own.update(broker.cover.takeChanges()));
             if (random.below(4) === 0) advertisedBoot = broker.boot;
-            // In any order, some twice, some never.
+            // Frames are reordered, duplicated and lost.
             while (flying.length > 0 && random.below(3) > 0) {
               const at = random.below(flying.length);
               const frame = flying[at] as InterestFrame;
@@ -119,7 +119,7 @@ describe('the interest of other brokers', () => {
           advertisedBoot = broker.boot;
           const { own } = broker;
           const expected = { boot: broker.boot, version: own.version, hash: own.hash };
-          // The difference to the advertisement asks for a pull; what still flies comes late and must do no harm.
+          // A mismatch with the advertisement triggers a snapshot. Frames still in flight arrive late and must be harmless.
           for (const frame of own.snapshot()) table.apply(frame);
           for (const frame of flying) table.apply(frame);
           expect(table.version('o')).toEqual(expected);

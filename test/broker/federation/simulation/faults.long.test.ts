@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimMesh } from './sim-mesh.ts';
 
-/** One that failed, to run it again. */
+/** Set this to replay a failed seed. */
 const GIVEN_SEED = process.env['LATTICE_SIM_SEED'];
 const SEEDS = GIVEN_SEED === undefined ? Number(process.env['LATTICE_SIM_SEEDS'] ?? 60) : 1;
 
@@ -27,10 +27,10 @@ const TOPOLOGIES: Record<string, [string, string][]> = {
   ],
 };
 
-/** One minute of faults on a small mesh that publishes all the time; then everything heals, and everybody must have everything. */
+/** Injects faults for one minute under continuous publishing. After recovery, every subscriber must have every message. */
 async function faultyMinute(seed: string, name: string): Promise<void> {
   const edges = TOPOLOGIES[name] as [string, string][];
-  // Small windows and batches, so that their edges are met often.
+  // Small windows and batches exercise the boundary cases.
   const limits = { windowBytesMax: 2_000, batchBytes: 400, creditBytes: 4_000, queueBytesMax: 6_000 };
   const mesh = await SimMesh.start({ seed, edges, delayMs: 2, jitterMs: 6, limits });
   const { random } = mesh;
@@ -42,7 +42,7 @@ async function faultyMinute(seed: string, name: string): Promise<void> {
   await mesh.until(() => ids.every((id) => mesh.node(id).reachable.length === ids.length - 1), 5_000);
   await mesh.run(200);
   const acknowledged = new Map<string, string[]>(ids.map((id) => [id, []]));
-  /** By the one broker that wants them. */
+  /** Acknowledged messages that have a single subscriber, keyed by its broker. */
   const acknowledgedFor = new Map<string, string[]>(ids.map((id) => [id, []]));
   let sent = 0;
   const publish = (): void => {

@@ -3,7 +3,7 @@ import { SimMesh } from './sim-mesh.ts';
 
 const SILENCE_MS = 600_000;
 const LIMITS = { keepAliveMs: 2_000, resendMs: 2_000, refreshMs: 30_000, retainedCompareMs: 30_000 };
-/** Of production, made small beside the backlog, so that the replay takes many windows. */
+/** Limits are small relative to the backlog, so that the replay takes many windows. */
 const BOUNDS = { windowBytesMax: 32 * 1024, batchBytes: 4 * 1024, queueBytesMax: 64 * 1024, creditBytes: 64 * 1024 };
 
 describe('ten minutes of silence on a link', () => {
@@ -22,7 +22,7 @@ describe('ten minutes of silence on a link', () => {
         .then(() => acknowledged.push(`t/q1 ${text}`));
       void mesh.broker('a').publish('t/q0', text, { qos: 0 });
     };
-    /** One message each 100 ms, for so long, or until the condition holds. */
+    /** Publishes every 100 ms until the duration ends or the condition holds. */
     const live = async (durationMs: number, isDone = (): boolean => false): Promise<void> => {
       for (let passedMs = 0; passedMs < durationMs && !isDone(); passedMs += 100) {
         publish();

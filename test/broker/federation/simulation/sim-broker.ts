@@ -13,7 +13,7 @@ interface SimRecord {
   source?: BatchSource;
 }
 
-/** One broker over its process lives: what its subscriber got is what its journal says that it was given. */
+/** A simulated broker that can restart. Its subscriber's deliveries are derived from the journal. */
 export class SimBroker implements FederationPort {
   readonly brokerId: string;
   readonly #clock: Clock;
@@ -31,7 +31,7 @@ export class SimBroker implements FederationPort {
   #stampMs = 0;
   #unwantedFrom = 0;
   #judgedUntil = 0;
-  /** Asks the federation; set by the mesh. */
+  /** Set by SimMesh to query the federation. */
   isWanted: (topic: string) => boolean = () => true;
   #retainedCallback: (gone: RetainedEntry | undefined, come: RetainedEntry | undefined) => void = () => {};
   #lives = 0;
@@ -42,7 +42,7 @@ export class SimBroker implements FederationPort {
     this.journal = new SimLog(this.disk, clock);
   }
 
-  /** The process dies, and starts again from what the disk has. */
+  /** Crashes and restarts from the disk. */
   restart(): void {
     this.#lives += 1;
     this.journal.die();
@@ -58,7 +58,7 @@ export class SimBroker implements FederationPort {
     for (const record of this.disk.records) this.#apply(parse(record));
   }
 
-  /** The same with an empty folder. */
+  /** Restarts with an empty disk. */
   loseDisk(): void {
     this.disk = new SimDisk();
     this.incarnation = `life-${this.#lives + 2}`;
@@ -156,7 +156,7 @@ export class SimBroker implements FederationPort {
     for (const callback of this.#filterCallbacks) callback(filter, false);
   }
 
-  /** Resolves when it would be acknowledged; never, when the process dies before. */
+  /** Resolves when the message would be acknowledged, or never if the process dies first. */
   async publish(topic: string, payload: string, { qos = 1, retain = false }: { qos?: 0 | 1; retain?: boolean } = {}) {
     const message: FederatedMessage = { topic, payload: Buffer.from(payload), qos, retain };
     if (retain) {

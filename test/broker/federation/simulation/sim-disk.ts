@@ -4,15 +4,15 @@ import { appendEach } from '../../../support/append-each.ts';
 
 const SYNC_MS = 1;
 
-/** What survives a crash: synced records, and cursors as they were flushed. */
+/** State that survives a crash: synced records and flushed cursors. */
 export class SimDisk {
   readonly records: Uint8Array[] = [];
   readonly cursors = new Map<string, number>();
-  /** Positions below were dropped at the bound. */
+  /** Earlier positions were dropped at the size limit. */
   firstPosition = 0;
 }
 
-/** A log over a SimDisk, as one process has it open; after die() nothing of it happens any more. */
+/** One process's open log over a SimDisk. After die(), no operation completes. */
 export class SimLog implements DurableLog {
   readonly gaps = [];
   readonly isTailCut = false;

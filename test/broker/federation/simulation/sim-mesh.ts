@@ -8,14 +8,14 @@ import { type Random, seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { SimBroker } from './sim-broker.ts';
 
-/** Times of a LAN, a little short. */
+/** LAN timeouts, slightly shortened. */
 const LIMITS: Partial<LinkLimits> = { keepAliveMs: 200, resendMs: 400, refreshMs: 2_000, retainedCompareMs: 3_000 };
 
 interface SimLink {
   ends: [string, string];
   state: 'up' | 'down' | 'silent';
   neighbours: Neighbour[];
-  /** When the last frame of each direction arrives, so that none overtakes another. */
+  /** Arrival time of the last frame in each direction, to keep frames in order. */
   arrivalMs: [number, number];
   bytes: number;
 }
@@ -74,7 +74,7 @@ export class SimMesh {
     return this.#link(a, b).bytes;
   }
 
-  /** Data messages that were put on any link. */
+  /** Number of data messages sent over all links. */
   get crossings(): number {
     let sum = 0;
     for (const { neighbours } of this.#links) {
@@ -83,12 +83,12 @@ export class SimMesh {
     return sum;
   }
 
-  /** Bytes of data that wait in memory for any link. */
+  /** Bytes queued in memory for all links. */
   get queuedBytes(): number {
     return this.#links.flatMap(({ neighbours }) => neighbours).reduce((sum, { queuedBytes }) => sum + queuedBytes, 0);
   }
 
-  /** Moves time on, a step at a time, letting promises settle in between. */
+  /** Advances time timer by timer, letting promises settle in between. */
   async run(durationMs: number): Promise<void> {
     const endMs = this.clock.monotonicMs() + durationMs;
     while (this.clock.monotonicMs() < endMs) {
@@ -99,7 +99,7 @@ export class SimMesh {
     }
   }
 
-  /** Runs until the condition holds; returns how long that took in virtual ms. Throws after the time. */
+  /** Runs until the condition holds and returns the virtual ms elapsed. Throws on timeout. */
   async until(condition: () => boolean, withinMs: number): Promise<number> {
     const startMs = this.clock.monotonicMs();
     while (!condition()) {
@@ -116,12 +116,12 @@ export class SimMesh {
     for (const neighbour of link.neighbours.splice(0)) this.#end(neighbour);
   }
 
-  /** What is sent is lost, and nobody is told. */
+  /** Silently drops all traffic on the link. */
   silence(a: string, b: string): void {
     this.#link(a, b).state = 'silent';
   }
 
-  /** A new connection, unless one of the brokers is down. */
+  /** Reconnects the link, unless one of the brokers is down. */
   mend(a: string, b: string): void {
     const link = this.#link(a, b);
     if (!this.nodes.has(a) || !this.nodes.has(b)) return;
@@ -138,7 +138,7 @@ export class SimMesh {
     return this.#links.map(({ ends }) => ends);
   }
 
-  /** SIGKILL: links close, what is not synced is gone. */
+  /** Simulates SIGKILL: links close and unsynced data is lost. */
   kill(id: string): void {
     for (const { ends } of this.#links) if (ends.includes(id)) this.cut(...ends);
     this.nodes.delete(id);

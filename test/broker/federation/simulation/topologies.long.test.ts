@@ -60,7 +60,7 @@ describe('10,000 messages', () => {
         expect(numbers).toEqual(numbers.toSorted((one, other) => one - other));
       }
     }
-    // A tree to all others has one edge for each: a copy crosses each of them once, or again where a window was sent twice.
+    // The delivery tree has one edge per other broker. A message crosses each edge once, plus retransmissions.
     expect(mesh.crossings).toBeLessThan(1.2 * MESSAGES * (ids.length - 1));
     expect(mesh.crossings).toBeGreaterThanOrEqual(MESSAGES * (ids.length - 1));
   });

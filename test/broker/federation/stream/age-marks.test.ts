@@ -15,7 +15,7 @@ describe('AgeMarks', () => {
     for (let nowMs = 0; nowMs <= HOUR_MS; nowMs += 500) marks.note(nowMs, 7);
     marks.note(HOUR_MS + 500, 8);
     expect(marks.ageMs(HOUR_MS + 1_000, 7)).toBe(1_000);
-    // From before the first mark: at least as old as that.
+    // A position before the first mark gets that mark's age.
     expect(marks.ageMs(HOUR_MS + 1_000, 3)).toBe(HOUR_MS + 1_000);
   });
 

@@ -8,8 +8,8 @@ interface Flying {
 }
 
 /**
- * Brokers that flood advertisements over links that deliver in any order and more than once. A message is lost only with
- * its link; when a link comes up, both ends send everything they know.
+ * Brokers that flood advertisements over links that reorder and duplicate. Messages are lost only when their link fails. When a
+ * link comes up, both ends send their whole database.
  */
 export class FloodingMesh {
   readonly brokers = new Map<string, LinkStateDatabase>();
@@ -22,11 +22,11 @@ export class FloodingMesh {
     this.#random = random;
   }
 
-  /** Starts a broker, or starts it again without its links. */
+  /** Starts or restarts a broker, with no links. */
   start(node: string, isLeaf = false): void {
     for (const other of this.brokers.keys()) this.unlink(node, other);
     this.#boots += 1;
-    // Boots are random in production, so later ones here are neither always greater nor always smaller.
+    // Boot ids are random in production, so they must not be ordered here.
     const boot = `${this.#random.below(1_000)}-${this.#boots}`;
     this.brokers.set(node, new LinkStateDatabase({ node, incarnation: '1', boot, isLeaf }));
   }
@@ -67,7 +67,7 @@ export class FloodingMesh {
     for (const to of this.neighboursOf(node)) if (to !== except) this.#flying.push({ from: node, to, advertisement });
   }
 
-  /** Delivers until nothing flies, or for so many deliveries; the number of deliveries. Throws when it does not end. */
+  /** Delivers in-flight messages, up to `deliveriesMax`, and returns the count. Throws if flooding never ends. */
   run(deliveriesMax = 100_000): number {
     let deliveries = 0;
     while (this.#flying.length > 0 && deliveries < deliveriesMax) {

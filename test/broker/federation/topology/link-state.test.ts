@@ -21,7 +21,7 @@ function said(node: string, change: Partial<Advertisement> = {}): Advertisement 
 const graph = fc.record({
   seed: fc.integer(),
   leaves: fc.array(fc.boolean(), { minLength: 2, maxLength: 7 }),
-  /** Changes while messages fly: a link up (most), a link down, a broker that starts again, a refresh. */
+  /** Events while messages are in flight: link up (most often), link down, restart, refresh. */
   changes: fc.array(
     fc.record({
       kind: fc.constantFrom('link', 'link', 'link', 'link', 'unlink', 'restart', 'refresh'),
@@ -33,14 +33,14 @@ const graph = fc.record({
   ),
 });
 
-/** Brokers that a path of links leads to, whatever they are; floods pass leaves as well. */
+/** The connected component of a broker. It includes paths through leaves, which also forward floods. */
 function component(mesh: FloodingMesh, start: string): string[] {
   const seen = [start];
   for (const node of seen) for (const next of mesh.neighboursOf(node)) if (!seen.includes(next)) seen.push(next);
   return seen;
 }
 
-/** The lengths of shortest paths by relaxation, to compare the routes with. */
+/** Reference shortest-path lengths, computed by relaxation. */
 function distances(mesh: FloodingMesh, start: string): Map<string, number> {
   const found = new Map([[start, 0]]);
   for (const _ of mesh.brokers.keys()) {
@@ -74,7 +74,7 @@ function expectRoutes(mesh: FloodingMesh): void {
       expect(path.length, `${node} to ${destination}`).toBe(distance);
       expect([path.at(0), path.at(-1)]).toEqual([routes.nextHop(destination), destination]);
       for (const hop of path.slice(0, -1)) expect(mesh.broker(hop).own.isLeaf, `transit by ${hop}`).toBe(false);
-      // Each hop asks only itself, and all together go the way that the first one foresaw.
+      // Hop-by-hop routing follows the path that the first broker computed.
       const walked: string[] = [];
       for (let at = node; at !== destination; walked.push(at)) {
         const next = mesh.broker(at).routes().nextHop(destination) as string;

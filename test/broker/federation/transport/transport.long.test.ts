@@ -21,7 +21,7 @@ import { systemClock as clock } from '../../../../core/time/index.ts';
 import { describeWithPeers, isInstalled } from '../../../support/peers.ts';
 
 let folder = '';
-/** Signed by the same authority; `other` by another one. */
+/** `a` and `b` share a CA; `other` has a different one. */
 const tlsOf: Record<'a' | 'b' | 'other', LinkTls> = { a: {}, b: {}, other: {} };
 
 function openssl(...words: string[]): void {
@@ -63,7 +63,7 @@ function tlsFiles(name: string, ca: string): LinkTls {
 
 interface Taker {
   listener: LinkListener;
-  /** The next connection that was taken. */
+  /** The next accepted connection. */
   taken: Promise<Connection>;
   refused: LatticeError[];
 }

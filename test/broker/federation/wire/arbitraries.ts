@@ -55,7 +55,7 @@ export const dataFrame: fc.Arbitrary<DataFrame> = fc
     });
   });
 
-/** With ascending sequences. */
+/** Assigns ascending sequence numbers. */
 function numbered(messages: DataMessage[], jumps: number[]): DataMessage[] {
   let sequence = -1;
   return messages.map((message, at) => {

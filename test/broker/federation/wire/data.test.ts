@@ -159,7 +159,7 @@ describe('damaged data frames', () => {
       const encoder = new DataEncoder({ compresses: false });
       const topics = Array.from({ length: 20_000 }, (_, i) => ({ ...MESSAGE, topic: `${round}/${i}` }));
       const body = encoder.encode(frameOf(topics)).subarray(5);
-      // Without its reset the dictionary goes on growing.
+      // Clear the reset flag, so that the dictionary keeps growing.
       if (round > 0) body[0] = (body[0] as number) & ~0x04;
       decoder.decode(body);
     };

@@ -17,7 +17,7 @@ function ends(keys = ['the site key of both', 'the site key of both'], objection
   ];
 }
 
-/** Carries frames to and fro until nobody speaks; `tamper` may change what crosses. */
+/** Exchanges frames until both sides are done. `tamper` may alter them in transit. */
 function run([dialer, listener]: [Handshake, Handshake], tamper = (frame: ControlFrame): ControlFrame => frame) {
   const crossed: ControlFrame[] = [];
   const last: { dialer?: HandshakeStep; listener?: HandshakeStep } = {};
