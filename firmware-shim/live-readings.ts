@@ -9,16 +9,15 @@ import type { Timestamps } from './time/index.ts';
 export interface LiveReadingsOptions {
   link: Pick<Link, 'isUp' | 'publish'>;
   clock: Clock;
-  /** Names this run of the shim; no other has the same. */
+  /** A unique id for this run of the shim. */
   boot: string;
   windowMax: number;
   timestamps: Pick<Timestamps, 'published' | 'changed' | 'nowMs'>;
-  /** Whose readings they are. */
   source: { site: string; device: string };
-  /** Puts records on the disk, to be published from there. */
+  /** Appends records to the disk buffer, for later publishing. */
   keep: (records: readonly string[]) => Promise<void>;
   onFault: (error: unknown) => void;
-  /** For what was under way when the shim ended. */
+  /** The file that holds unacknowledged readings across a restart. */
   path: string;
 }
 
@@ -27,27 +26,26 @@ interface Sent {
   isUnderWay: boolean;
 }
 
-/** As long as the broker is away, readings come to the disk so often, or when there are so many bytes of them. */
+/** While the broker is unreachable, readings are flushed to disk at this interval or size. */
 const KEEP_INTERVAL_MS = 300_000;
 const KEEP_BYTES = 64 * 1024;
-/** While the disk refuses them; then the oldest go. */
+/** Memory limit while disk writes fail; beyond it the oldest readings are dropped. */
 const WAITING_BYTES_MAX = 4 * KEEP_BYTES;
 const savedSchema = z.array(z.string());
 
 /**
- * Readings of the machine's own sensors that are published from memory, and are not written to the disk as long as the broker takes them:
- * a card wears out by writes, each of some kilobytes however few bytes are in it. While the broker is away they are written many at a
- * time. So a power cut costs those of the last five minutes at most, and a broker that is there loses none.
+ * Publishes the machine's own readings from memory, to spare the SD card: even a tiny write costs kilobytes of wear. While the
+ * broker is unreachable they are written in batches, so a power cut loses at most five minutes.
  *
- * A reading is numbered when it is sent. One that was sent and not acknowledged keeps its number, also over a restart, so that the
- * gateways know it if it comes twice.
+ * A reading is numbered when sent. An unacknowledged one keeps its number, even across a restart, so that gateways can
+ * deduplicate it.
  */
 export class LiveReadings {
   readonly #options: LiveReadingsOptions;
   #waiting: string[] = [];
   #waitingBytes = 0;
   #sent: Sent[];
-  /** Those of them that are on the disk, or were. */
+  /** The sent payloads last written to disk. */
   #saved: readonly string[];
   #seq = 0;
   #timer: Timer | undefined;
@@ -93,7 +91,7 @@ export class LiveReadings {
     this.#settled();
   }
 
-  /** Waits for what is under way, at most timeoutMs, and writes down the rest. Never rejects. */
+  /** Waits up to `timeoutMs` for in-flight readings, then saves the rest. Never rejects. */
   async stop(timeoutMs: number): Promise<void> {
     const { clock, link, keep, path, onFault } = this.#options;
     this.#timer?.cancel();
@@ -142,7 +140,7 @@ export class LiveReadings {
     this.#settled();
   }
 
-  /** What waits for the time is looked at again when more is known of it. */
+  /** Retries readings that lack a timestamp whenever the clock state changes. */
   async #followStamps(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
@@ -152,8 +150,8 @@ export class LiveReadings {
   }
 
   /**
-   * What was sent and not acknowledged is on the disk too while the broker is away. When it has been acknowledged it is taken from there, or it would
-   * be sent again after each power cut. Never rejects.
+   * Saves unacknowledged readings while the broker is unreachable, and removes them once acknowledged so that a power cut does
+   * not resend them. Never rejects.
    */
   async #saveSent(): Promise<void> {
     const { link, path, onFault } = this.#options;
@@ -168,7 +166,7 @@ export class LiveReadings {
     }
   }
 
-  /** One after the other. What the disk refuses is tried again, as far as there is room for it. */
+  /** Serialized. Failed writes are retried, within the memory limit. */
   #keep(): Promise<void> {
     this.#keeping = this.#keeping.then(async () => {
       await this.#keepWaiting();

@@ -7,7 +7,7 @@ import { errnoOf, messageOf } from '../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
 import type { ShimConfig } from './config.ts';
 
-/** The configured login, or what replaced it in a rotation of the site key. */
+/** The configured login, or its replacement after a site key rotation. */
 export async function openShimLogin(
   config: Pick<ShimConfig, 'device' | 'username' | 'password' | 'siteKey' | 'updates' | 'dataDir'>,
   log: Logger,

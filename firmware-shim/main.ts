@@ -14,18 +14,18 @@ import { startShim } from './shim.ts';
 import { launch, startAgain } from './updates/index.ts';
 
 export interface RunShimOptions {
-  /** YAML, see shimConfigSchema. May be left out with `once`. */
+  /** YAML; see shimConfigSchema. Optional with `once`. */
   configFile?: string | undefined;
-  /** Overrides the file's. */
+  /** Overrides the configuration file. */
   sysfsRoot?: string | undefined;
-  /** Prints one reading of the sensors as JSON and ends; nothing is stored or sent. */
+  /** Prints one reading as JSON and exits, without storing or sending it. */
   once?: boolean | undefined;
   json?: boolean | undefined;
 }
 
 /**
- * Runs the shim until SIGINT, SIGTERM or the end of the parent. Resolves with the exit code: 0, or 1 when `once` found no
- * sensor. Throws USAGE, CONFIG_UNREADABLE, CONFIG_INVALID, DATA_LOCKED and others.
+ * Runs the shim until a signal or the parent's exit. Resolves with exit code 0, or 1 if `once` found no sensor. Throws USAGE,
+ * CONFIG_UNREADABLE, CONFIG_INVALID, DATA_LOCKED and others.
  */
 export async function runShim(options: RunShimOptions = {}): Promise<number> {
   const file = options.configFile === undefined ? undefined : loadConfig(options.configFile, shimConfigSchema);
@@ -45,7 +45,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
     log,
   );
   if (launched !== undefined) return launched;
-  // The first of them ends the shim in order. A second one, which a release on trial gets from who watches over it, would else end it at once.
+  // The first signal starts a clean shutdown. A release on trial gets a second one from its supervisor, which must not kill it.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {});
   const restart = Promise.withResolvers<void>();
   let isToRestart = false;

@@ -1,19 +1,19 @@
 import { encodeSenml, type ReadingJson } from '../core/protocol/index.ts';
 import type { Span } from './spans.ts';
 
-/** A message to be published, with the positions of the log that it is about. */
+/** A message to publish, with the log positions that it covers. */
 export interface Item {
   kind: 'state' | 'backfill' | 'gap';
   payload: string;
   span: Span;
 }
 
-/** A reading that has waited for longer is no news of how things are: whoever listens to `state` takes what comes for the present. */
+/** Older readings go to `backfill`, since subscribers treat `state` as current. */
 const LATE_MS = 60_000;
 const PACK_READINGS_MAX = 100;
 const PACK_BYTES_MAX = 32 * 1024;
 
-/** The message for a single reading. nowMs: undefined while the time is not known. */
+/** The message for a single reading. `nowMs` is undefined while the time is unknown. */
 export function messageFor(
   payload: string,
   source: { site: string; device: string },
@@ -27,7 +27,7 @@ function isLate({ ts }: ReadingJson, nowMs: number | undefined): boolean {
   return typeof ts === 'number' && nowMs !== undefined && nowMs - ts > LATE_MS;
 }
 
-/** Gathers readings into messages: each that is new for itself, and old ones that follow on each other many at a time. */
+/** Turns readings into messages: fresh ones singly, consecutive late ones in batches. */
 export class Packer {
   readonly #source: { site: string; device: string };
   readonly #push: (item: Item) => void;
@@ -40,7 +40,7 @@ export class Packer {
     this.#push = push;
   }
 
-  /** Takes the payload of a reading, in the order of positions. nowMs: undefined while the time is not known. */
+  /** Call in position order. `nowMs` is undefined while the time is unknown. */
   add(payload: string, position: number, nowMs: number | undefined): void {
     const span = { from: position, to: position + 1 };
     const json = JSON.parse(payload) as ReadingJson;
@@ -57,7 +57,6 @@ export class Packer {
     this.#bytes += payload.length;
   }
 
-  /** Nothing more follows for now. */
   flush(): void {
     if (this.#pack.length === 0) return;
     this.#push({ kind: 'backfill', payload: encodeSenml(this.#source, this.#pack), span: this.#span });

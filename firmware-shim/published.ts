@@ -4,14 +4,13 @@ import { writeFileAtomic } from '../core/files/index.ts';
 import type { Clock, Timer } from '../core/time/index.ts';
 import { type Span, Spans } from './spans.ts';
 
-/** A card wears out by writes; what is behind by this much only costs a check when the shim starts after a crash. */
+/** Infrequent, to limit card wear. A stale file only costs a check after a crash. */
 const FLUSH_INTERVAL_MS = 5_000;
 const SPAN = /^(\d{1,15})(?:-(\d{1,15}))?$/;
 
 /**
- * What of the log is still to be published, in a file of its own: `17` is all from position 17 on, `17-40 90` lacks what was published before
- * older readings were. The log's cursor says as much only as long as nothing is dropped: at the bound the log moves the cursor over what it
- * drops, and a shim that starts then could not tell readings that were published from readings that are lost.
+ * Persists the unpublished log positions: `17` means 17 onward, and `17-40 90` means 17 to 39 plus 90 onward. The log's cursor is
+ * not enough: a full log moves it past dropped records, so after a restart published and lost readings would look alike.
  */
 export class Published {
   readonly #path: string;
@@ -28,10 +27,7 @@ export class Published {
     this.#durable = durable;
   }
 
-  /**
-   * Reads the file; one that is missing, damaged or of an earlier log (beyond the cursor or the end of this one) starts at the cursor.
-   * Rejects with DISK_FAILED.
-   */
+  /** Starts at the cursor if the file is missing, damaged or from an earlier log. Rejects with DISK_FAILED. */
   static async open(
     path: string,
     { cursorPosition, nextPosition }: { cursorPosition: number; nextPosition: number },
@@ -45,7 +41,7 @@ export class Published {
     return published;
   }
 
-  /** All below it is published. */
+  /** All earlier positions are published. */
   get position(): number {
     return this.#left.first;
   }
@@ -58,12 +54,12 @@ export class Published {
     this.#left.remove(span);
     this.#timer ??= this.#clock.setTimer(FLUSH_INTERVAL_MS, () => {
       this.#timer = undefined;
-      // Tried again with the next one, and at the end. Until then the file is only behind.
+      // Retried on the next flush; until then the file is merely stale.
       this.flush().catch(() => {});
     });
   }
 
-  /** Makes it durable. Rejects with DISK_FAILED. */
+  /** Rejects with DISK_FAILED. */
   flush(): Promise<void> {
     const written = this.#writing.then(() => this.#write());
     this.#writing = written.catch(() => {});

@@ -10,15 +10,13 @@ import { type BackfillOrder, type Span, Spans } from './spans.ts';
 import type { Timestamps } from './time/index.ts';
 
 /**
- * Publishes the log's records at QoS 1: in order, or the newest first, so that a dashboard shows the present at once after an outage and
- * what is missing behind it fills up.
+ * Publishes the log's records at QoS 1, in order or newest first; the latter shows current values at once after an outage.
  *
- * Boot id and sequence number of a reading follow from its position in the log, see boots.ts, and its stamp from the record and what
- * was first learnt of its time, see time/time-lines.ts. So a reading that is published again, after a lost connection or a SIGKILL, has
- * the same bytes, and the gateways know it. Positions that are missing when the log is read were dropped at its bound (or damaged), and are
- * declared as a gap in their place, with their numbers. What has waited for long goes many readings in a message, see packs.ts.
+ * A reading's boot id and sequence number (boots.ts) and its timestamp (time/time-lines.ts) are deterministic. So a republished
+ * reading has the same bytes, even after a SIGKILL, and gateways deduplicate it. Dropped or damaged positions are declared as
+ * gaps. Late readings are batched (packs.ts).
  *
- * What has been read ahead stays in memory until it is acknowledged: at most a read of the log.
+ * At most one read of the log is held in memory awaiting acknowledgement.
  */
 export interface PublisherOptions {
   log: DurableLog;
@@ -30,31 +28,29 @@ export interface PublisherOptions {
   clock: Clock;
   windowMax: number;
   order: () => BackfillOrder;
-  /** Whose readings they are. */
   source: { site: string; device: string };
-  /** Told of readings that were dropped or damaged before they were published. */
+  /** Called for readings that were dropped or damaged before publishing. */
   onGap: (error: LatticeError, readings: number) => void;
 }
 
 const READ_BYTES = 64 * 1024;
-/** Of the newest, so many are read at a time, and published in their order. */
+/** In newest-first order, records are read in blocks of this size, each published in log order. */
 const NEWEST_COUNT = 64;
-/** Whole segments behind the cursor are dropped this often. */
+/** Acknowledgements between trims of the log. */
 const TRIM_EVERY = 1_000;
 
 export class Publisher {
   readonly #options: PublisherOptions;
   readonly #stopping = new AbortController();
-  /** Read and not acknowledged; the first #underWay of them are on the present connection. */
+  /** Read but unacknowledged; the first #inFlight are sent on the current connection. */
   #items: Item[] = [];
   #underWay = 0;
-  /** What is still to be read. */
   readonly #unread: Spans;
   readonly #packer: Packer;
   #readTo = 0;
   #untrimmed = 0;
   #running: Promise<void> | undefined;
-  /** Ends the wait for a place among the items. */
+  /** Wakes the reader when #items has room. */
   #wake: () => void = () => {};
   acknowledged = 0;
   dropped = 0;
@@ -69,11 +65,11 @@ export class Publisher {
     this.#running ??= this.#start();
   }
 
-  /** What the log dropped while nobody could be told, it moved the cursor over: that is declared first. */
+  /** First declares the records that the log dropped while no gap could be published. */
   async #start(): Promise<void> {
     const { log, cursor, published } = this.#options;
     this.#takeDropped();
-    // The cursor's file is written more often.
+    // The cursor is saved more often than the published positions.
     const known = { from: log.firstPosition, to: cursor.position };
     if (known.from < known.to) {
       this.#unread.remove(known);
@@ -82,7 +78,7 @@ export class Publisher {
     await this.#fill();
   }
 
-  /** Stops reading and waits until what is on disk is acknowledged, at most timeoutMs; then makes the cursor durable. */
+  /** Waits up to `timeoutMs` for the stored readings to be acknowledged, then persists the cursor. */
   async stop(timeoutMs: number): Promise<void> {
     const { log, cursor, published, link, clock } = this.#options;
     const timeout = Promise.withResolvers<void>();
@@ -133,7 +129,7 @@ export class Publisher {
     }
   }
 
-  /** Reads the beginning of the span, as much as one read gives. */
+  /** Reads one batch from the start of the span. */
   async #take({ from, to }: Span): Promise<void> {
     const { log, timestamps } = this.#options;
     if (from < this.#readTo) timestamps.beginAnew();
@@ -148,12 +144,12 @@ export class Publisher {
       this.#packer.add(this.#numbered(stamped, record.position), record.position, timestamps.nowMs());
     }
     this.#packer.flush();
-    // Nothing is there up to the next record, or up to the end.
+    // The span has no records.
     if (position === from) this.#takeGap({ from, to });
     this.#readTo = position;
   }
 
-  /** What lies before the log's first record is gone. */
+  /** Declares a gap for unread positions before the log's first record. */
   #takeDropped(): void {
     const { firstPosition } = this.#options.log;
     for (const { from, to } of [...this.#unread.all]) {
@@ -212,15 +208,15 @@ export class Publisher {
     if (++this.#untrimmed < TRIM_EVERY) return;
     this.#untrimmed = 0;
     const { position } = published;
-    // Only tidies up: the bound holds all the same, so a disk that refuses is no reason to stop publishing.
-    // What goes must be known to be published, or a start after a crash would declare it lost.
+    // Best effort: the log's size limit holds anyway, so a disk error must not stop publishing. Flush first, or a restart after a
+    // crash would declare the trimmed records lost.
     void published
       .flush()
       .then(() => log.trim(position))
       .catch(() => {});
   }
 
-  /** The record with its stamp, which may have to be waited for; undefined when it stops. */
+  /** Waits until the record has its timestamp; undefined if the publisher stops first. */
   async #stamped(record: string): Promise<string | undefined> {
     const { timestamps } = this.#options;
     const { signal } = this.#stopping;
@@ -234,7 +230,7 @@ export class Publisher {
     }
   }
 
-  /** The record with what only its place in the log says. */
+  /** Adds the sequence number and boot id for the record's position. */
   #numbered(record: string, position: number): string {
     const { boot, seq } = this.#options.boots.of(position);
     return `{"seq":${seq},"boot":"${boot}",${record.slice(1)}`;

@@ -1,20 +1,20 @@
 import type { MetricValue, Values } from '../core/protocol/index.ts';
 import type { Settings } from './settings.ts';
 
-/** How long a value that stays within its dead-band is not told, where nothing else is set: who has just connected waits so long for it. */
+/** Default maximum silence for a value within its dead-band, and so the longest wait for a new subscriber. */
 const SILENT_MS_MAX = 600_000;
 
 /**
- * What of each look at the sensors is worth a reading: all of it where nothing else is set. Otherwise a value is told
+ * Selects the sampled values to publish; by default all. With settings, a value is published
  *
- * - when the publishing interval is over since it was told last,
- * - at once when it has left its dead-band around what was told last (report by exception), and
- * - at once when its sensor goes or comes back, and when a switch or a text changes.
+ * - when its publishing interval has elapsed,
+ * - at once when it leaves the dead-band around the last published value (report by exception), and
+ * - at once when its sensor disappears or returns, or a boolean or string changes.
  */
 export class Reporting {
   readonly #told = new Map<string, { value: MetricValue | null; atMs: number }>();
 
-  /** The values to be told at this monotonic time; they count as told. */
+  /** Returns the values to publish and marks them as published. `nowMs` is monotonic. */
   select(
     values: Values,
     { publishIntervalMs, deadBand = {} }: Settings,

@@ -20,10 +20,10 @@ export interface SamplingDeps {
   recorder: Pick<Recorder, 'recordOwn'>;
 }
 
-/** How late the next look may be: drivers and a slow card have their time. */
+/** Allowed sampling delay, for slow drivers and cards. */
 const LATE_MS_MAX = 30_000;
 
-/** Looks at the sensors of the machine again and again, and puts on disk what is worth a reading. */
+/** Samples the machine's sensors periodically and records the values selected for publishing. */
 export class Sampling {
   readonly #config: ShimConfig;
   readonly #deps: SamplingDeps;
@@ -70,18 +70,18 @@ export class Sampling {
     return this.#deps.settings().intervalMs ?? this.#config.intervalMs;
   }
 
-  /** Whether the sensors are read in time, and their readings reach the disk. */
+  /** Whether samples are taken on time and reach the disk. */
   get isWell(): boolean {
     return this.#deps.clock.monotonicMs() - this.#doneMs <= this.intervalMs + LATE_MS_MAX;
   }
 
-  /** Reads and publishes all sensors. For a slow one that is still measuring, the result has its previous value. */
+  /** Reads and publishes all sensors. A slow sensor that is still measuring returns its previous value. */
   async readNow(): Promise<Values> {
     const values = await this.#look(true);
     return { ...this.#latest, ...values };
   }
 
-  /** From now on in the present interval. */
+  /** Starts sampling, or restarts it with the current interval. */
   start(): void {
     if (this.#isStopping) return;
     if (this.#timer === undefined) this.#inputs.start();

@@ -1,28 +1,28 @@
 import { readdir, readFile, readlink, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-/** What the drivers need of a file system. Paths are relative to the root that holds sys/ and proc/. */
+/** The drivers' file system. Paths are relative to the root that holds sys/ and proc/. */
 export interface SensorFs {
-  /** The content without white space around it; undefined when the file is not there or the sensor does not answer. */
+  /** Trimmed content; undefined if the file is missing or the sensor does not respond. */
   read(path: string): Promise<string | undefined>;
-  /** Names in a folder, sorted with numbers in order; empty when it is not there. */
+  /** In natural order; empty if the folder is missing. */
   list(path: string): Promise<string[]>;
   /**
-   * Where the device behind a link of sys/class or sys/bus lies, which says at which plug it is; numbers such as hwmon2 follow the order
-   * in which devices were found. The path itself where it is no link.
+   * Resolves a sys/class or sys/bus link to the physical device path, which is stable, unlike numbers such as hwmon2. Returns a
+   * non-link unchanged.
    */
   deviceOf(path: string): Promise<string>;
-  /** Space of the file system that holds the path, in bytes, as df counts it; undefined when it cannot be told. */
+  /** As df counts it; undefined if unavailable. */
   space(path: string): Promise<{ usedBytes: number; availableBytes: number } | undefined>;
 }
 
-/** hwmon2 before hwmon10. An Intl.Collator would do it too, and cost a small machine two megabytes. */
+/** Sorts hwmon2 before hwmon10, without the 2 MB that Intl.Collator costs. */
 export function byNumber(one: string, other: string): number {
   const [ones, others] = [one, other].map((name) => name.replace(/\d+/g, (digits) => digits.padStart(12, '0')));
   return (ones as string) < (others as string) ? -1 : 1;
 }
 
-/** The real one. A failing sensor (EIO, EAGAIN, ENODATA) and an unplugged one (ENOENT, ENODEV) look the same: no value. */
+/** A failing sensor (EIO, EAGAIN, ENODATA) and an unplugged one (ENOENT, ENODEV) both give no value. */
 export function nodeSensorFs(root: string): SensorFs {
   return {
     async read(path) {
@@ -57,7 +57,7 @@ export function nodeSensorFs(root: string): SensorFs {
   };
 }
 
-/** The number in a sysfs attribute; undefined when there is none. */
+/** Undefined if the attribute is missing or not numeric. */
 export async function readNumber(fs: SensorFs, path: string): Promise<number | undefined> {
   const text = await fs.read(path);
   if (text === undefined || text === '') return undefined;

@@ -6,12 +6,11 @@ import { READING_LIMITS } from '../core/protocol/index.ts';
 const savedSchema = z.array(z.tuple([z.string(), z.string()]));
 
 /**
- * What each sensor is called in readings: the first of a kind by the metric's plain name, further ones `_2`, `_3`. A name belongs to a
- * sensor for good, also while that is unplugged, or the values of two would be mixed. There are as many as a reading may have metrics;
- * beyond, a new sensor gets the place of one that is away.
+ * Assigns metric names to sensors: the plain name for the first of a kind, then `_2`, `_3`. A sensor keeps its name while
+ * unplugged, so that series never mix. At the per-reading metric limit, a new sensor replaces an absent one.
  */
 export class SensorNames {
-  /** By sensor, in the order in which they were found. */
+  /** Keyed by sensor, in discovery order. */
   readonly #names: Map<string, string>;
   readonly #path: string | undefined;
   #isSaved = true;
@@ -21,7 +20,7 @@ export class SensorNames {
     this.#path = path;
   }
 
-  /** A file that cannot be read counts as none. */
+  /** An unreadable file is treated as empty. */
   static async open(path: string, onDamaged: (reason: string) => void): Promise<SensorNames> {
     try {
       return new SensorNames(savedSchema.parse(JSON.parse((await readProtectedFile(path)).toString())), path);
@@ -35,7 +34,7 @@ export class SensorNames {
     return this.#names;
   }
 
-  /** `present` are all sensors that are there. Undefined when there are too many of them. */
+  /** `present` holds all connected sensors. Returns undefined if there are too many. */
   nameOf(sensor: string, metric: string, present: ReadonlySet<string>): string | undefined {
     const known = this.#names.get(sensor);
     if (known !== undefined) return known;
@@ -52,7 +51,7 @@ export class SensorNames {
     return name;
   }
 
-  /** Makes new names durable. Rejects as the disk does; then it is tried again the next time. */
+  /** Persists new names. After a disk error, the next call retries. */
   async save(): Promise<void> {
     if (this.#isSaved || this.#path === undefined) return;
     this.#isSaved = true;

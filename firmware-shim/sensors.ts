@@ -17,7 +17,7 @@ import { ReadScheduler } from './read-scheduler.ts';
 import type { SensorFs } from './sensor-fs.ts';
 import { SensorNames } from './sensor-names.ts';
 
-/** In the order in which they are assigned names, except that all external devices come first. */
+/** In naming order, except that all external devices are named first. */
 const DRIVERS = {
   iio: scanIio,
   oneWire: scanOneWire,
@@ -45,14 +45,14 @@ type SensorValues = Record<string, MetricValue | null>;
 interface Measurement {
   driver: DriverName;
   device?: Device;
-  /** Undefined while it is pending. */
+  /** Undefined while pending. */
   samples?: Sample[];
 }
 
 export interface SensorsOptions {
   fs: SensorFs;
   clock: Clock;
-  /** Default: new ones. */
+  /** Default: empty. */
   names?: SensorNames;
   /** Default: all. */
   isEnabled?: (driver: DriverName) => boolean;
@@ -60,7 +60,7 @@ export interface SensorsOptions {
   onLate?: (driver: DriverName, device?: string) => void;
 }
 
-/** All sensors of the machine, each under a name of its own; see SensorNames. */
+/** All of the machine's sensors, named by SensorNames. */
 export class Sensors {
   readonly #options: SensorsOptions;
   readonly #names: SensorNames;
@@ -166,7 +166,7 @@ function driverOf(sensor: string): DriverName {
   return sensor.slice(0, sensor.indexOf(' ')) as DriverName;
 }
 
-/** Two digits more than a person is shown: sums of noise are not worth their bytes. */
+/** Keeps two more decimals than are displayed; further digits are noise. */
 function rounded(name: string, value: number): number {
   const scale = 10 ** ((metricOf(name)?.decimals ?? 2) + 2);
   return Math.round(value * scale) / scale;

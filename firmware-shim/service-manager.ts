@@ -2,17 +2,17 @@ import { spawn } from 'node:child_process';
 import { type Clock, repeat } from '../core/time/index.ts';
 
 export interface ServiceManagerOptions {
-  /** NOTIFY_SOCKET is there when systemd wants to be told, WATCHDOG_USEC when it kills a service that is silent for so long. */
+  /** systemd sets NOTIFY_SOCKET if it expects notifications, and WATCHDOG_USEC if the watchdog is on. */
   env: Readonly<Record<string, string | undefined>>;
   clock: Clock;
-  /** Asked before each sign of life; without one the service is started again. */
+  /** Checked before each watchdog ping; without pings systemd restarts the service. */
   isWell: () => boolean;
   onFailed: (reason: string) => void;
-  /** Default: the program systemd-notify, since Node has no Unix datagrams. */
+  /** Default: runs systemd-notify, since Node has no Unix datagram sockets. */
   notify?: (state: string) => void;
 }
 
-/** Tells systemd that the service is ready, and then again and again that it is well. See sd_notify(3), sd_watchdog_enabled(3). */
+/** Sends READY to systemd, then watchdog pings while healthy. See sd_notify(3), sd_watchdog_enabled(3). */
 export function tellServiceManager(options: ServiceManagerOptions): { stop(): void } {
   const { env, clock, isWell, onFailed } = options;
   if (env['NOTIFY_SOCKET'] === undefined) return { stop() {} };
@@ -20,7 +20,7 @@ export function tellServiceManager(options: ServiceManagerOptions): { stop(): vo
   notify('READY=1');
   const watchdogMs = Number(env['WATCHDOG_USEC']) / 1_000;
   if (!(watchdogMs > 0)) return { stop() {} };
-  // Thrice in the time that is allowed, so that one that comes late costs nothing.
+  // Three pings per timeout, so that one late ping is harmless.
   const timer = repeat(clock, watchdogMs / 3, () => {
     if (isWell()) notify('WATCHDOG=1');
   });

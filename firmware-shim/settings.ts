@@ -14,17 +14,17 @@ import { BACKFILL_ORDERS } from './spans.ts';
 
 const intervalMs = z.int().min(100).max(86_400_000);
 
-/** What a shim can be told by its shadow. */
+/** The settings that a shadow can change. */
 const settingSchemas = {
-  /** Between two looks at the sensors. */
+  /** Sampling interval. */
   intervalMs,
-  /** How often each value is published, if not at each look; see reporting.ts. */
+  /** Default: publish every sample. See reporting.ts. */
   publishIntervalMs: intervalMs,
-  /** By metric: how far a value may be from what was published last before it is published at once. */
+  /** Per metric: the change from the last published value that triggers a publish. */
   deadBand: z.record(z.string(), z.number().min(0)),
-  /** Which of the readings that waited go first; see publisher.ts. */
+  /** Order for publishing buffered readings; see publisher.ts. */
   backfill: z.enum(BACKFILL_ORDERS),
-  /** By metric: the value is multiplied by `scale`, and then `offset` is added. */
+  /** Per metric: value * scale + offset. */
   calibration: z.record(
     z.string(),
     z.strictObject({ scale: z.number().exactOptional(), offset: z.number().exactOptional() }),
@@ -39,7 +39,7 @@ const savedSchema = z.object({
 });
 export type Settings = z.infer<typeof savedSchema>;
 
-/** The settings with what is desired of them, and what of it cannot be. */
+/** Merges the desired state into the settings, and lists the refused entries. */
 export function applied(settings: Settings, desired: ShadowState): { settings: Settings; refused: Refusal[] } {
   const refused: Refusal[] = [];
   const next: Record<string, unknown> = { ...settings };
@@ -57,7 +57,6 @@ export function applied(settings: Settings, desired: ShadowState): { settings: S
   return { settings: next as Settings, refused };
 }
 
-/** Readings as they are to be published. */
 export function calibrated(values: Values, { calibration = {} }: Settings): Record<string, MetricValue | null> {
   const entries = Object.entries(values).map(([metric, value]): [string, MetricValue | null] => {
     const by = Object.hasOwn(calibration, metric) ? calibration[metric] : undefined;
@@ -67,7 +66,7 @@ export function calibrated(values: Values, { calibration = {} }: Settings): Reco
   return Object.fromEntries(entries);
 }
 
-/** What the shim was told by its shadow, in a file, so that it holds from the start. */
+/** Persists the shadow's settings, so that they apply from startup. */
 export class SettingsFile {
   readonly #path: string;
   #current: Settings;
@@ -77,7 +76,7 @@ export class SettingsFile {
     this.#current = current;
   }
 
-  /** A file that cannot be read counts as none: the shadow says all of it again. */
+  /** An unreadable file is treated as empty, since the shadow resends everything. */
   static async open(path: string, onDamaged: (reason: string) => void): Promise<SettingsFile> {
     try {
       return new SettingsFile(path, savedSchema.parse(JSON.parse((await readProtectedFile(path)).toString())));
@@ -91,7 +90,7 @@ export class SettingsFile {
     return this.#current;
   }
 
-  /** Takes over what it can of what is desired, and gives the rest. Rejects when the disk refuses; then nothing has changed. */
+  /** Applies the valid settings and returns the refused ones. On a disk error it rejects and changes nothing. */
   async apply(desired: ShadowState): Promise<Refusal[]> {
     const { settings, refused } = applied(this.#current, desired);
     if (!isSame(settings as ShadowState, this.#current as ShadowState)) {

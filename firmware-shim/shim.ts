@@ -28,24 +28,27 @@ import { openShimTime } from './time/index.ts';
 import { openShimUpdates } from './updates/index.ts';
 
 export interface Shim {
-  /** Names of the metrics that the sensors gave at the start. */
+  /** The metrics that the sensors reported at startup. */
   readonly sensors: string[];
   counts(): { recorded: number; acknowledged: number; dropped: number };
-  /** Whether the sensors are read in time, and their readings reach the disk. */
+  /** Whether samples are taken on time and reach the disk. */
   isWell(): boolean;
-  /** Waits a little for what is under way, says `offline`, closes. Safe twice. */
+  /** Briefly drains in-flight readings, publishes `offline` and closes. Idempotent. */
   stop(): Promise<void>;
 }
 
 const DRAIN_TIMEOUT_MS = 2_000;
-/** For the look at the sensors that is under way: thermometers may take ten seconds, and the process has four to end. */
+/** Limits the wait for a running sample: thermometers may take ten seconds, but shutdown has only four. */
 const LOOK_TIMEOUT_MS = 1_000;
 const SEGMENT_BYTES = 4 * 1024 * 1024;
-/** The bound is kept by dropping whole segments, so there have to be several. */
+/** The size limit is enforced by dropping whole segments, so there must be several. */
 const SEGMENTS_MIN = 8;
 const CURSOR = 'publisher';
 
-/** Starts a shim: sensors and socket into the log, the log to the broker. Rejects with DATA_LOCKED, DISK_FULL and others. */
+/**
+ * Starts a shim: sensors and the socket feed the log, which is published to the broker. Rejects with DATA_LOCKED, DISK_FULL and
+ * others.
+ */
 export async function startShim(
   config: ShimConfig,
   deps: {
@@ -55,7 +58,7 @@ export async function startShim(
     recentLog?: (linesMax: number) => readonly string[];
     /** Receives the connection state: `Connected to URL`, or an error code and its message. */
     onStatus?: (text: string) => void;
-    /** Ends the shim, so that another release of it begins; without it there are no updates. */
+    /** Exits so that another release can start. Without it, updates are off. */
     restart?: () => void;
   },
 ): Promise<Shim> {

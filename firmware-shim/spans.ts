@@ -1,14 +1,14 @@
-/** Positions from `from` to below `to`. */
+/** The positions [from, to). */
 export interface Span {
   from: number;
   to: number;
 }
 
-/** Which of the readings that wait are published first. */
+/** The order in which buffered readings are published. */
 export const BACKFILL_ORDERS = ['oldest-first', 'newest-first'] as const;
 export type BackfillOrder = (typeof BACKFILL_ORDERS)[number];
 
-/** A set of positions, as spans in order that do not touch. */
+/** A set of positions, as sorted, disjoint spans. */
 export class Spans {
   #spans: Span[];
 
@@ -20,12 +20,12 @@ export class Spans {
     return this.#spans;
   }
 
-  /** The lowest position; infinite when there is none. */
+  /** The lowest position; infinite if empty. */
   get first(): number {
     return this.#spans[0]?.from ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Where the last span begins; infinite when there is none. */
+  /** The last span's start; infinite if empty. */
   get last(): number {
     return this.#spans.at(-1)?.from ?? Number.POSITIVE_INFINITY;
   }
@@ -40,10 +40,7 @@ export class Spans {
     });
   }
 
-  /**
-   * The next positions to be dealt with, at most `countMax`, below `end`: the lowest, or the highest with which the wait is
-   * shortest. Undefined when there are none.
-   */
+  /** The next span of at most `countMax` positions below `end`, from the low or high end according to `order`. */
   next(order: BackfillOrder, end: number, countMax: number): Span | undefined {
     const span = order === 'oldest-first' ? this.#spans[0] : this.#spans.findLast(({ from }) => from < end);
     if (span === undefined || span.from >= end) return undefined;

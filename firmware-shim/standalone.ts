@@ -4,11 +4,11 @@ import { systemClock } from '../core/time/index.ts';
 import { runShim } from './main.ts';
 
 const GC_DELAY_MS = 10_000;
-/** Code that has not run in so many collections is let go of. */
+/** V8 flushes bytecode that has not run for this many collections. */
 const GC_RUNS = 12;
 
-/* The shim as a program of its own: `lattice flash` makes one file of it for devices that have nothing else of Lattice. */
-// Much that the start needed is not needed any more. The service runs it with --expose-gc.
+/* The shim's standalone entry point, which `lattice flash` bundles into one file. */
+// Frees startup memory. The service runs with --expose-gc.
 systemClock.setTimer(GC_DELAY_MS, () => {
   for (let time = 0; time < GC_RUNS; time++) globalThis.gc?.();
 });
@@ -25,5 +25,5 @@ try {
   process.stderr.write(`${errorLine(error)}\n`);
   process.exitCode = exitCodeOf(error);
 }
-// What still closes its sockets must not keep the process.
+// Closing sockets must not delay the exit.
 process.exit();

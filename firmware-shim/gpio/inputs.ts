@@ -8,14 +8,14 @@ import type { GpioInputLine } from './line.ts';
 import { getArguments, monitorArguments, toolsVersion, valueOfEdge } from './tools.ts';
 
 export interface GpioInputsOptions {
-  /** By the names that they have in readings. */
+  /** Keyed by metric name. */
   lines: Readonly<Record<string, GpioInputLine>>;
   clock: Clock;
-  /** Told when some have changed, and not again before it has resolved. */
+  /** Called when inputs change; calls never overlap. */
   onChange: () => Promise<void>;
-  /** Told once of an input that cannot be read. */
+  /** Called once when an input becomes unreadable. */
   onFault: (name: string, error: unknown) => void;
-  /** Where the programs are, with a slash at the end. Default: found by PATH. */
+  /** The libgpiod tools' folder, with a trailing slash. Default: search PATH. */
   folder?: string;
 }
 
@@ -23,8 +23,8 @@ const RETRY_MS = 5_000;
 const EDGE_LENGTH_MAX = 64;
 
 /**
- * GPIO lines that are watched. A line whose chip is gone is unavailable, and comes back by itself. An edge that falls into the few
- * milliseconds between the first look and the beginning of the watch is seen with the next one.
+ * Watches GPIO inputs. A line whose chip disappears is unavailable until it returns. An edge in the few ms between the initial
+ * read and the start of the watch is missed until the next edge.
  */
 export class GpioInputs {
   readonly #options: GpioInputsOptions;
@@ -41,7 +41,7 @@ export class GpioInputs {
     this.#options = options;
   }
 
-  /** null for a line that cannot be read. */
+  /** Null for an unreadable line. */
   get values(): Readonly<Record<string, boolean | null>> {
     return this.#values;
   }
@@ -71,7 +71,7 @@ export class GpioInputs {
     }
   }
 
-  /** Until the line is gone. Rejects with DEVICE_CALL_FAILED, or as the program does. */
+  /** Watches until the line disappears. Rejects with DEVICE_CALL_FAILED or the tool's error. */
   async #follow(name: string, line: GpioInputLine): Promise<unknown> {
     const { folder = '', clock } = this.#options;
     const version = await toolsVersion(folder);
@@ -89,7 +89,7 @@ export class GpioInputs {
     monitor.stdout.on('data', (chunk: Uint8Array) => {
       const edge = lines.push(chunk).at(-1);
       if (edge === undefined || edge === TOO_LONG) return;
-      // Contacts bounce: what they are when they have come to rest counts.
+      // Debounce: only the settled level counts.
       this.#settling.get(name)?.cancel();
       this.#settling.set(
         name,

@@ -11,10 +11,9 @@ const line = {
   bias: z.enum(['as-is', 'disabled', 'pull-up', 'pull-down']).default('as-is').describe('Internal pull resistor.'),
 };
 
-/** The number alone stands for a line that is wired as usual. */
+/** A bare number is shorthand for a line with default wiring. */
 const orNumber = (value: unknown): unknown => (typeof value === 'number' ? { line: value } : value);
 
-/** One line of a GPIO chip, as the configuration names it. */
 export const gpioLineSchema = z.preprocess(orNumber, z.strictObject(line));
 export type GpioLine = z.output<typeof gpioLineSchema>;
 

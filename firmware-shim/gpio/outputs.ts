@@ -6,21 +6,21 @@ import type { GpioLine } from './line.ts';
 import { setArguments, type ToolsVersion, toolsVersion } from './tools.ts';
 
 export interface GpioOutputsOptions {
-  /** By the names that callers use. */
+  /** Keyed by output name. */
   lines: Readonly<Record<string, GpioLine>>;
   clock: Clock;
-  /** Where the programs are, with a slash at the end. Default: found by PATH. */
+  /** The libgpiod tools' folder, with a trailing slash. Default: search PATH. */
   folder?: string;
 }
 
-/** Version 1 does not say that it has set the line; what is wrong it says at once. */
+/** libgpiod 1 does not confirm success but fails at once, so no error within this time means success. */
 const SET_WITHIN_MS = 150;
 
-/** GPIO lines that are set on demand. Each keeps its value until it is set anew or the shim ends. */
+/** GPIO outputs. Each holds its value until it is set again or the shim exits. */
 export class GpioOutputs {
   readonly #options: GpioOutputsOptions;
   readonly #holders = new Map<string, ChildProcess>();
-  /** What is being done at each output, one after the other. */
+  /** Serializes the operations on each output. */
   readonly #working = new Map<string, Promise<void>>();
   readonly #stopping = new AbortController();
   #version: Promise<ToolsVersion> | undefined;
@@ -29,7 +29,7 @@ export class GpioOutputs {
     this.#options = options;
   }
 
-  /** With pulseMs it resolves when the line is back. Rejects with DEVICE_ARGUMENTS_INVALID, DEVICE_CALL_FAILED. */
+  /** With `pulseMs`, resolves when the pulse ends. Rejects with DEVICE_ARGUMENTS_INVALID or DEVICE_CALL_FAILED. */
   async set(name: string, value: boolean, pulseMs: number | undefined): Promise<void> {
     const { lines, clock } = this.#options;
     const line = Object.hasOwn(lines, name) ? lines[name] : undefined;
@@ -53,7 +53,7 @@ export class GpioOutputs {
     await done;
   }
 
-  /** Lets go of all lines. */
+  /** Releases all lines. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await Promise.all(this.#working.values());

@@ -4,11 +4,11 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { GpioLine } from './line.ts';
 
 /*
- * The command lines of the programs of libgpiod, which version 2 changed: Debian 12 has 1.6, Debian 13 has 2.2. They use the kernel's
- * character device (Documentation/userspace-api/gpio/chardev.rst). gpioget(1), gpioset(1), gpiomon(1).
+ * Arguments for libgpiod's gpioget(1), gpioset(1) and gpiomon(1), which changed in version 2: Debian 12 has 1.6, Debian 13 has
+ * 2.2.
  *
- * A line belongs to the process that asked for it, and what it does when that ends is undefined. So an output is held by a gpioset that
- * goes on, and an input is watched by a gpiomon.
+ * A line's state is undefined once the process that requested it exits (Documentation/userspace-api/gpio/chardev.rst). So a
+ * long-running gpioset holds each output, and a gpiomon watches each input.
  */
 export type ToolsVersion = 1 | 2;
 
@@ -20,7 +20,7 @@ export function getArguments(version: ToolsVersion, line: GpioLine): string[] {
     : ['--numeric', ...wiring(2, line), `${line.line}`];
 }
 
-/** Version 1 ends when its standard input does, and so with us; version 2 has no such way, and is ended by the service manager. */
+/** Version 1 exits when its stdin closes, and so with the shim. Version 2 relies on the service manager to stop it. */
 export function setArguments(version: ToolsVersion, line: GpioLine, value: boolean): string[] {
   const setting = `${line.line}=${Number(value)}`;
   return version === 1
@@ -28,19 +28,19 @@ export function setArguments(version: ToolsVersion, line: GpioLine, value: boole
     : ['--banner', ...wiring(2, line), setting];
 }
 
-/** A line of output for each edge; see valueOfEdge. */
+/** Prints one line per edge; see valueOfEdge. */
 export function monitorArguments(version: ToolsVersion, line: GpioLine): string[] {
   return version === 1
     ? ['--line-buffered', '--format=%e', ...wiring(1, line), line.chip, `${line.line}`]
     : ['--format=%e', ...wiring(2, line), `${line.line}`];
 }
 
-/** What the line is after an edge. A rising one is 1 for both versions, a falling one 0 for version 1 and 2 for version 2. */
+/** The level after an edge. Rising is 1; falling is 0 in version 1 and 2 in version 2. */
 export function valueOfEdge(output: string): boolean {
   return output.trim() === '1';
 }
 
-/** Rejects with DEVICE_CALL_FAILED when the programs are not there. */
+/** Rejects with DEVICE_CALL_FAILED if the tools are missing. */
 export async function toolsVersion(folder: string): Promise<ToolsVersion> {
   try {
     const { stdout } = await promisify(execFile)(`${folder}gpioget`, ['--version']);

@@ -6,7 +6,7 @@ export interface Line {
   measurement: string;
   tags: Map<string, string>;
   fields: Map<string, MetricValue>;
-  /** Nanoseconds since 1970, if the line has them. */
+  /** Unix time, if the line has one. */
   timeNs: bigint | undefined;
 }
 
@@ -15,7 +15,7 @@ const FLOAT = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$/;
 const TRUE = new Set(['t', 'T', 'true', 'True', 'TRUE']);
 const FALSE = new Set(['f', 'F', 'false', 'False', 'FALSE']);
 
-/** Throws LINE_PROTOCOL, which says what is wrong and where. */
+/** Throws LINE_PROTOCOL with the error's position. */
 export function parseLine(text: string): Line {
   const scanner = new Scanner(text);
   const measurement = scanner.until(', ');
@@ -65,7 +65,7 @@ class Scanner {
     this.#text = text;
   }
 
-  /** Reads up to one of the delimiters; a backslash takes a delimiter as it is. */
+  /** Reads up to an unescaped delimiter. */
   until(delimiters: string): string {
     let out = '';
     for (; this.position < this.#text.length; this.position++) {
@@ -82,7 +82,7 @@ class Scanner {
     return out;
   }
 
-  /** Reads a string up to its closing quote; only quote and backslash are escaped in it. */
+  /** Reads up to the closing quote; only quotes and backslashes are escaped. */
   quoted(): string {
     let out = '';
     for (; this.position < this.#text.length; this.position++) {

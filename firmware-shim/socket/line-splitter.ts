@@ -1,11 +1,8 @@
 const NEWLINE = 0x0a;
-/** Stands for a line beyond the limit; no text can be taken for it. */
+/** Marks an oversized line; a symbol cannot collide with real text. */
 export const TOO_LONG = Symbol('too long');
 
-/**
- * Cuts a stream of bytes into lines. A line beyond the limit is thrown away up to its end and told as TOO_LONG, so that
- * a program that never ends its line costs no memory and the next line counts again.
- */
+/** Splits a byte stream into lines. An oversized line is discarded and reported as TOO_LONG, so an endless line costs no memory. */
 export class LineSplitter {
   readonly #lineBytesMax: number;
   #parts: Uint8Array[] = [];
@@ -16,7 +13,7 @@ export class LineSplitter {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** The lines that the chunk completes. */
+  /** Returns the lines that the chunk completes. */
   push(chunk: Uint8Array): (string | typeof TOO_LONG)[] {
     const lines: (string | typeof TOO_LONG)[] = [];
     let start = 0;

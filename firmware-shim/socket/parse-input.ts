@@ -10,17 +10,16 @@ import {
 import { type Line, parseLine } from './line-protocol.ts';
 
 /**
- * What local programs may write to the socket, one reading per line, both forms mixed at will:
+ * The socket's input, one reading per line, in either form:
  *
- *     {"temperature":21.5,"humidity":40}                    a JSON object: the payload of a state topic, ts included; null: unavailable
+ *     {"temperature":21.5,"humidity":40}                    JSON, as on a state topic; ts is allowed, null means unavailable
  *     temperature value=21.5                                line protocol: field `value` is the measurement itself
  *     reading temperature=21.5,humidity=40                  measurement `reading`: fields are the metrics
  *     bme280 temperature=21.5 1763800000000000000           otherwise measurement and field: bme280_temperature
- *     temperature,room=kitchen value=21.5                   values of tags follow the measurement: temperature_kitchen
+ *     temperature,room=kitchen value=21.5                   tag values follow the measurement: temperature_kitchen
  *
- * Tags follow in the order of their keys; the tag `host` is left out, since all of it is this device's. Characters that a
- * metric cannot have become underscores. All readings are the shim's own device's: seq and boot of a JSON line are
- * left out, a device is not chosen here.
+ * Tags are in key order, without `host`. Invalid characters become underscores. Readings always belong to the shim's device, so a
+ * JSON line's seq and boot are ignored.
  */
 export interface LocalReading {
   values: Values;
@@ -37,7 +36,7 @@ export function parseInput(line: string, nowWallMs: number): LocalReading {
   const parsed = parseLine(line);
   const metrics = metricsOf(parsed);
   const tsMs = parsed.timeNs === undefined ? undefined : Number(parsed.timeNs / NS_PER_MS);
-  // The same limits for both forms, from the one place that knows them.
+  // Re-encoded, so that both forms pass the same limit checks.
   const payload = encodeReading({ tsMs, seq: undefined, boot: undefined, timeQuality: 'est', metrics });
   return check(Buffer.from(payload), nowWallMs);
 }

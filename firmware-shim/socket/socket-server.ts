@@ -7,27 +7,27 @@ import { READING_LIMITS } from '../../core/protocol/index.ts';
 import { LineSplitter, TOO_LONG } from './line-splitter.ts';
 
 /**
- * The shim's Unix socket: a line in, `ok` or `error CODE message` out, in order. `ok` means that the reading is synced to
- * disk. Only the user of the shim may connect (mode 0600), or his group too. A client that sends garbage gets an answer per line.
+ * The shim's Unix socket. Each input line gets `ok` (synced to disk) or `error CODE message`, in order. Only the shim's user, and
+ * optionally its group, may connect.
  */
 export interface SocketServerOptions {
   path: string;
   /** Resolves once the line's reading is durable; rejects with a coded error. */
   accept: (line: string) => Promise<void>;
   clientsMax?: number;
-  /** Lets the group of the shim's user connect. */
+  /** Also lets the shim user's group connect. */
   isForGroup?: boolean;
 }
 
 const CLIENTS_MAX = 64;
 const SOCKET_MODE = 0o600;
 const GROUP_SOCKET_MODE = 0o660;
-/** All but the owner's read and write. */
+/** Leaves only the owner's read and write bits. */
 const SOCKET_UMASK = 0o177;
-/** The longest path that a socket can have on Linux (unix(7)). */
+/** Linux's socket path limit (unix(7)). */
 const PATH_BYTES_MAX = 107;
 
-/** Throws REFUSED_FOR_SAFETY when the path is something else than a socket, DATA_LOCKED when somebody listens there. */
+/** Throws REFUSED_FOR_SAFETY if the path is not a socket, or DATA_LOCKED if it is in use. */
 export async function listenOnSocket(options: SocketServerOptions): Promise<{ close(): Promise<void> }> {
   const { path, accept, clientsMax = CLIENTS_MAX, isForGroup = false } = options;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -36,7 +36,7 @@ export async function listenOnSocket(options: SocketServerOptions): Promise<{ cl
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
-    // Clients may go at any moment; there is nothing to tell them.
+    // Clients may disconnect at any time.
     socket.on('error', () => socket.destroy());
     void serve(socket, accept);
   });
@@ -59,7 +59,7 @@ export async function listenOnSocket(options: SocketServerOptions): Promise<{ cl
   };
 }
 
-/** A path that is too long for a socket, by way of its folder, which is held open. Clients can name the socket by a relative path. */
+/** Shortens an overlong socket path through an open descriptor of its folder. Clients can use a relative path. */
 async function shortPath(path: string): Promise<{ path: string; release(): Promise<void> }> {
   if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return { path, release: async () => {} };
   const folder = await open(dirname(path));
@@ -77,7 +77,7 @@ async function bind(server: Server, path: string, mode: number): Promise<void> {
   await chmod(path, mode);
 }
 
-/** A chunk at a time: the next is read when the lines of this one are answered, so a fast client waits for the disk. */
+/** Reads the next chunk only after answering this one, so the disk applies backpressure. */
 async function serve(socket: Socket, accept: (line: string) => Promise<void>): Promise<void> {
   const splitter = new LineSplitter(READING_LIMITS.payloadBytesMax);
   const answer = async (lines: (string | typeof TOO_LONG)[]): Promise<void> => {
@@ -98,7 +98,7 @@ async function serve(socket: Socket, accept: (line: string) => Promise<void>): P
     }
   };
   try {
-    // Of a client that has said its last line the answers are still to come; Node.js 24.16 would close the socket here.
+    // A half-closed client still needs its responses, but Node.js 24.16 would close the socket here by default.
     for await (const chunk of socket.iterator({ destroyOnReturn: false })) await answer(splitter.push(chunk));
     await answer(splitter.end());
     socket.end();
@@ -111,7 +111,7 @@ async function drained(socket: Socket): Promise<void> {
   await Promise.race([once(socket, 'drain'), once(socket, 'close')]);
 }
 
-/** A socket file outlives a SIGKILL. It is removed only if it is a socket and nobody answers on it. */
+/** A socket file survives a SIGKILL. Remove it only if it is a socket with no listener. */
 async function removeStale(path: string, short: string): Promise<void> {
   const stats = await lstat(short).catch((error: unknown) => {
     if (errnoOf(error) === 'ENOENT') return undefined;

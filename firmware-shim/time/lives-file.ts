@@ -3,7 +3,7 @@ import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import { type Life, livesSchema } from './time-lines.ts';
 
-/** Reads the lives of the machine; none when the file is missing or damaged. Rejects with DISK_FAILED. */
+/** Reads the machine's boot history; empty if the file is missing or damaged. Rejects with DISK_FAILED. */
 export async function readLives(path: string): Promise<Life[]> {
   try {
     return livesSchema.safeParse(JSON.parse(await readFile(path, 'utf8'))).data ?? [];

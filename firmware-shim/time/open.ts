@@ -16,28 +16,28 @@ import { Timestamps } from './timestamps.ts';
 
 export interface ShimTime {
   readonly timestamps: Timestamps;
-  /** Kinds of the device's topics that have to be subscribed to. */
+  /** The device's topic kinds to subscribe to. */
   readonly hears: readonly TopicKind[];
-  /** There is a connection to a broker: the time is asked for, and what waits for it waits no longer than `waitMsMax`. */
+  /** Call on connect: starts time sync, and limits the wait for it to `waitMsMax`. */
   linkUp(): void;
-  /** A message of one of the kinds. */
+  /** Handles a message on one of those topics. */
   heard(payload: Uint8Array): void;
   stop(): Promise<void>;
 }
 
 export interface ShimTimeDeps {
   fs: SensorFs;
-  /** The log, whose newest record is looked at. */
+  /** The readings log, for its newest records. */
   readings: Pick<DurableLog, 'read' | 'durablePosition'>;
   clock: Clock;
   random: Random;
   log: Logger;
   account: { username?: string | undefined; password?: string | undefined };
-  /** To the device's topic `time`. */
+  /** Publishes to the device's `time` topic. */
   publish: (payload: string) => void;
 }
 
-/** A way to the mesh's time. */
+/** A transport for mesh time sync. */
 interface Way {
   clock: FollowedClock;
   stop(): void;
@@ -49,7 +49,7 @@ const LIFE_LENGTH = 12;
 const LOOK_BACK = 64;
 const LOOK_BACK_BYTES = LOOK_BACK * READING_LIMITS.payloadBytesMax;
 
-/** Opens what the shim knows of the time, and the way to the mesh's. Rejects with DISK_FAILED. */
+/** Loads the saved clock state and sets up time sync. Rejects with DISK_FAILED. */
 export async function openShimTime(
   config: Pick<ShimConfig, 'time' | 'dataDir' | 'device'>,
   deps: ShimTimeDeps,
@@ -59,7 +59,7 @@ export async function openShimTime(
   const life = await lifeOf(deps.fs, deps.random);
   const last = await lastRecord(deps.readings);
   const lives = withPresent(await readLives(path), life, last);
-  // What is learnt later is written with it. A full disk is no reason not to start.
+  // A full disk must not block startup; the next sync rewrites the file.
   await writeLives(path, lives).catch((error: unknown) =>
     log.error({ code: codeOf(error), err: messageOf(error) }, 'could not save the clock state'),
   );
@@ -81,7 +81,7 @@ export async function openShimTime(
     try {
       await writeLives(path, known);
     } catch (error) {
-      // What is published twice may have two stamps then, by a little; better than none.
+      // Continue anyway: at worst, a republished reading gets a slightly different timestamp.
       log.error({ code: codeOf(error), err: messageOf(error) }, 'could not save the clock sync result');
     }
     timestamps.adopt(known);
@@ -132,7 +132,7 @@ function wayOf(
   }
 }
 
-/** Which life of the machine this is. Where the kernel does not tell, each run of the shim counts as one. */
+/** The kernel's boot id, shortened. Without one, each run of the shim counts as a boot. */
 async function lifeOf(fs: SensorFs, random: Random): Promise<string> {
   const id = (await fs.read(BOOT_ID_FILE))?.toLowerCase().replaceAll('-', '').slice(0, LIFE_LENGTH);
   if (id !== undefined && /^[0-9a-f]{12}$/.test(id)) return id;
@@ -142,7 +142,7 @@ async function lifeOf(fs: SensorFs, random: Random): Promise<string> {
     .padStart(8, '0');
 }
 
-/** Of the newest records the last that says something: programs may have stamped others. */
+/** The newest record with clock information, skipping those timestamped by local programs. */
 async function lastRecord(readings: ShimTimeDeps['readings']): Promise<LastRecord | undefined> {
   const records = await readings.read(Math.max(0, readings.durablePosition - LOOK_BACK), LOOK_BACK_BYTES);
   return records

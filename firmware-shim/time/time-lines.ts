@@ -3,22 +3,19 @@ import { PPM, shownAt } from '../../core/clock-sync/mesh-time/index.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
 
 /*
- * What became known of the time in each life of the machine, so that a reading that was taken before its time was known can be stamped
- * later: it was stored with the life of the machine (the kernel's boot id) and the monotonic time in it.
+ * Maps each boot's monotonic clock to mesh time, so that readings taken before clock sync can be timestamped later.
  *
- * Each run of the shim adds one line when it is first synchronised: what mesh time is over the monotonic clock of that life. A reading is
- * stamped by the first line behind it. A life that ended before anybody told it the time has no line. When a later one gets
- * its first, those before it are settled as well as can be: they lie between the last time that was known before and the start of
- * the life after, and their last reading comes from just before the latter, unless the machine's own wall clock then said something that
- * lies between the two.
+ * Each run of the shim adds a line (a linear mapping) at its first sync, and a reading uses the first line after it. A boot that
+ * never synced is estimated once a later boot syncs: it lies between the last known time and the next boot's start. Its last
+ * reading is placed just before that start, unless its wall clock gave a time within the interval.
  *
- * The monotonic clock stands still while a machine sleeps, so a sleep between a reading and its line shows as an error of so long.
+ * The monotonic clock stops during suspend, so a suspend between a reading and its line causes an error of that length.
  *
- * All of that stays as it was first found, so that a reading that is published twice has the same stamp twice.
+ * Results are never revised, so a republished reading keeps its timestamp.
  */
 
 export interface TimeLine {
-  /** Monotonic ms of the machine, and what mesh time was then; its rate from there. */
+  /** At monotonic time `atMs`, mesh time was `shownMs`, advancing at `rate`. */
   atMs: number;
   shownMs: number;
   rate: number;
@@ -37,31 +34,31 @@ const lineSchema = z.object({
 const lifeSchema = z.object({
   id: z.string(),
   lines: z.array(lineSchema),
-  /** Of its last reading that was stored without mesh time: monotonic ms, and what the wall clock said, if that was believable. */
+  /** The last unsynchronized reading's monotonic time, and its wall time if plausible. */
   lastMs: z.number().optional(),
   lastWallMs: z.number().optional(),
-  /** The last stamp that it gave by mesh time. */
+  /** The boot's last mesh timestamp. */
   lastStampMs: z.number().optional(),
-  /** Of a life without lines: when the machine started, by estimate, and what no stamp may lie beyond. */
+  /** For a boot that never synced: its estimated start, and the upper limit for its timestamps. */
   settled: z.object({ startMs: z.number(), untilMs: z.number() }).optional(),
 });
 
 export type Life = z.infer<typeof lifeSchema>;
 
-/** In order, the present one last. */
+/** Oldest first; the current boot is last. */
 export const livesSchema = z.array(lifeSchema);
 
-/** What the newest record of the log says, when a shim starts. */
+/** The newest log record's clock information at startup. */
 export type LastRecord =
   | { kind: 'unstamped'; life: string; monotonicMs: number; wallMs: number | undefined }
   | { kind: 'stamped'; stampMs: number };
 
 const LIVES_MAX = 32;
 const LINES_MAX = 16;
-/** A stamp that may be wrong by more does not count as synchronised. */
+/** A timestamp with more uncertainty does not count as synchronized. */
 export const SYNC_UNCERTAINTY_MS_MAX = 1_000;
 
-/** The lives with the present one last; what the last record says is noted of its own. */
+/** Appends the current boot, and notes the last record on the boot that it belongs to. */
 export function withPresent(lives: readonly Life[], present: string, last: LastRecord | undefined): Life[] {
   const known = lives.map((life) => ({ ...life }));
   if (last?.kind === 'unstamped' && !known.some(({ id }) => id === last.life)) known.push({ id: last.life, lines: [] });
@@ -76,7 +73,7 @@ export function withPresent(lives: readonly Life[], present: string, last: LastR
   return known.slice(-LIVES_MAX);
 }
 
-/** The lives with one more line of the present one; those before it that have none are settled by it. */
+/** Adds a line to the current boot, and estimates the preceding boots that never synced. */
 export function withLine(lives: readonly Life[], line: TimeLine): Life[] {
   const changed = lives.map((life) => ({ ...life }));
   const present = changed.at(-1) as Life;
@@ -93,8 +90,8 @@ export function withLine(lives: readonly Life[], line: TimeLine): Life[] {
 }
 
 /**
- * Mesh time of a moment of some life; undefined while nothing is known that would tell. Of the present life a line that lies
- * before the moment is not enough, since this run will add one that lies behind; unless nobody waits for that any more (`isLast`).
+ * The mesh time of a moment in a boot; undefined while unknown. The current boot needs a line after the moment, which this run
+ * will add, unless the wait for it has been abandoned (`isLast`).
  */
 export function momentIn(
   lives: readonly Life[],
@@ -122,7 +119,7 @@ function startOf({ lastMs = 0, lastWallMs }: Life, notBeforeMs: number | undefin
   return Math.max(notBeforeMs ?? Number.NEGATIVE_INFINITY, untilMs - lastMs);
 }
 
-/** The latest mesh time that is known of any of these lives. */
+/** The latest known mesh time of these boots. */
 function lastKnownMs(lives: readonly Life[]): number | undefined {
   const known = lives.flatMap(({ lines, lastMs = 0, lastStampMs, settled }) => [
     ...lines.map((line) => shownAt(line, Math.max(line.atMs, lastMs))),

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { bytes } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 
-/** Columns that lsblk of util-linux 2.33 and newer has. */
+/** These columns need util-linux 2.33 or newer. */
 export const LSBLK_ARGS = [
   ...['--json', '--bytes', '--output'],
   'NAME,PATH,SIZE,TYPE,RM,RO,HOTPLUG,TRAN,VENDOR,MODEL,SERIAL,MOUNTPOINT',
@@ -28,31 +28,31 @@ const deviceSchema = z.object({
 });
 export type BlockDevice = z.infer<typeof deviceSchema>;
 
-/** Parts that an eMMC chip has and an SD card has not. */
+/** Boot partitions, which eMMC chips have and SD cards do not. */
 const CHIP_PART = /^(mmcblk\d+)boot\d$/;
 
-/** The tree of block devices that `lsblk` with LSBLK_ARGS has printed. */
+/** Parses the output of `lsblk` with LSBLK_ARGS. */
 export function parseLsblk(json: string): BlockDevice[] {
   const { blockdevices } = z.object({ blockdevices: z.array(deviceSchema) }).parse(JSON.parse(json));
-  // lsblk calls all on that bus pluggable, also the chip that is a laptop's disk.
+  // lsblk reports every MMC device as hotplug, even a laptop's built-in eMMC.
   const builtIn = new Set(blockdevices.flatMap(({ name }) => CHIP_PART.exec(name) ?? []));
   return blockdevices.map((device) => (builtIn.has(device.name) ? { ...device, hotplug: false } : device));
 }
 
 export interface TargetLimits {
-  /** A larger disk is hardly a card for a Pi: it is a person's backup. */
+  /** A larger disk is more likely someone's backup than a Pi's card. */
   sizeBytesMax: number;
-  /** Takes loop and network block devices too. */
+  /** Also accept loop and network block devices. */
   allowVirtual: boolean;
 }
 
-/** Never a card, whatever else they say of themselves: zram calls itself removable in some lists. */
+/** RAM disks are never cards, although zram is sometimes listed as removable. */
 const MEMORY = /^(zram|ram)\d/;
 
-/** Network block devices call themselves disks. */
+/** Network block devices have the type `disk`. */
 const NETWORK = /^nbd\d/;
 
-/** Why a device must not be written to, in words that follow its name; undefined when it may. */
+/** Why a device must not be written, phrased to follow its name; undefined if it is safe. */
 export function refusalOf(device: BlockDevice, limits: TargetLimits): string | undefined {
   const tree = flat([device]);
   const mounted = tree.flatMap(({ mountpoint }) => mountpoint ?? []);
@@ -75,7 +75,7 @@ export function refusalOf(device: BlockDevice, limits: TargetLimits): string | u
   return undefined;
 }
 
-/** The device with this path. Throws REFUSED_FOR_SAFETY when it is none that may be written, and names those that may. */
+/** Throws REFUSED_FOR_SAFETY, listing the writable devices, if `path` is not one of them. */
 export function chooseTarget(devices: readonly BlockDevice[], path: string, limits: TargetLimits): BlockDevice {
   const device = flat(devices).find((each) => each.path === path);
   const refusal = device === undefined ? 'is not listed by lsblk' : refusalOf(device, limits);
@@ -85,14 +85,13 @@ export function chooseTarget(devices: readonly BlockDevice[], path: string, limi
   throw new LatticeError('REFUSED_FOR_SAFETY', `${path} ${refusal}. ${hint}`);
 }
 
-/** For people: path, size, maker, serial number. */
 export function describeDevice(device: BlockDevice): string {
   const { path, size, vendor, model, serial } = device;
   const maker = [vendor, model].flatMap((part) => part?.trim() || []).join(' ');
   return [path, bytes(size ?? 0), maker, serial ?? ''].filter((part) => part !== '').join(' ');
 }
 
-/** What a person types to show that he means this device: its name, and its serial number or else its size. */
+/** The text that a user must type to confirm this device. */
 export function confirmationOf({ name, serial, size }: BlockDevice): string {
   return `${name} ${serial?.trim() || size}`;
 }

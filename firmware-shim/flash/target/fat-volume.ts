@@ -4,10 +4,10 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type Partition, SECTOR_BYTES } from './partition-table.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
-/** In the first sector of a FAT file system, BPB_SecPerClus. */
+/** Offset of BPB_SecPerClus in the FAT boot sector. */
 const SECTORS_PER_CLUSTER_OFFSET = 13;
 
-/** A FAT file system inside of an open disk or image, by ChaN's FatFs. Paths have slashes and are relative to its root. */
+/** A FAT file system inside an open disk or image, using ChaN's FatFs. Paths use slashes and are relative to its root. */
 export class FatVolume {
   readonly #ff: FatFs.FatFs;
   readonly #fatfs: number;
@@ -36,7 +36,7 @@ export class FatVolume {
     return volume;
   }
 
-  /** Undefined when there is no such file. */
+  /** Undefined if the file does not exist. */
   read(path: string): Buffer | undefined {
     const ff = this.#ff;
     const opened = ff.f_open(this.#file, path, FatFs.FA_READ);
@@ -53,7 +53,7 @@ export class FatVolume {
     return Buffer.concat(chunks);
   }
 
-  /** Writes a file anew, with the folder that it lies in. */
+  /** Creates or replaces a file, creating its folder if needed. */
   write(path: string, content: Uint8Array): void {
     const ff = this.#ff;
     const folder = path.slice(0, Math.max(0, path.lastIndexOf('/')));
@@ -66,7 +66,7 @@ export class FatVolume {
       const chunk = content.subarray(at, at + CHUNK_BYTES);
       ff.HEAPU8.set(chunk, this.#buffer);
       this.#check(ff.f_write(this.#file, this.#buffer, chunk.byteLength, this.#count), path);
-      // FatFs says a full disk by writing less.
+      // FatFs reports a full disk as a short write.
       if (ff.getValue(this.#count, 'i32') < chunk.byteLength) {
         throw new LatticeError('DISK_FULL', `The boot partition has no space for ${path}.`);
       }
@@ -74,7 +74,7 @@ export class FatVolume {
     this.#check(ff.f_close(this.#file), path);
   }
 
-  /** The paths of all files in a folder and those below it. */
+  /** Lists files recursively. */
   files(folder = ''): string[] {
     const ff = this.#ff;
     const directory = ff.malloc(FatFs.sizeof_DIR);
@@ -95,7 +95,7 @@ export class FatVolume {
     return found;
   }
 
-  /** Safe when there is no such file. */
+  /** Ignores a missing file. */
   remove(path: string): void {
     const removed = this.#ff.f_unlink(path);
     if (removed !== FatFs.FR_NO_FILE && removed !== FatFs.FR_NO_PATH) this.#check(removed, path);
@@ -122,7 +122,7 @@ export class FatVolume {
 type Move = (fd: number, bytes: Uint8Array, offset: number, length: number, position: number) => number;
 
 function diskOf(fd: number, { offsetBytes, sizeBytes }: Partition): FatFs.DiskIO {
-  /** Moves whole sectors between the disk and FatFs's memory. */
+  /** Copies whole sectors between the disk and FatFs's memory. */
   const move = (by: Move, ff: FatFs.FatFs, at: number, sector: number, count: number): number => {
     const length = count * SECTOR_BYTES;
     try {

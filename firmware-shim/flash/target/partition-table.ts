@@ -1,12 +1,12 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 
 export const SECTOR_BYTES = 512;
-/** Where the table of four entries of 16 bytes begins, and the mark at the sector's end. */
+/** MBR layout: four 16-byte partition entries, then the signature. */
 const TABLE_OFFSET = 446;
 const ENTRY_BYTES = 16;
 const SIGNATURE_OFFSET = 510;
 const SIGNATURE = 0xaa55;
-/** FAT16, FAT32 by cylinders, FAT32 and FAT16 by blocks. */
+/** FAT16, FAT32 (CHS), FAT32 (LBA) and FAT16 (LBA). */
 const FAT_TYPES = [0x06, 0x0b, 0x0c, 0x0e];
 
 export interface Partition {
@@ -14,7 +14,7 @@ export interface Partition {
   sizeBytes: number;
 }
 
-/** The first FAT partition in a master boot record, from which a Pi boots. Throws IMAGE_UNUSABLE. */
+/** The MBR's first FAT partition, from which a Pi boots. Throws IMAGE_UNUSABLE. */
 export function bootPartition(sector: Uint8Array): Partition {
   const view = new DataView(sector.buffer, sector.byteOffset, sector.byteLength);
   if (sector.byteLength < SECTOR_BYTES || view.getUint16(SIGNATURE_OFFSET, true) !== SIGNATURE) {

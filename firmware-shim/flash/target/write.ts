@@ -7,18 +7,18 @@ import type { Image } from '../image.ts';
 import { SECTOR_BYTES } from './partition-table.ts';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
-/** Synced this often, or the system would take it all at once and the end would seem to hang. */
+/** Without periodic syncs, the page cache would absorb everything and the final sync would seem to hang. */
 const SYNC_BYTES = 32 * 1024 * 1024;
 
 export type Progress = (doneBytes: number) => void;
 
 export interface Written {
-  /** The first sector of the image, which is not written yet. */
+  /** The image's first sector, not yet written. */
   first: Buffer;
   sha256: string;
 }
 
-/** Writes all of an image but its first sector, in whose place the given one stands. Rejects with what the disk says, IMAGE_UNUSABLE. */
+/** Writes an image with `firstSector` in place of its own. Rejects with a disk error or IMAGE_UNUSABLE. */
 export async function writeImage(
   file: FileHandle,
   image: Image,
@@ -57,7 +57,7 @@ export async function writeAll(file: FileHandle, bytes: Uint8Array, position: nu
   }
 }
 
-/** Digest of a range. `first` stands in for the first sector where it is given. */
+/** SHA-256 of a byte range. `first`, if given, replaces the first sector. */
 export async function digestOf(
   file: FileHandle,
   { fromByte, toByte }: { fromByte: number; toByte: number },
@@ -77,8 +77,8 @@ export async function digestOf(
 }
 
 /**
- * Lets the system forget what it remembers of the target, so that reading asks the card itself. GNU dd calls posix_fadvise, which Node
- * does not have; without it the check still finds what the system knows to be wrong.
+ * Drops the target from the page cache, so that verification reads the card itself. Uses GNU dd because Node lacks posix_fadvise.
+ * If that fails, verification may read cached data.
  */
 export async function forgetCached(path: string): Promise<void> {
   await promisify(execFile)('dd', [`if=${path}`, 'iflag=nocache', 'count=0']).catch(() => {});
