@@ -10,11 +10,11 @@ import { connect, credentials, startBroker } from './support/harness.ts';
 import { startProcess } from './support/process.ts';
 import { newFolder } from './support/store.ts';
 
-/* What an audit of the brokers found, each by a client that may do what it does. */
+/* Regression tests for defects found in a broker audit. Each is triggered by an authorized client. */
 
 type Parts = NonNullable<Parameters<typeof startBroker>[0]>;
 
-/** The links of two brokers, a and b, to each other. */
+/** Configurations that link brokers a and b. */
 async function linked(): Promise<{ a: Parts; b: Parts }> {
   const [atA, atB] = (await freePorts(2)) as [number, number];
   const link = (port: number, id: string, peerPort: number) => ({
@@ -46,7 +46,7 @@ describe('a stream between two brokers goes on', () => {
       }
     }
     const publisher = await connect(a.port);
-    // The filters of the other broker have to be known there.
+    // Confirm first that b's subscriptions have reached a.
     await publisher.mqtt.publishAsync(stateOf('d2'), 'before', { qos: 1 });
     await eventually(() => expect(watch.payloads()).toEqual(['before']));
     await publisher.mqtt.publishAsync(stateOf('d1'), 'to all', { qos: 1 });

@@ -48,7 +48,7 @@ describe('two brokers', () => {
     const atA = await connect(a.port);
     await atA.mqtt.publishAsync('mesh/v1/home/d1/state', 'first', { qos: 1 });
     await eventually(() => expect(kept.payloads('mesh/v1/home/d1/state')).toEqual(['first']));
-    // Its PUBACK is ahead of this on the connection, so 'first' is not delivered again.
+    // The PUBACK for 'first' precedes this publish on the connection, so 'first' is not redelivered.
     await kept.mqtt.publishAsync('barrier', '', { qos: 1 });
     const linkPort = b.broker.addresses.linkPort as number;
     await b.stop();

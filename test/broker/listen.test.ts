@@ -80,7 +80,7 @@ it('stops without waiting for idle sockets to time out', async () => {
     silent.on('error', () => {});
   }
   await Promise.all(sockets.map((silent) => once(silent, 'connect')));
-  // An answered CONNECT shows that the sockets before it were accepted too.
+  // A CONNACK proves that the earlier sockets were accepted too.
   await connect(port);
   await stop();
   await eventually(() => expect(sockets.map(({ closed }) => closed)).toEqual([true, true]));

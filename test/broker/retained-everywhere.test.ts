@@ -18,13 +18,13 @@ describe('a retained message that was acknowledged at one broker', () => {
     const publishThenSubscribe = async (topic: string): Promise<void> => {
       await delay(systemClock, 1_000 * random.next());
       await publisher.mqtt.publishAsync(topic, topic, { qos: 1, retain: true });
-      // Many at once, with nothing in between.
+      // 30% subscribe immediately after publishing.
       await delay(systemClock, random.next() < 0.3 ? 0 : 1_000 * random.next());
       await subscriber.mqtt.subscribeAsync(topic, { qos: 1 });
     };
     await Promise.all(topics.map(publishThenSubscribe));
     await eventually(() => expect(new Set(subscriber.received.map(({ payload }) => payload)).size).toBe(TOPICS));
-    // One that arrives while the SUBACK is held may come as a live message and as a retained one.
+    // A message that arrives while the SUBACK is pending may be delivered both live and as retained.
     expect(subscriber.received.length, `seed "${SEED}"`).toBeLessThan(1.2 * TOPICS);
   });
 

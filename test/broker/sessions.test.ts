@@ -16,7 +16,7 @@ import { newFolder } from './support/store.ts';
 const TOPIC = 'mesh/v1/home/d1/state';
 const KEPT = { clientId: 'kept', clean: false } as const;
 
-/** A client that does only what it is told: it acknowledges nothing by itself. */
+/** A raw client that sends no acknowledgements by itself. */
 async function rawClient(
   port: number,
   clientId: string,
@@ -48,7 +48,7 @@ async function rawClient(
   return { packets, send, socket };
 }
 
-/** The lock of a process that lives would keep a copy of its folder closed. */
+/** Removes copied lock files, which would block the folder while their owner is alive. */
 async function eraseLocks(folder: string): Promise<void> {
   for (const name of await readdir(folder, { recursive: true })) {
     if (name.includes('lock')) await rm(join(folder, name), { recursive: true, force: true });
@@ -150,7 +150,7 @@ describe('a kept session', () => {
         { cmd: 'subscribe', messageId: 3, subscriptions: [{ topic: 'mesh/v1/home/d3/state', qos: 1 }] },
       );
     }
-    // Whole connections are made meanwhile, so the broker has read it.
+    // Five full connects give the broker time to read the packets.
     for (let round = 0; round < 5; round++) await connect(port);
     journal.release();
     await publishing;
@@ -174,10 +174,10 @@ describe('the end of a kept session', () => {
     const rounds = 25;
     for (let round = 0; round < rounds; round++) {
       clock.advance(60_000);
-      // Each sweep ends on the event loop before the next is due.
+      // Let each sweep finish before the next is due.
       await connect(port);
     }
-    // The journal has the end of the session before this, however slow the disk is.
+    // The session's end is journaled before this message, however slow the disk is.
     await here.mqtt.publishAsync('mesh/v1/home/d1/state', 'later', { qos: 1 });
     expect((await connect(port, { ...KEPT, clientId: 'away' })).sessionPresent).toBe(false);
     await here.mqtt.endAsync();
@@ -199,7 +199,7 @@ describe('the clock of a computer that has none of its own', () => {
     await client.mqtt.endAsync();
     leapMs = 56 * 365 * 86_400_000;
     clock.advance(60_000);
-    // The sweep ends on the event loop.
+    // Let the sweep finish.
     await connect(port);
     expect((await connect(port, KEPT)).sessionPresent).toBe(true);
   });

@@ -49,7 +49,7 @@ describe('the store', () => {
     const delivery = store.state.sessions.get('c')?.queue.take(1);
     store.state.sessions.get('c')?.queue.acknowledge(1);
     store.acknowledged('c', delivery?.id ?? -1);
-    // The next record comes after the acknowledgement's delay; nothing is closed in order.
+    // Wait for the delayed acknowledgement to be written. The store is then reopened without a clean close.
     await new Promise((resolve) => setTimeout(resolve, 80));
     await store.commit(publish('four'));
     const again = await openStore(log, folder);
@@ -81,7 +81,7 @@ describe('the store', () => {
       const retained = { topic: 't', payload: Buffer.alloc(100_000), qos: 1, stampMs: 1, stampBroker: 'b' };
       state.retained.merge(retained);
       await writeCheckpoint(process.argv[1], state).catch(({ code }) => console.log(code));`;
-    // A file may not grow beyond some 32 KiB there: the system takes what fits, as it does on a disk that gets full.
+    // Limit files to about 32 KiB. The OS then does a short write, as on a full disk.
     const limited = ['-c', 'ulimit -f 64; exec "$@"', 'sh', process.execPath, '--input-type=module', '-e', script];
     const { stdout } = await promisify(execFile)('sh', [...limited, folder]);
     expect(stdout).toBe('EFBIG\n');
@@ -124,7 +124,7 @@ describe('the store', () => {
     const folder = await newFolder();
     const clock = new VirtualClock();
     const store = await openStore(log, folder, BOUNDS, { clock, journalBytesMax: 10_000 });
-    // A folder stands where the checkpoint is to be written.
+    // Block the checkpoint's temporary path with a directory.
     const obstacle = join(folder, 'checkpoint.tmp');
     await mkdir(join(obstacle, 'in the way'), { recursive: true });
     const refused = async (): Promise<void> => {

@@ -33,7 +33,7 @@ function connectInProcess({ broker, port }: TestBroker, login: Login): Promise<M
   return connectTo(`127.0.0.1:${port}`, login);
 }
 
-/** A gateway that reads by calls. */
+/** A gateway that reads the feed through in-process calls. */
 async function gatewayIn(broker: TestBroker, of = origin) {
   const feed = localFeedOf(await connectInProcess(broker, credentials('gateway', 'g2'))) as LocalFeed;
   const state = await feed.request({ type: 'state', id: 0, origin: of });

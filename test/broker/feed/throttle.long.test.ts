@@ -9,7 +9,7 @@ import { Consumer, stateTopic } from './consumer.ts';
 
 const FLOOD = 6_000;
 const PAYLOAD_BYTES = 500;
-/** The window is 800 such messages, and the slow path reads ahead by a few chunks. */
+/** The window holds 800 such messages, and the slow path reads ahead by a few chunks. */
 const AHEAD_MAX = 2_000;
 
 interface Kind {
@@ -18,7 +18,7 @@ interface Kind {
   retain?: boolean;
 }
 
-/** Writes past MQTT.js, so that it never waits for a PUBACK. */
+/** Writes straight to the socket, bypassing MQTT.js, so that it never waits for a PUBACK. */
 function flood({ mqtt }: TestClient, { qos, protocolVersion, retain = false }: Kind): void {
   const packets = Array.from({ length: FLOOD }, (_, at) => {
     const packet = { topic: stateTopic(1), payload: String(at).padEnd(PAYLOAD_BYTES), messageId: at + 1 };
@@ -27,7 +27,7 @@ function flood({ mqtt }: TestClient, { qos, protocolVersion, retain = false }: K
   mqtt.stream.write(Buffer.concat(packets));
 }
 
-/** Fetches once, so that the broker knows of a gateway. Returns a function that fetches the next batch. */
+/** Fetches once, so that the broker sees a gateway. Returns a function that fetches the next batch. */
 async function gatewayAt(port: number): Promise<() => Promise<FeedMessage[]>> {
   const consumer = await Consumer.at(port);
   const { epoch, shards } = await consumer.state();
@@ -42,13 +42,13 @@ async function gatewayAt(port: number): Promise<() => Promise<FeedMessage[]>> {
   return fetch;
 }
 
-/** Publishes in the flooder's shard once the flood has begun, and returns all payloads in the order of the feed. */
+/** Publishes in the flooder's shard once the flood has begun, and returns all payloads in feed order. */
 async function feedAroundVictim(port: number, fetch: () => Promise<FeedMessage[]>, start: () => void) {
   const victim = await connect(port);
   await victim.mqtt.subscribeAsync(stateTopic(1));
   start();
   await eventually(() => expect(victim.received.length).toBeGreaterThan(500));
-  // Turns of the event loop in which an unthrottled flood would be read to its end.
+  // Enough round trips for the broker to read an unthrottled flood completely.
   for (let trip = 0; trip < 100; trip++) await victim.mqtt.publishAsync('other', '', { qos: 1 });
   await victim.mqtt.publishAsync(stateTopic(1), 'victim', { qos: 1 });
   const payloads: string[] = [];
@@ -62,7 +62,7 @@ async function feedAroundVictim(port: number, fetch: () => Promise<FeedMessage[]
 const NUMBERS = Array.from({ length: FLOOD }, (_, at) => String(at));
 
 describe('a flooding client', () => {
-  // The broker's clock stands still, so the gateway never counts as down, however slow the test is.
+  // The broker's clock is frozen, so the gateway never counts as down, however slow the test is.
   it.each<Kind>([
     { qos: 0, protocolVersion: 4 },
     { qos: 1, protocolVersion: 4 },
@@ -111,12 +111,12 @@ describe('a flooding client', () => {
     const fetch = await gatewayAt(port);
     const health = await healthAt(port);
     const flooder = await connect(port, { keepalive: 2 });
-    // Its own timeout runs on real time, so the packets that would reset it are counted instead.
+    // The client's keep-alive timeout runs on real time, so disable it and count PINGRESPs instead.
     flooder.mqtt.keepaliveManager.destroy();
     let pingresps = 0;
     flooder.mqtt.on('packetreceive', ({ cmd }) => cmd === 'pingresp' && pingresps++);
 
-    // It takes seconds to pay for this one, in which nothing is read.
+    // This large message throttles the client for several seconds.
     flooder.mqtt.publish(stateTopic(1), Buffer.alloc(1_000_000));
     flood(flooder, { qos: 1, protocolVersion: 4 });
     for (let tick = 0; tick < 17; tick++) {

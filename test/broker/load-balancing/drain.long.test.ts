@@ -15,7 +15,7 @@ const urlOf = (port: number): string => `mqtt://127.0.0.1:${port}`;
 const countAt = (devices: readonly Device[], url: string): number =>
   devices.filter(({ broker }) => broker === url).length;
 
-/** Resolves when the list that is served there has all brokers in it. */
+/** Resolves once the broker list served at `port` has `count` entries. */
 async function listOfAll(port: number, count: number): Promise<TestClient> {
   const client = await connect(port, credentials('device', 'watcher'));
   await client.mqtt.subscribeAsync(BROKERS_TOPIC);
@@ -45,7 +45,7 @@ describe('three brokers and thirty devices that stream', () => {
     const urls = brokers.map(({ port }) => urlOf(port));
     await listOfAll(b2.port, 3);
     const tally = await tallyAt(b3.port);
-    // Each knows all of them, and none is its own: they spread by themselves.
+    // Each device knows all brokers and has no home broker, so the fleet spreads itself.
     const devices = startFleet(SEED, DEVICES, urls);
     await eventually(() => expect(devices.every(({ broker }) => broker !== undefined)).toBe(true));
     for (const url of urls) {
@@ -59,13 +59,13 @@ describe('three brokers and thirty devices that stream', () => {
     const left = countAt(devices, urlOf(b1.port));
     await clock.within(4_900, async () => {
       expect(await command(operator, 'b1', 'drain')).toMatchObject({ isDraining: true, clientsLeft: left });
-      // Of their own accord: the others are closed only after 5 s.
+      // The devices leave voluntarily: the broker closes remaining connections only after 5 s.
       await eventually(() => expect(countAt(devices, urlOf(b1.port))).toBe(0));
     });
     await eventually(() => expect(devices.every(({ broker }) => broker !== undefined)).toBe(true));
     expect(countAt(devices, urlOf(b2.port)) + countAt(devices, urlOf(b3.port))).toBe(DEVICES);
     expect(await command(operator, 'b1', 'drain')).toMatchObject({ isDraining: true, clientsLeft: 0 });
-    // A refusal is logged, and the operator is let in all the same.
+    // A draining broker refuses devices and logs it, but still admits the operator.
     await expect(connect(b1.port, credentials('device', 'late'))).rejects.toMatchObject({ code: 3 });
     expect(b1.codes()).toContain('BROKER_DRAINING');
     await connect(b1.port);
@@ -76,12 +76,12 @@ describe('three brokers and thirty devices that stream', () => {
     await eventually(() => expect(devices.every(({ sent, acknowledged }) => sent === acknowledged)).toBe(true));
     await eventually(() => {
       const { seqs } = tally();
-      // In order, since the links are faster than a device moves.
+      // Order holds because the links are faster than a device's reconnect.
       for (const { id, sent } of devices) {
         expect(seqs.get(id)).toEqual(Array.from({ length: sent }, (_, index) => index + 1));
       }
     });
-    // What was under way was awaited before they left, so nothing was sent twice.
+    // Devices wait for in-flight messages before leaving, so nothing is sent twice.
     expect(tally().duplicates).toBe(0);
     for (const { id, brokers: visited } of devices) expect(visited.length, id).toBeLessThanOrEqual(2);
 
@@ -99,7 +99,7 @@ describe('three brokers and thirty devices that stream', () => {
     await listOfAll(b2.port, 3);
     const tally = await tallyAt(b3.port);
     const clock = new SteppedClock();
-    // Only the one that will die is configured; they know the others from it.
+    // Only the broker that will be killed is configured. The devices discover the others through it.
     const devices = startFleet(SEED, DEVICES, [urlOf(killed.port)], clock);
     await eventually(() => expect(countAt(devices, urlOf(killed.port))).toBe(DEVICES));
     const stop = produceReadings(devices, 50);
@@ -160,7 +160,7 @@ describe('a broker that drains', () => {
     await device.mqtt.publishAsync('mesh/v1/home/b1/cmd', '{"id":"x","method":"drain"}', { qos: 0 });
     const operator = await connect(b1.port);
     expect(await command(operator, 'b1', 'explode')).toMatchObject({ code: 'COMMAND_INVALID' });
-    // The same at the neighbour: over the link it is a message like any other.
+    // A command published at the neighbour crosses the link as an ordinary message and is ignored too.
     const elsewhere = await connect(b2.port);
     const witness = await connect(b1.port);
     await witness.mqtt.subscribeAsync('mesh/v1/home/b1/cmd', { qos: 1 });

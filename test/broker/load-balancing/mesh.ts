@@ -4,7 +4,7 @@ import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { cleanup, connect, credentials, SITE, type TestClient } from '../support/harness.ts';
 
-/** The configuration of brokers that are all linked with each other. */
+/** Configurations for a full mesh of brokers. */
 export async function meshParts(ids: readonly string[]): Promise<Record<string, unknown>[]> {
   const host = '127.0.0.1';
   const ports = await freePorts(ids.length);
@@ -17,14 +17,14 @@ export async function meshParts(ids: readonly string[]): Promise<Record<string, 
   }));
 }
 
-/** A device that publishes numbered readings, keeps each until its PUBACK, and sends it again after a connection is lost. */
+/** A device that publishes numbered readings, keeps each until its PUBACK, and resends after a reconnect. */
 export class Device {
   readonly id: string;
   readonly #link: DeviceLink;
   readonly #unacknowledged: number[] = [];
   #sent = 0;
   #broker: string | undefined;
-  /** Every broker that it was connected to, in order. */
+  /** Every broker that the device has connected to, in order. */
   readonly brokers: string[] = [];
   acknowledged = 0;
 
@@ -57,7 +57,7 @@ export class Device {
     this.#link.start();
   }
 
-  /** Where it is connected now. */
+  /** The current broker. */
   get broker(): string | undefined {
     return this.#broker;
   }
@@ -87,7 +87,7 @@ export function startFleet(seed: number, count: number, brokers: string[], clock
   return ids.map((id) => new Device(id, { brokers, random: random.fork(id), gate, clock }));
 }
 
-/** Every device produces a reading each interval, until the function that is returned is called. */
+/** Makes every device produce a reading each interval. Returns a function that stops them. */
 export function produceReadings(devices: readonly Device[], intervalMs: number): () => void {
   const timer = setInterval(() => {
     for (const device of devices) device.produce();
@@ -96,13 +96,13 @@ export function produceReadings(devices: readonly Device[], intervalMs: number):
   return () => clearInterval(timer);
 }
 
-/** What a subscriber got, by device, in the order in which it came. */
+/** Sequence numbers received per device, in arrival order. */
 export interface Tally {
   seqs: Map<string, number[]>;
   duplicates: number;
 }
 
-/** Subscribes to all readings; what comes back tells what has come so far. */
+/** Subscribes to all readings. Returns a function that tallies the readings received so far. */
 export async function tallyAt(port: number): Promise<() => Tally> {
   const client = await connect(port);
   await client.mqtt.subscribeAsync(`mesh/v1/${SITE}/+/state`, { qos: 1 });

@@ -20,7 +20,7 @@ const OPERATOR = { username: 'olga', role: 'operator' };
 const CONNECT_WITHOUT_ID = Buffer.from('101200044d5154540480000000000004706c7567', 'hex');
 const READER = { username: 'rita', role: 'reader' };
 
-/** A broker, and a gateway's way to ask it. */
+/** Starts a broker and a feed client that queries it as a gateway. */
 async function start(parts: Record<string, unknown> = {}) {
   const { port } = await startBroker({ site: 'home', ...parts });
   const { mqtt } = await connect(port, credentials('gateway', 'gateway-1'));
@@ -186,7 +186,7 @@ describe("a broker's trace", () => {
       bridges: [{ id: 'old', url: `mqtt://127.0.0.1:${remote.port}`, ...LOGIN, routes }],
     });
     const { mqtt } = await connect(remote.port);
-    // Published again until the bridge has subscribed.
+    // Republish until the bridge has subscribed.
     const firstSighting = async () => {
       await mqtt.publishAsync('zigbee2mqtt/lamp', '{}', { qos });
       return (await inspect('lamp', { trace: { id: 't' } })).sightings?.[0];

@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000;
 interface Place {
   claims: Claims;
   clock: ShiftedClock;
-  /** Client ids of the kept sessions, with their owners. */
+  /** Owners of the persistent sessions, by client id. */
   kept: Map<string, string | undefined>;
   live: Map<number, string>;
   fetched: string[];
@@ -21,7 +21,7 @@ interface Place {
 
 let connections = 0;
 
-/** Brokers with nothing but claims, each with a wall clock of its own: some seconds wrong, or by as much as is given. */
+/** Brokers that run only the claim protocol. Each wall clock is off by `aheadMs`, or by a few random seconds. */
 function createMesh(seed: string | number, ids: string[], aheadMs: Record<string, number> = {}) {
   const random = seededRandom(`${seed}`);
   const clock = new VirtualClock();
@@ -58,9 +58,9 @@ function createMesh(seed: string | number, ids: string[], aheadMs: Record<string
     const { claims, live } = place(id);
     try {
       const holders = await claims.claim({ clientId, connection, username, isClean });
-      // It may be closed between the decision to let it in and this line.
+      // The connection may have closed since the claim succeeded.
       if (closed.has(connection)) return [];
-      // The MQTT server itself closes an older connection of its own.
+      // The MQTT server itself closes an older local connection with this client id.
       for (const [older, id] of [...live]) {
         if (id !== clientId) continue;
         live.delete(older);
@@ -196,7 +196,7 @@ describe('claims', () => {
         [second, [first]],
       ] as const) {
         const found = connect(id, 'x', 'u', false);
-        // One round trip, and the asking again.
+        // Long enough for one round trip and a retry.
         await run(clock, 150);
         expect(survivors('x'), outcomes.join(', ')).toEqual([id]);
         expect(await found).toEqual(holders);
@@ -221,7 +221,7 @@ describe('claims', () => {
       place('a').claims.gone('x', connection);
       network.partition();
       await run(clock, 1_000);
-      // The claim of before is not the latest, and so its clean session ends nothing.
+      // The earlier claim is not the latest, so its clean-session flag does not end the session.
       expect([isLatest('b', 'a'), place('a').kept.has('x')]).toEqual([false, true]);
       void connect('b', 'x', 'u', false);
       await run(clock, 200);
@@ -235,7 +235,7 @@ describe('claims', () => {
       await run(clock, 1_000);
       const wrongMs = place('a').claims.stampOf('x') as number;
       place('a').clock.aheadMs = 0;
-      // Something has to be stamped for the clock to be looked at.
+      // The clock is checked only when a new claim needs a timestamp.
       void connect('a', 'z');
       await run(clock, 1_000);
       expect(wrongMs - (place('a').claims.stampOf('x') as number)).toBeGreaterThan(HOUR_MS - 60_000);

@@ -9,7 +9,7 @@ const TOPIC = 'mesh/v1/home/d1/state';
 const KEPT = { clientId: 'kept', clean: false } as const;
 const SYNC_MS = 300;
 
-/** A journal that takes 300 ms to sync the end of a session, and tells when that begins. */
+/** A journal that takes 300 ms to sync a session's end record, and calls `onEnding` when that starts. */
 function slowToEnd(onEnding: () => void) {
   return async (options: LogOptions): Promise<DurableLog> => {
     const log = await openLog(options, { clock: systemClock });
@@ -38,7 +38,7 @@ describe('a kept session that is being ended', () => {
     const first = await connect(b1.port, KEPT);
     await first.mqtt.subscribeAsync(TOPIC, { qos: 1 });
     const away = await connect(b2.port, KEPT);
-    // Its session has moved to b2, and ends at b1.
+    // The session has moved to b2, and b1 is deleting its copy.
     await ending.promise;
     await away.mqtt.endAsync(true);
     const publisher = await connect(b2.port);

@@ -6,19 +6,19 @@ export interface NetworkFaults {
   delayMsMax: number;
   /** Probability that a datagram is lost, 0 to 1. */
   loss: number;
-  /** Probability that it comes twice. */
+  /** Probability that a datagram is duplicated. */
   duplication: number;
 }
 
 type Handler = (from: string, body: Buffer) => void;
 
-/** Brokers in one process on a virtual clock; datagrams are delayed, lost, doubled and reordered by a seeded random. */
+/** An in-process broker network on a virtual clock. Datagrams are delayed, lost, duplicated and reordered from a seed. */
 export class FakeNetwork {
   readonly clock: Clock;
   readonly #random: Random;
   readonly #nodes = new Map<string, FakeCluster>();
   faults: NetworkFaults = { delayMsMax: 5, loss: 0, duplication: 0 };
-  /** How long a broker takes at most to notice that others have come or gone. */
+  /** Maximum time for a broker to detect that peers joined or left. */
   noticeMsMax = 50;
   sent = 0;
   sentBytes = 0;
@@ -41,7 +41,7 @@ export class FakeNetwork {
     this.#noticeAll();
   }
 
-  /** Only brokers of one group hear each other; without groups all do. */
+  /** Only brokers in the same group can communicate. No groups means no partition. */
   partition(...groups: string[][]): void {
     this.#groups = groups;
     this.#noticeAll();
@@ -86,9 +86,9 @@ export class FakeCluster implements Cluster {
   readonly #handlers = new Map<string, Handler>();
   readonly #callbacks = new Set<(joined: readonly string[], left: readonly string[]) => void>();
   #reachable: string[] = [];
-  /** Told when a session asks whether the others know this broker's subscriptions. */
+  /** Test hook for interestSettled(). */
   settled: () => Promise<boolean> = async () => true;
-  /** Asked when a broker is to have all that was published. */
+  /** Test hook, called when the broker waits to catch up with a node's messages. */
   caughtUp: (node: string) => Promise<boolean> = async () => true;
   shares: (topic: string) => ReadonlyMap<string, readonly string[]> = () => new Map();
 
@@ -133,7 +133,7 @@ export class FakeCluster implements Cluster {
     return false;
   }
 
-  /** As the federation of a broker, without links. */
+  /** Adapts this fake to the LinkFederation interface. */
   asFederation(): LinkFederation {
     return {
       brokerId: this.brokerId,

@@ -108,7 +108,7 @@ describe('a shared subscription across three brokers', () => {
     await member.mqtt.endAsync();
     const publisher = await connect(portOf(brokers, 0));
     await publishAll(publisher, numbers(20));
-    // It comes back at a third broker.
+    // The client reconnects at a third broker.
     const back = await connect(portOf(brokers, 2), options);
     await eventually(() => expect(all([back])).toEqual(numbers(20)));
   });

@@ -15,7 +15,7 @@ interface Node extends TestBroker {
   cluster: FakeCluster;
 }
 
-/** Brokers without links, which hear each other's datagrams. */
+/** Brokers that exchange datagrams but have no links. */
 async function startMesh(
   ids: string[],
   sessions: Record<string, unknown> = {},
@@ -64,7 +64,7 @@ describe('a client that connects to another broker', () => {
     await isClosed(first);
     expect(second.mqtt.connected).toBe(true);
     expect(at(nodes, 0).codes()).toContain('SESSION_TAKEN_OVER');
-    // A message behind it would come behind the will.
+    // Any will would arrive before this marker.
     await publish(at(nodes, 0).port, ['after'], will.topic);
     await eventually(() => expect(watcher.payloads()).toEqual(['after']));
   });
@@ -97,7 +97,7 @@ describe('a client that connects to another broker', () => {
     await publish(at(nodes, 1).port, ['here']);
     await eventually(() => expect(second.payloads().at(-1)).toBe('here'));
     await second.mqtt.endAsync();
-    // The first broker has not ended its session yet; what it held is not to come again.
+    // The first broker still holds its copy of the session, whose messages must not be redelivered.
     const third = await connect(at(nodes, 2).port, KEPT);
     expect(third.sessionPresent).toBe(true);
     await publish(at(nodes, 2).port, ['there']);
@@ -109,7 +109,7 @@ describe('a client that connects to another broker', () => {
     const options: IClientOptions = { ...KEPT, protocolVersion: 4 };
     const first = await connect(at(nodes, 0).port, options);
     await first.mqtt.subscribeAsync(TOPIC, { qos: 2 });
-    // It never acknowledges.
+    // Never acknowledge.
     first.mqtt.handleMessage = () => {};
     const publisher = await connect(at(nodes, 0).port);
     await publisher.mqtt.publishAsync(TOPIC, 'one', { qos: 1 });

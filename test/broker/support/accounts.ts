@@ -16,7 +16,7 @@ export async function removeDevice(port: number, device: string): Promise<string
 
 let updatedMs = 1;
 
-/** Connects to each broker as the account commands do. The result writes an account record to all of them. */
+/** Connects to each broker as the account commands do. Returns a function that writes an account record to all of them. */
 export async function accountWriter(
   ...ports: number[]
 ): Promise<(name: string, record: Partial<AccountRecord>) => Promise<void>> {

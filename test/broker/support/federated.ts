@@ -2,11 +2,11 @@ import { expect } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
 import { connect, startBroker, type TestBroker } from './harness.ts';
 
-/** Starts brokers that are linked each to each, in this process, and waits until they know each other. */
+/** Starts a full mesh of in-process brokers and waits until all links are up. */
 export async function startLinked(ids: readonly string[], parts: Record<string, unknown> = {}): Promise<TestBroker[]> {
   const brokers: TestBroker[] = [];
   const ports = new Map<string, number>();
-  // Of two the smaller id dials, so the greatest is there first; the port of a smaller one is never dialled.
+  // The smaller id dials, so start the greatest id first. Peers with smaller ids get a dummy port.
   for (const id of [...ids].sort().reverse()) {
     const peers = ids
       .filter((other) => other !== id)
@@ -20,7 +20,7 @@ export async function startLinked(ids: readonly string[], parts: Record<string, 
     const seen = new Set<string>();
     watcher.mqtt.on('message', (topic) => seen.add(topic.split('/')[3] as string));
     await watcher.mqtt.subscribeAsync('mesh/v1/home/+/health');
-    // Health is retained, so it has crossed once every link is up.
+    // Health is retained, so every broker's arrives once all links are up.
     await eventually(() => expect([...seen].sort()).toEqual([...ids].sort()));
     await watcher.mqtt.endAsync();
   }

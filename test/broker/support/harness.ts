@@ -15,10 +15,10 @@ export const SITE = 'home';
 export const SITE_KEY = 'a site key for tests only';
 export const OPERATOR = { username: 'olga', password: 'correct horse' };
 
-/** How many federated brokers stand for one. */
+/** Number of federated brokers that replace a single broker in the tests. */
 const BROKERS = Number(process.env['LATTICE_TEST_BROKERS'] ?? 1);
 
-/** For tests of what a broker counts, bounds or tells for itself alone. */
+/** For tests of a single broker's own counters, limits and reports. */
 export const itOfOneBroker = BROKERS > 1 ? it.skip : it;
 
 type MachineRole = 'device' | 'gateway' | 'console';
@@ -33,20 +33,20 @@ export interface TestBroker {
   stop(): Promise<void>;
 }
 
-/** When the test that is running ends. An afterEach here would be that of the first file alone: the others find this module loaded. */
+/** Runs `action` when the current test ends. An afterEach here would apply only to the first file, because the module is cached. */
 export function cleanup(action: () => Promise<unknown> | unknown): void {
   onTestFinished(async () => {
     await action();
   });
 }
 
-/** The suites of a broker run with the hot path, and once more without it. */
+/** The broker suites run once with the hot path and once without. */
 const HOT_PATH = process.env['LATTICE_TEST_HOT_PATH'] !== '0';
 
 let clientIds = 0;
 let operatorAccount: Promise<Account> | undefined;
 
-/** A configuration as it would come from YAML, with the parts given in place of the defaults. */
+/** A raw configuration, as parsed from YAML. `parts` overrides the defaults. */
 export async function testConfig(
   dataDir: string,
   parts: Record<string, unknown> = {},
@@ -68,8 +68,8 @@ export async function testConfig(
 }
 
 /**
- * Starts a broker in this process; it ends with the test. With LATTICE_TEST_BROKERS=3 it is three that are federated, one of
- * them by way of another, and `connect` spreads clients over them by their ids: what passes on one broker passes there too.
+ * Starts an in-process broker that stops when the test ends. With LATTICE_TEST_BROKERS=3 it starts a federated chain of three and
+ * `connect` spreads clients over them by id, so the same tests also cover federation.
  */
 export async function startBroker(
   parts: Record<string, unknown> = {},
@@ -80,7 +80,7 @@ export async function startBroker(
   return BROKERS > 1 && isPlain ? startSpread(parts, dataDir) : startOne(parts, deps, dataDir);
 }
 
-/** By the port of the first of them, the ports of all. */
+/** The ports of each chain, keyed by its first broker's port. */
 const spreads = new Map<number, number[]>();
 
 async function startSpread(parts: Record<string, unknown>, dataDir?: string): Promise<TestBroker> {
@@ -91,7 +91,7 @@ async function startSpread(parts: Record<string, unknown>, dataDir?: string): Pr
     first.port,
     brokers.map(({ port }) => port),
   );
-  // A single broker of a later test may get the same port.
+  // A later test's broker may reuse the port.
   cleanup(() => spreads.delete(first.port));
   const stop = async (): Promise<void> => {
     await Promise.all(brokers.map((each) => each.stop()));
@@ -99,7 +99,7 @@ async function startSpread(parts: Record<string, unknown>, dataDir?: string): Pr
   return { ...first, dataDir: folder, stop };
 }
 
-/** Starts brokers b1, b2, … that are federated in a chain, so that the ends reach each other by way of the others; they share a log. */
+/** Starts brokers b1, b2, … federated in a chain. They share one log. */
 export async function startChain(
   count: number,
   parts: Record<string, unknown> = {},
@@ -125,7 +125,7 @@ export async function startChain(
   return brokers;
 }
 
-/** Where a client connects: the same id always to the same broker. */
+/** Picks a broker of the chain by client id, so that a client always gets the same one. */
 function portFor(port: number, clientId: string): number {
   const ports = spreads.get(port);
   if (ports === undefined) return port;
@@ -155,7 +155,7 @@ async function startOne(
   return { broker, port: broker.addresses.port, dataDir: folder, log, codes, stop: () => broker.stop() };
 }
 
-/** A machine's account, and a client id that it may use and nobody has yet. */
+/** Credentials for a machine account, with an unused client id that it may use. */
 export function credentials(role: MachineRole, name: string): { username: string; password: string; clientId: string } {
   clientIds += 1;
   return { username: name, password: derivedPassword(SITE_KEY, role, name), clientId: `${name}/${clientIds}` };
@@ -172,12 +172,12 @@ export interface Received {
 export interface TestClient {
   mqtt: MqttClient;
   received: Received[];
-  /** Of the CONNACK. */
+  /** The CONNACK's session-present flag. */
   sessionPresent: boolean;
   payloads(topic?: string): string[];
 }
 
-/** Connects MQTT.js; no reconnects, MQTT 3.1.1, and what comes is collected from the first packet on. */
+/** Connects MQTT.js with MQTT 3.1.1 and no reconnects, and records all received messages. */
 export async function connect(port: number, options: IClientOptions = {}): Promise<TestClient> {
   const clientId = options.clientId ?? `anybody-${clientIds++}`;
   const client = mqtt.connect(`mqtt://127.0.0.1:${portFor(port, clientId)}`, {

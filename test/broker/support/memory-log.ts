@@ -2,7 +2,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogRecord, RecordRun } from '../../../core/wal/index.ts';
 import { appendEach } from '../../support/append-each.ts';
 
-/** A log in memory. `held` keeps appends from being synced until release(); `failWith` refuses them. */
+/** An in-memory log. hold() delays syncs until release(), and `failWith` makes appends fail. */
 export class MemoryLog implements DurableLog {
   readonly records: LogRecord[] = [];
   readonly gaps: readonly LogGap[] = [];

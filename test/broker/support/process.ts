@@ -10,11 +10,11 @@ export interface BrokerProcess {
   child: ChildProcess;
   detail: Record<string, unknown>;
   port: number;
-  /** Sends the signal and waits for the end; resolves with the exit code. */
+  /** Sends the signal and resolves with the exit code. */
   end(signal: NodeJS.Signals): Promise<number | null>;
 }
 
-/** Starts a broker as a process of its own, through runBroker; it ends with the test at the latest. */
+/** Starts a broker in a child process through runBroker. It is stopped when the test ends. */
 export async function startProcess(dataDir: string, parts: Record<string, unknown> = {}): Promise<BrokerProcess> {
   const file = join(dataDir, 'broker.yaml');
   await writeFile(file, stringify(await testConfig(join(dataDir, 'data'), parts)));

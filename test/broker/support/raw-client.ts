@@ -13,17 +13,17 @@ interface Delivered {
   messageId: number | undefined;
 }
 
-/** A client that says what it is told in chunks of any size, and does the handshakes of QoS 1 and 2 by itself. */
+/** A client that writes packets in arbitrary chunks and completes the QoS 1 and 2 handshakes automatically. */
 export class RawClient {
   readonly delivered: Delivered[] = [];
-  /** Packet ids of PUBACK, in the order in which they came. */
+  /** Packet ids of the PUBACKs, in arrival order. */
   readonly pubacks: number[] = [];
-  /** How many packets of each type have come. */
+  /** Received packet counts by type. */
   readonly #received = new Map<string, number>();
-  /** Whether it acknowledges what it is sent. */
+  /** Whether to acknowledge incoming messages. */
   acknowledges = true;
   readonly #socket: net.Socket;
-  /** What it has to answer while a packet is being written in pieces. */
+  /** Responses held back while a packet is partly written. */
   readonly #own: Buffer[] = [];
   #isWithin = false;
 
@@ -56,7 +56,7 @@ export class RawClient {
     await eventually(() => expect(this.count('suback')).toBe(before + 1));
   }
 
-  /** Writes the packets, cut where `nextCut` says, each chunk in a turn of its own. What it answers goes in between packets. */
+  /** Writes the packets in chunks of `nextCut()` bytes, one per event-loop turn. Responses go out only between packets. */
   async play(packets: readonly Packet[], nextCut: () => number): Promise<void> {
     let bytes = Buffer.concat(packets.map((packet) => generate(packet)));
     while (bytes.length > 0) {
@@ -82,7 +82,7 @@ export class RawClient {
   }
 
   #answer(packet: Packet): void {
-    // A chunk may end within a packet, and nothing may come between its pieces.
+    // Never insert a response into a partly written packet.
     if (this.#isWithin) this.#own.push(generate(packet));
     else this.send(packet);
   }

@@ -15,7 +15,7 @@ export const BOUNDS = {
   tombstonesMax: 10,
 };
 
-/** A folder that goes when the test is over, after the brokers in it have stopped. */
+/** A temporary folder, removed at the end of the test after its brokers have stopped. */
 export async function newFolder(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'lattice-broker-'));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));

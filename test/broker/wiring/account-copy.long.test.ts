@@ -10,7 +10,7 @@ import { accountWriter, removeDevice } from '../support/accounts.ts';
 import { connect, credentials, startBroker, startChain, type TestBroker } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 
-/* A broker's folder after its journal has rolled over: some accounts are in the checkpoint alone, and one in the journal alone. */
+/* A small journal that rolls over, so that some accounts exist only in the checkpoint and one only in the journal. */
 
 const JOURNAL = { journal: { bytesMax: 1024 * 1024, segmentBytes: 64 * 1024 } };
 const SESSION = { clientId: 'logger', clean: false };
@@ -30,7 +30,7 @@ const DAMAGE: Record<string, (path: string) => void> = {
   missing: (path) => rmSync(path),
 };
 
-/** What a kill leaves behind. */
+/** Builds a data folder as a SIGKILL would leave it. */
 async function crashedFolder(settings: Record<string, unknown>): Promise<string> {
   const first = await startBroker(settings);
   const { mqtt } = await connect(first.port);

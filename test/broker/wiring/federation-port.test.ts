@@ -28,7 +28,7 @@ it('a deletion that was forgotten here is not taken from a neighbour that still 
   expect(retained.tombstones).toBe(0);
   expect(await port.mergeRetained([entry('aged', ''), entry('live', '', 1)])).toBe(1);
   expect(retained.size).toBe(0);
-  // The bound of their number forgets them too: 10 here.
+  // Tombstones are also evicted at their count limit, 10 here.
   const many = Array.from({ length: 12 }, (_, at) => entry(`many/${at}`, '', 6_000 + at));
   expect(await port.mergeRetained(many)).toBe(12);
   expect(await port.mergeRetained(many)).toBe(0);

@@ -7,7 +7,7 @@ import { SEED } from '../../../support/seed.ts';
 import { accountWriter } from '../../support/accounts.ts';
 import { connect, credentials, startChain, type TestClient } from '../../support/harness.ts';
 
-/* Random ACLs on two linked brokers, against a model that shares no code with them. */
+/* Checks random ACLs on two linked brokers against an independent model. */
 const RUNS = Number(process.env['LATTICE_ACL_RUNS'] ?? 5);
 const OWN = 'mesh/v1/home/ann';
 const TOPICS = [
@@ -36,7 +36,7 @@ const FILTERS = [
   'mesh/v1/home/bob/#',
   'mesh/v1/home/+/alert',
 ];
-/** Always readable. It follows each batch from the same publisher, so its arrival ends the batch. */
+/** A topic that everyone may read. The publisher sends it last, to mark the end of a batch. */
 const BARRIER = 'barrier';
 const ROLES = ['device', 'client', 'reader', 'operator', 'anonymous'] as const;
 type Role = (typeof ROLES)[number];

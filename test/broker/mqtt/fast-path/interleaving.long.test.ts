@@ -34,7 +34,7 @@ const scripts = fc.array(fc.array(step, { minLength: 1, maxLength: 60 }), { minL
 
 const OWN_FILTER = 'mesh/v1/elsewhere/#';
 
-/** A publisher's packets; its messages are numbered, and its packet ids too. */
+/** Builds a publisher's packets, with numbered payloads and packet ids. */
 function packetsOf(script: readonly Step[], publisher: number, topicOf: (topic: number) => string): Packet[] {
   return script.map((each, index): Packet => {
     const messageId = index + 1;
@@ -105,7 +105,7 @@ describe.each([true, false])('publishes of every kind, interleaved and cut anywh
         }
         for (const subscriber of subscribers) subscriber.end();
       }),
-      // What fails depends on time too: smaller examples would pass, or use the time up in which the failure could be told.
+      // No shrinking: failures depend on timing, so smaller examples would pass or exhaust the test timeout.
       { numRuns: 25, endOnFailure: true },
     );
     const records = (await journal?.read(0, 64 * 1_024 * 1_024)) ?? [];

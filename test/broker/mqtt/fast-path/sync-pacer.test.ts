@@ -7,7 +7,7 @@ import { PacketClient, publishPacket } from '../../support/packet-client.ts';
 const topicOf = (device: number): string => `mesh/v1/home/d${device}/state`;
 const V4 = { protocolVersion: 4 } as const;
 
-/** A broker whose clock stands still, with three sensors that last published a second ago, and a sync just now. */
+/** A broker on a frozen clock that has just synced, with three sensors that published a second ago. */
 async function fleet() {
   const clock = new VirtualClock();
   const journal = new MemoryLog();
@@ -19,7 +19,7 @@ async function fleet() {
   await third.publish(topicOf(2), 'after a quiet interval');
   const recordsWith = (text: string): number =>
     journal.records.filter(({ payload }) => Buffer.from(payload).includes(text)).length;
-  /** Resolves once the broker has read the reading, and has not acknowledged it. */
+  /** Resolves once the broker has read the reading without acknowledging it. */
   const gather = async (sensor: PacketClient, device: number): Promise<void> => {
     await sensor.send(publishPacket(topicOf(device), 'paced')).expectIdle();
     await sensor.expectIdle();

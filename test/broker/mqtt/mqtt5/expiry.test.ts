@@ -64,7 +64,7 @@ describe('MQTT 5 expiry', () => {
       ['delayed', 900, 100],
       ['expired', 200, 800],
     ] as const) {
-      // A DISCONNECT of only the reason code "with will".
+      // A DISCONNECT with only the reason code "disconnect with will message".
       await (await open(port, { ...session(expiryS, id), will: will(id, delayS) }))
         .send(Buffer.of(0xe0, 1, 4))
         .next('closed');

@@ -97,7 +97,7 @@ describe('invalid MQTT 5 packets', () => {
         for (let left = random.below(3); left >= 0; left--)
           bytes[random.below(bytes.length)] = random.below(random.below(2) === 0 ? 44 : 256);
         const client = new PacketClient(port);
-        // The replies may be in any version.
+        // Discard the replies, which may be in any MQTT version.
         client.socket.removeAllListeners('data').resume().end(bytes);
         await client.next('closed');
       }

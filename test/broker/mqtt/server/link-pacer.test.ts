@@ -8,7 +8,7 @@ const QUEUE_MAX = 1_000;
 const BATCH = 100;
 const STEP_MS = 100;
 
-/** One subscriber of the topic `burst`. */
+/** A pacer with one subscriber to the topic `burst`. */
 function setUp({ isConnected = true } = {}) {
   const clock = new VirtualClock();
   const queue = new OutboundQueue({ messagesMax: QUEUE_MAX, bytesMax: 1e9 });

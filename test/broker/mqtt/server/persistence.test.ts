@@ -11,7 +11,7 @@ interface NodeTestContext {
   assert: Record<string, (...values: unknown[]) => void>;
 }
 
-/** Runs a test that was written for node:test, with its `t.plan` counted. */
+/** Runs a node:test test under Vitest, and enforces its `t.plan`. */
 function nodeTest(name: string, body: (t: NodeTestContext) => Promise<void>): void {
   it(name, async () => {
     let planned: number | undefined;

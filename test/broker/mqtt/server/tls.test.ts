@@ -19,7 +19,7 @@ async function open(scheme: string, port: number | undefined, options: IClientOp
 
 it('routes between TLS and plain clients on every port', async () => {
   const { siteDir, ca } = await siteCertificates();
-  // One at a time: each must leave the unauthenticated connections to make room for the next.
+  // Connect one at a time: each client must free the single pre-auth slot for the next.
   const { port, wsPort, tlsPort } = await start({ siteDir }, { strangersMax: 1 });
   const ways = [
     ['mqtts', tlsPort],

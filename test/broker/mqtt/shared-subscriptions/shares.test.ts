@@ -23,7 +23,7 @@ function all(members: TestClient[]): string[] {
   return members.flatMap((member) => member.payloads()).sort((a, b) => Number(a) - Number(b));
 }
 
-/** A member that reads what it is sent and never acknowledges. */
+/** Stops a client from acknowledging the messages that it receives. */
 function mute(client: TestClient): void {
   client.mqtt.handleMessage = () => {};
 }

@@ -1,6 +1,6 @@
 import { PacketScanner } from '../../../../broker/mqtt/validation/index.ts';
 
-/** Packets written by hand, so that the tests can say what no client library would. */
+/** Hand-built packets let the tests send input that no client library would produce. */
 export const LIMITS = { packetBytesMax: 1_048_576, connectPacketBytesMax: 65_536 };
 
 export function packet(first: number, ...body: (number | Uint8Array | number[])[]): Buffer {
@@ -37,7 +37,7 @@ export function connect(parts: ConnectParts = {}): Buffer {
 }
 
 export interface Scanned {
-  /** Everything that was passed on. */
+  /** All bytes that the scanner passed on. */
   passed: Buffer;
   runs: number;
   violation: string | undefined;
@@ -45,7 +45,7 @@ export interface Scanned {
   connackCode: number | undefined;
 }
 
-/** Feeds a stream cut at the given places, as a caller does who accepts the CONNECT at once. */
+/** Scans a stream split at `cuts`, accepting the CONNECT immediately. */
 export function scan(stream: Uint8Array, cuts: number[] = [], scanner = new PacketScanner(LIMITS)): Scanned {
   const passed: Uint8Array[] = [];
   const places = [0, ...cuts, stream.length];

@@ -19,7 +19,7 @@ afterEach(async () => {
 
 interface Rig {
   client: Socket;
-  /** What the broker would hold. */
+  /** The broker's end of the connection. */
   strict: Duplex;
   serverSocket: Socket;
   violations: { error: LatticeError; context: ViolationContext }[];

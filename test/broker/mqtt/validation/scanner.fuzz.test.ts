@@ -5,7 +5,7 @@ import { PacketScanner } from '../../../../broker/mqtt/validation/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { connect, scan } from './bytes.ts';
 
-/** Text without what MQTT forbids: fast-check's `binary` unit is any code point but surrogates. */
+/** Text that MQTT allows. fast-check's `binary` unit is any code point except surrogates. */
 const text = (maxLength: number) =>
   fc.string({ unit: 'binary', maxLength }).map((value) => value.replaceAll('\u0000', 'z'));
 const level = text(6).map((value) => value.replace(/[+#/]/g, 'x'));
@@ -45,7 +45,7 @@ const connectPacket: fc.Arbitrary<Packet> = fc
     clean,
     clientId: old || !clean ? `c${clientId}` : clientId,
     keepalive,
-    // A will message of no bytes is left out by the encoder, as is an empty password.
+    // The encoder omits an empty will payload and an empty password.
     ...(will && { will: { ...will, payload: Buffer.concat([Buffer.of(1), will.payload]) } }),
     ...(login && { username: login[0], ...(login[1]?.length && { password: login[1] }) }),
   }));

@@ -8,7 +8,7 @@ const DISCONNECT = packet(0xe0);
 const ID = [0, 7];
 const SURROGATE = [0x61, 0xed, 0xa0, 0x80];
 
-/** One line per check: what the client sends behind a good CONNECT, and the clause that the refusal must name. */
+/** Each case: a packet sent after a valid CONNECT, and the spec clause that the error must cite. */
 const AFTER_CONNECT: [string, Buffer, string][] = [
   ['type 0', packet(0x00), 'MQTT-4.8.0-1'],
   ['type 15', packet(0xf0), 'MQTT-4.8.0-1'],
@@ -67,7 +67,7 @@ const AFTER_CONNECT: [string, Buffer, string][] = [
   ['UNSUBSCRIBE from a malformed filter', packet(0xa2, ID, field('+a')), 'MQTT-4.7.1-3'],
 ];
 
-/** What the client sends first. */
+/** Invalid first packets. */
 const FIRST: [string, Buffer, string, number?][] = [
   ['PUBLISH before CONNECT', packet(0x30, field('a')), 'MQTT-3.1.0-1'],
   ['an HTTP request', Buffer.from('GET / HTTP/1.1\r\n\r\n'), 'MQTT-3.1.0-1'],
@@ -102,7 +102,7 @@ const FIRST: [string, Buffer, string, number?][] = [
   ['CONNECT of nothing', packet(0x10), 'MQTT-3.1.3-1'],
 ];
 
-/** Broken UTF-8 of every kind: lone tail, overlong, cut short, beyond U+10FFFF, both kinds of surrogate, 0xFF. */
+/** Invalid UTF-8: lone continuation byte, overlong, truncated, above U+10FFFF, high and low surrogates, 0xFF. */
 const ILL_FORMED: number[][] = [
   [0x80],
   [0xc0, 0xaf],

@@ -104,7 +104,8 @@ const record: fc.Arbitrary<BrokerRecord> = fc.oneof(
     }),
   },
   fc.record(batchOf(fc.oneof(plain, stamped, shared))),
-  // Not stamped: a replay may merge early what was out of turn, which is the same in the end only once the peer has sent it again.
+  // No timestamped messages here: a replay may merge an out-of-order batch early, and the states converge only after the peer
+  // resends it.
   fc.record({ ...batchOf(fc.oneof(plain, shared)), link }),
   fc.record({ kind: fc.constant('released' as const), clientId, messageId }),
   fc.record({
@@ -147,7 +148,7 @@ const record: fc.Arbitrary<BrokerRecord> = fc.oneof(
   }),
 );
 
-/** Everything that would be missed if it were lost, in a form that can be compared. */
+/** All durable state, in a comparable form. */
 function contents(state: BrokerState): unknown {
   const sessions = [...state.sessions.values()].map((session) => ({
     clientId: session.clientId,
@@ -214,7 +215,7 @@ describe('a checkpoint taken while the state changes', () => {
   });
 });
 
-/** What a file would hold: no object is shared with the state. */
+/** Deep-copies a frame, as writing it to a file would. */
 function frozen<T>(frame: T): T {
   const { payload: bytes, ...rest } = frame as T & { payload?: Buffer };
   const copy = JSON.parse(JSON.stringify(rest)) as T;

@@ -6,7 +6,7 @@ import { BOUNDS, newFolder, openStore } from '../../support/store.ts';
 
 let stampMs = 0;
 
-/** A message whose topic and payload together are `bytes` long; 0 deletes. */
+/** A message whose topic and payload total `bytes`. A size of 0 gives a tombstone. */
 function entry(topic: string, bytes: number): Retained {
   const payload = Buffer.alloc(Math.max(0, bytes - topic.length));
   return { topic, payload, qos: 1, stampMs: ++stampMs, stampBroker: 'b' };

@@ -11,7 +11,7 @@ import { BOUNDS } from '../../support/store.ts';
 
 const CLIENT = { clientId: 'c' };
 
-/** The state of broker b with one kept session, and a journal that goes on. */
+/** The state of broker b with one persistent session. `apply` uses consecutive journal positions. */
 function createState(): { apply: (record: BrokerRecord) => void; session: Session; queued: () => string[] } {
   const state = new BrokerState('b', BOUNDS);
   let position = 0;
@@ -45,7 +45,7 @@ function moved(...all: (Partial<MovedDelivery> & { identity: string; text: strin
   return { kind: 'moved', ...CLIENT, from: 'a', payload };
 }
 
-/** What broker a published, as it comes over a link. */
+/** A batch received from broker a over a link. */
 function fromA(position: number, sequence: number, text: string): BrokerRecord {
   const messages: BatchMessage[] = [{ topic: 't', payload: Buffer.from(text), qos: 1, retain: false, sequence }];
   return { kind: 'batch', stampMs: 0, messages, link: { peer: 'a', incarnation: 'i', position, previous: -1 } };
