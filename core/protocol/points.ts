@@ -4,35 +4,34 @@ import { shardOf } from './shards.ts';
 import { isProbe } from './topics.ts';
 
 /**
- * How readings look in a time-series store, so that dashboards and gateways agree without importing each other.
+ * The store's schema, shared by gateways and dashboards.
  *
  *     reading,site=home,device=sim-001 temperature=21.5,humidity=40.2,seq=17i,boot="k3f9",tq="sync" 1763800000000000017
  *
- * Booleans become 0 and 1, and texts fields of their own (`name_text`): a store gives a field one type for ever, so one
- * device's text must not keep the numbers of another's out. `unavailable_text` names the metrics whose sensors were unavailable.
+ * Booleans become 0 and 1, and strings go in separate fields (`name_text`): a field's type is permanent, so one device's string
+ * must not block another's numbers. `unavailable_text` lists the metrics whose sensors were unavailable.
  *
- * The identity of a point is series plus time stamp. The stamp is the device's millisecond with the sequence number in
- * the digits below it, so that two readings of one millisecond differ and a second write of one changes nothing.
+ * A point is identified by series and timestamp. The sub-millisecond digits hold the sequence number, so readings in the same
+ * millisecond differ and rewriting one is idempotent.
  */
 export const MEASUREMENTS = {
   reading: 'reading',
   broker: 'broker_health',
   gateway: 'gateway_health',
   gap: 'gap',
-  /** What brokers gave up for each other. */
+  /** Messages dropped between brokers. */
   linkGap: 'link_gap',
   /** Firings and recoveries of alert rules. */
   alert: 'alert',
-  /** Readings of probes, apart from those of the fleet. */
+  /** Probe readings, kept separate from the fleet's. */
   probe: 'probe',
 } as const;
 
 export interface Point {
   measurement: string;
   tags: Record<string, string>;
-  /** Whole numbers that must stay whole are given as bigint. */
+  /** Integer fields are bigint. */
   fields: Record<string, MetricValue | bigint>;
-  /** Nanoseconds since 1970. */
   timeNs: bigint;
 }
 
@@ -47,7 +46,7 @@ export interface StampedReading {
   tieBreak?: number | undefined;
   /** Counted by the feed's cursors alone, since it has no usable sequence number. */
   isPlain?: true | undefined;
-  /** The shard of its message, where that differs from its device's. */
+  /** The message's shard, if it differs from the device's. */
   shard?: number | undefined;
   metrics: Record<string, MetricValue>;
 }
@@ -57,7 +56,7 @@ const NS_PER_MS = 1_000_000;
 /** Starts the key of a string that is stored beside the number parsed from it. No metric name contains it. */
 const TEXT_MARK = '"';
 
-/** The metrics of a reading as they are kept for the store. */
+/** A reading's metrics, plus its original strings and unavailable list, for the store. */
 export function storedMetrics({
   metrics,
   unavailable,
@@ -81,7 +80,7 @@ export function shardOfReading({ site, device, shard }: Pick<StampedReading, 'si
   return shard ?? shardOf(site, device);
 }
 
-/** The point of a reading, made when it is looked at: a store that is written to as text only needs the reading. */
+/** Computes a reading's point lazily, since the line protocol writer needs only the reading. */
 export class ReadingPoint implements Point {
   readonly reading: StampedReading;
 
@@ -115,7 +114,7 @@ export class ReadingPoint implements Point {
     return BigInt(this.reading.tsMs) * BigInt(NS_PER_MS) + BigInt(this.tieBreak);
   }
 
-  /** What the stamp has below the millisecond, in ns. */
+  /** The timestamp's sub-millisecond part, in ns. */
   get tieBreak(): number {
     return (this.reading.tieBreak ?? this.reading.seq ?? 0) % NS_PER_MS;
   }

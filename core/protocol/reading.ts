@@ -3,17 +3,17 @@ import { LatticeError } from '../errors/index.ts';
 import { isMetricName, isNumericMetric } from './metrics.ts';
 
 /**
- * A reading on the wire: flat JSON, as many clients understand it, with a few reserved keys beside the metrics.
+ * A reading is flat JSON, with these reserved keys beside the metrics.
  *
  *     {"ts":1763800000000,"seq":17,"boot":"k3f9","tq":"sync","temperature":21.5,"humidity":40.2}
  *
- * ts     device time stamp, wall ms; left out by a device without a clock (the gateway's receipt time stands in)
- * seq    1, 2, 3 … within one boot; left out by a client that does not count (no gap can be found then)
- * boot   which life of the device; 1 to 32 letters, digits, dash, underscore
- * tq     time quality: `sync` (follows a reference), `est` (estimated), `none` (stamped on receipt)
+ * - `ts`: the device's timestamp in Unix ms. Default: the receive time.
+ * - `seq`: 1, 2, 3 … within one boot. Without it, gaps cannot be detected.
+ * - `boot`: the device's boot id; 1 to 32 letters, digits, dashes or underscores.
+ * - `tq`: time quality: `sync` (synchronised), `est` (estimated) or `none` (receive time).
  *
- * All other keys are metrics: finite numbers (those of the metric table are always numbers), booleans or short texts. null means that the sensor
- * is unavailable: it was unplugged, say. What a reading does not name is as it was.
+ * Metrics are finite numbers, booleans or short strings; those in the metric table are always numbers. null means that the sensor
+ * is unavailable. An omitted metric is unchanged.
  */
 export const TIME_QUALITIES = ['sync', 'est', 'none'] as const;
 export type TimeQuality = (typeof TIME_QUALITIES)[number];
@@ -26,33 +26,33 @@ export interface Reading {
   boot: string | undefined;
   timeQuality: TimeQuality;
   metrics: Record<string, MetricValue>;
-  /** Metrics whose sensor is gone or does not answer: they have no value, and their last one does not hold any more. Left out: none. */
+  /** Metrics whose sensor is missing or not responding; their last value is no longer valid. */
   unavailable?: readonly string[] | undefined;
 }
 
-/** By metric; null where there is none now. */
+/** null for an unavailable metric. */
 export type Values = Readonly<Record<string, MetricValue | null>>;
 
 export const READING_LIMITS = {
   payloadBytesMax: 64 * 1024,
   metricsMax: 64,
   textLengthMax: 256,
-  /** A stamp this far ahead of the receiver's wall clock is refused. */
+  /** A timestamp further ahead of the receiver's clock is rejected. */
   futureMsMax: 5 * 60_000,
-  /** 2000-01-01: no sensor of ours is older, so an earlier stamp is a device that booted without a clock. */
+  /** 2000-01-01. An earlier timestamp comes from an unset clock. */
   pastWallMs: 946_684_800_000,
 } as const;
 
 const HEADER = new Set(['ts', 'seq', 'boot', 'tq']);
-/** Names that a point of the store has for something else. */
+/** Reserved by the store's schema. */
 const NOT_METRICS = new Set(['time', 'site', 'device']);
-/** A number above this is a time stamp or a mistake, and would look like so many readings lost. */
+/** A larger number is a timestamp or a mistake, and would be counted as a huge gap. */
 const SEQ_MAX = 1_000_000_000_000;
 
 const BOOT = /^[A-Za-z0-9_-]{1,32}$/;
 const bootSchema = z.string().regex(BOOT, 'boot must be 1 to 32 letters, digits, dashes or underscores');
 
-/** Says what is wrong with a header; see `hasHeader`. */
+/** Used for error messages; `hasHeader` is the fast check. */
 export const headerSchema = z.object({
   ts: z.int().optional(),
   seq: z.int().min(1).max(SEQ_MAX).optional(),
@@ -94,8 +94,8 @@ export function parseReading(payload: Uint8Array, nowWallMs: number): Reading {
 }
 
 /**
- * Which reading a refused payload was, so far as that can be told: so that its number can be declared dropped instead of
- * missing. Looks at the text when it is not JSON, as with NaN.
+ * Extracts a rejected payload's boot and sequence number, so that it counts as dropped rather than missing. Works on invalid JSON
+ * too.
  */
 export function identityOf(payload: Uint8Array): { boot: string; seq: number } | undefined {
   const text = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength).toString('utf8');
@@ -104,13 +104,13 @@ export function identityOf(payload: Uint8Array): { boot: string; seq: number } |
   return boot === undefined || !(seq >= 1) ? undefined : { boot, seq };
 }
 
-/** All that a reading says of metrics. */
+/** A reading's metrics, with null for unavailable ones. */
 export function valuesOf({ metrics, unavailable }: Pick<Reading, 'metrics' | 'unavailable'>): Values {
   if (unavailable === undefined) return metrics;
   return { ...metrics, ...Object.fromEntries(unavailable.map((name) => [name, null])) };
 }
 
-/** Encodes a reading as the payload of a `state` topic. Values that are not finite are left out. */
+/** Encodes a `state` payload, omitting non-finite numbers. */
 export function encodeReading(reading: Omit<Reading, 'metrics' | 'unavailable'> & { metrics: Values }): string {
   const json: Record<string, unknown> = {};
   if (reading.tsMs !== undefined) json['ts'] = reading.tsMs;
@@ -133,7 +133,7 @@ function parseJson(payload: Uint8Array): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    // JSON has no NaN or Infinity, but careless encoders write them; the sender deserves the precise reason.
+    // Some encoders write NaN or Infinity, which JSON lacks; report that specifically.
     if (/[:[,]\s*-?(NaN|Infinity)\b/.test(text)) {
       throw new LatticeError('READING_NOT_FINITE', 'NaN and Infinity are not JSON.', { cause });
     }
@@ -141,7 +141,7 @@ function parseJson(payload: Uint8Array): unknown {
   }
 }
 
-/** What the schema says, in a tenth of its time: each reading passes here. */
+/** Equivalent to headerSchema, but ten times faster; it runs for every reading. */
 export function hasHeader(json: object): json is z.output<typeof headerSchema> {
   const { ts, seq, boot, tq } = json as Record<string, unknown>;
   return (

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { fnv1a } from './fnv1a.ts';
 
-/** How much of the whole a member takes beside the others; 1 for who is not named. */
+/** Relative weights by member. Default: 1. */
 export type Weights = ReadonlyMap<string, number>;
 
 /**
@@ -25,12 +25,12 @@ export function rendezvousOrder(
 
 /** One member for a key, by a hash that is cheap enough for every message. Undefined without members. */
 export function rendezvousPick(key: string, members: readonly string[]): string | undefined {
-  // The last by the inverted hash: the highest FNV-1a wins, and in a tie the greatest name.
+  // Taking the last by the inverted hash picks the highest FNV-1a, and in a tie the greatest name.
   const inverted = (member: string): number => 1 - (fnv1a(`${member}\0${key}`) + 0.5) / 2 ** 32;
   return rendezvousOrder(key, members, undefined, inverted).at(-1);
 }
 
-/** Between 0 and 1, both excluded, by 48 bits of SHA-256: few calls, and an even spread matters more than speed. */
+/** 48 bits of SHA-256 as a fraction in (0, 1). Calls are rare, so an even spread matters more than speed. */
 function sha256Fraction(member: string, key: string): number {
   return (createHash('sha256').update(`${member}#${key}`).digest().readUIntBE(0, 6) + 0.5) / 2 ** 48;
 }

@@ -1,8 +1,8 @@
 /**
- * How rollups stand in a time-series store, so that whoever writes them and the store that reads them agree. A level is a retention policy of the database; a
- * measurement has its own name there and its series their own tags; each number becomes five fields, at the start of its bucket:
+ * The rollup schema. Each level is a retention policy, with the same measurement names and tags as the raw data. Each numeric
+ * field becomes five, timestamped at the start of the bucket:
  *
- *     temperature=21.5   →   temperature_sum, temperature_count (a whole number), temperature_min, temperature_max, temperature_last
+ *     temperature=21.5   →   temperature_sum, temperature_count (integer), temperature_min, temperature_max, temperature_last
  */
 export const ROLLUP_BUCKET_MS = { '1m': 60_000, '1h': 3_600_000 } as const;
 export type RollupLevel = keyof typeof ROLLUP_BUCKET_MS;

@@ -2,21 +2,20 @@ import { z } from 'zod';
 import { SHARD_WEIGHT_MAX } from './shard-weight.ts';
 import { SHARD_COUNT } from './shards.ts';
 
-/** Who has a shard. */
 export interface ShardEntry {
-  /** Takes its readings in, and writes them to the store. */
+  /** Ingests the shard's readings and writes them to the store. */
   owner: string;
-  /** Keeps its readings until the owner has stored them, and becomes the owner when that one dies. Absent where there is no other. */
+  /** Takes over if the owner dies. Absent if there is no other gateway. */
   standBy?: string;
-  /** Is to become owner or stand-by, and does as soon as it has said that it gets the readings; until then all stays as it is. */
+  /** Becomes owner or standby once it confirms that it receives the readings. */
   next?: string;
-  /** Epoch of the map in which `next` was named. */
+  /** The epoch of the map that assigned `next`. */
   nextSince?: number;
 }
 
 const name = z.string().min(1).max(64);
 
-/** As it is written down: [owner, stand-by, next, epoch of next], so that 64 of them stay short. */
+/** Encoded compactly as [owner, standBy, next, nextSince]. */
 const entrySchema = z.codec(
   z.tuple([name, name.nullable(), name.nullable(), z.int().nonnegative()]),
   z.custom<ShardEntry>(),
@@ -37,24 +36,24 @@ const entrySchema = z.codec(
 );
 
 export const shardWeightSchema = z.object({
-  /** What the operator has set; 1 when nothing was. */
+  /** The operator's setting. Default: 1. */
   set: z.number().min(0).max(SHARD_WEIGHT_MAX),
-  /** By what the leader multiplies it while the gateway has more to do than it can, up to 1. */
+  /** A multiplier that the leader lowers while the gateway is overloaded. */
   factor: z.number().gt(0).max(1),
 });
 export type ShardWeight = z.infer<typeof shardWeightSchema>;
 
-/** Which gateway has which shard, as the gateways of a site agree on it. */
+/** The cluster's committed assignment of shards to gateways. */
 export const shardMapSchema = z.object({
-  /** 1 for the first map of a site, one more with each. */
+  /** Starts at 1, and increments with each map. */
   epoch: z.int().positive(),
-  /** Token of the leader that wrote it. */
+  /** The fencing token of the leader that wrote the map. */
   term: z.int().nonnegative(),
-  /** The gateways that it divides the shards among, sorted. */
+  /** The gateways that share the shards, sorted. */
   members: z.array(name),
-  /** Of those members that do not have the weight 1. */
+  /** Only for members whose weight is not 1. */
   weights: z.record(z.string(), shardWeightSchema).default({}),
-  /** By number, all 64. Empty in what an earlier version wrote, which knew of members only. */
+  /** Indexed by shard. Empty in maps from earlier versions, which listed only members. */
   shards: z
     .array(entrySchema)
     .refine(({ length }) => length === 0 || length === SHARD_COUNT, `must have 0 or ${SHARD_COUNT} shards`)
@@ -66,15 +65,14 @@ export function encodeShardMap(map: ShardMap): string {
   return JSON.stringify(z.encode(shardMapSchema, map));
 }
 
-/** Throws a ZodError or a SyntaxError for what is no map. */
+/** Throws a ZodError or SyntaxError. */
 export function decodeShardMap(text: string): ShardMap {
   return shardMapSchema.parse(JSON.parse(text));
 }
 
-/** What a gateway is to a shard. */
 export type ShardRole = 'owner' | 'standBy' | 'next';
 
-/** Undefined for a gateway that has nothing to do with the shard. One that is both stand-by and next is stand-by. */
+/** `standBy` takes precedence over `next`. */
 export function roleIn(entry: ShardEntry | undefined, gateway: string): ShardRole | undefined {
   if (entry === undefined) return undefined;
   if (entry.owner === gateway) return 'owner';
@@ -82,14 +80,14 @@ export function roleIn(entry: ShardEntry | undefined, gateway: string): ShardRol
   return entry.next === gateway ? 'next' : undefined;
 }
 
-/** What `GET /shards` of a gateway answers: the map that it goes by. */
+/** The response to `GET /shards`: the gateway's current map. */
 export const shardsViewSchema = z.object({
   gateway: z.string(),
-  /** 0 while there is no map: then members divide the shards by hashing alone. */
+  /** 0 while there is no map; shards are then assigned by hashing alone. */
   epoch: z.int().nonnegative(),
   term: z.int().nonnegative(),
   members: z.array(z.string()),
-  /** Of every member. */
+  /** Includes every member. */
   weights: z.record(z.string(), shardWeightSchema),
   shards: z.array(
     z.object({

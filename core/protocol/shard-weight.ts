@@ -1,3 +1,3 @@
-// In a file of its own so that the command line can load it without zod.
-/** Weights that an operator may give: 0 takes no shard as long as others can. */
+// A separate file, so that the CLI can load it without zod.
+/** Weights range from 0, which gets no shards while other gateways are available, to this. */
 export const SHARD_WEIGHT_MAX = 100;

@@ -3,18 +3,15 @@ import { fnv1a } from './fnv1a.ts';
 import { rendezvousOrder, type Weights } from './rendezvous.ts';
 
 /**
- * Devices are hashed onto 64 virtual shards, and shards onto gateways by rendezvous hashing (Thaler & Ravishankar 1998):
- * every gateway computes the same owner from the same list, and when one goes only its own shards move.
- *
- * Our brokers serve each shard as a topic space of its own, `$shard/{n}/{topic}`, so that a gateway receives only the
- * devices that it owns.
+ * Devices are hashed onto 64 virtual shards, and shards onto gateways by rendezvous hashing, so only a departing gateway's shards
+ * move. Brokers serve each shard under `$shard/{n}/{topic}`, so a gateway receives only its own devices.
  */
 export const SHARD_COUNT = 64;
 
 const SHARD_ROOT = '$shard/';
 const SHARD_NUMBER = /^\d{1,2}$/;
 
-/** The shard of a device, 0 to 63. The site is part of the name, since device ids are unique only within a site. */
+/** Includes the site, since device ids are unique only within a site. */
 export function shardOf(site: string, device: string): number {
   return deviceName(site, device).hash % SHARD_COUNT;
 }
@@ -28,7 +25,6 @@ export function shardOfTopic(topic: string): number | undefined {
   return fnv1a(topic.slice(8, deviceEnd < 0 ? undefined : deviceEnd)) % SHARD_COUNT;
 }
 
-/** A topic or a filter inside a shard's space. */
 export function shardTopic(shard: number, topic: string): string {
   return `$shard/${shard}/${topic}`;
 }
@@ -38,11 +34,11 @@ export interface ShardTopic {
   topic: string;
 }
 
-/** Those taken apart lately, as in topics.ts. Begun anew at the bound. */
+/** A cache of parsed topics, cleared when full. */
 const PARSED_MAX = 10_000;
 const parsed = new Map<string, Readonly<ShardTopic>>();
 
-/** Takes `$shard/{n}/{topic}` apart; undefined for any other topic. */
+/** Parses `$shard/{n}/{topic}`. */
 export function parseShardTopic(text: string): Readonly<ShardTopic> | undefined {
   if (!text.startsWith(SHARD_ROOT)) return undefined;
   const known = parsed.get(text);
@@ -63,15 +59,14 @@ function takeApart(text: string): ShardTopic | undefined {
 }
 
 /**
- * The members in order of preference for a shard: the first owns it, the second stands by. With weights each member is first
- * for a share of the shards in proportion to its weight, and a weight that changes moves shards from or to its member alone
- * (the logarithmic method of Schindelhauer and Schomaker 2005: the score is -w / ln h). Equal weights change nothing.
+ * The members in order of preference for a shard: owner first, then standby. Each gets a share of the shards proportional to its
+ * weight, and a weight change moves shards only to or from that member (Schindelhauer and Schomaker 2005: the score is -w / ln
+ * h).
  */
 export function shardPreference(shard: number, members: readonly string[], weights?: Weights): string[] {
   return rendezvousOrder(String(shard), members, weights);
 }
 
-/** The shards that a member owns. */
 export function shardsOwnedBy(member: string, members: readonly string[]): number[] {
   const owned: number[] = [];
   for (let shard = 0; shard < SHARD_COUNT; shard++) {

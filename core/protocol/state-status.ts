@@ -1,26 +1,26 @@
 import { z } from 'zod';
 
-/** What a gateway says of the state that the gateways share: a part of its status. */
+/** A gateway's status of the shared state (CRDTs). */
 export const stateStatusSchema = z.object({
-  /** `site/gateway~life`: as whom it writes. */
+  /** This gateway's replica id: `site/gateway~incarnation`. */
   replica: z.string(),
-  /** False while it takes in a large difference from another gateway. */
+  /** False while it is applying a large delta from another gateway. */
   isWhole: z.boolean(),
   docs: z.int(),
   entries: z.int(),
-  /** Removals that not everybody is known to have heard of. */
+  /** Tombstones that not every replica has acknowledged. */
   removals: z.int(),
   logBytes: z.number(),
   checkpointBytes: z.number(),
-  /** Differences that came before what they hang on. */
+  /** Deltas that are waiting for their causal dependencies. */
   held: z.int(),
-  /** Who has not said yet what it knows; until then removals are kept. */
+  /** Replicas that have not yet reported their progress; tombstones are kept until they do. */
   waitsFor: z.array(z.string()),
-  /** Others that can be reached, and how many writes they are not known to have. */
+  /** Reachable peers, and the number of writes that each may lack. */
   peers: z.array(z.object({ name: z.string(), lag: z.int() })),
-  /** Messages of others that were refused, since the start. */
+  /** Invalid peer messages since startup. */
   refused: z.int(),
-  /** Times that another gateway knew the same and had not the same. */
+  /** How often a peer had the same version but different content. */
   diverged: z.int(),
 });
 export type StateStatus = z.infer<typeof stateStatusSchema>;

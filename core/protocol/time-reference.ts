@@ -3,20 +3,20 @@ import { z } from 'zod';
 const serverSchema = z.object({
   /** host:port as configured. */
   name: z.string(),
-  /** How it stands: `selected`, `falseticker`, `unreachable` and so on. */
+  /** `selected`, `falseticker`, `unreachable` and so on. */
   status: z.string(),
   stratum: z.number().optional(),
-  /** UTC by this server minus UTC by what is followed. */
+  /** This server's time minus the selected time. */
   offsetMs: z.number().optional(),
   /** Round trip. */
   delayMs: z.number().optional(),
-  /** By so much its time may be wrong if it tells the truth about itself. */
+  /** NTP's root distance: the server's maximum error. */
   rootDistanceMs: z.number().optional(),
-  /** Why it is of no use. */
+  /** Why the server is unusable. */
   trouble: z.string().optional(),
 });
 
-/** What people are shown of `reference` in a ClockStatus: where UTC comes from, and why there is none. */
+/** The displayed fields of `reference` in a ClockStatus. */
 export const timeReferenceSchema = z.object({
   kind: z.string(),
   stratum: z.number().optional(),

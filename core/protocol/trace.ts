@@ -5,7 +5,7 @@ export const TRACE_LIMITS = {
   leaseMs: 15_000,
   tracesMax: 16,
   tracesPerUserMax: 8,
-  /** For each trace. A gateway has more room, since it hears from several brokers. */
+  /** Per trace. A gateway's limit is higher, since it collects from several brokers. */
   brokerMessagesMax: 100,
   gatewayMessagesMax: 200,
   textLengthMax: 300,
@@ -50,7 +50,7 @@ export const traceHopSchema = z.object({
 });
 export type TraceHop = z.infer<typeof traceHopSchema>;
 
-/** A message, or a refused connection, as far as one node has seen it. */
+/** One node's record of a message or a rejected connection. */
 export const sightingSchema = z.object({
   id: text,
   broker: text,
@@ -93,7 +93,7 @@ export type TraceView = z.infer<typeof traceViewSchema>;
 
 const name = z.string().min(1).max(64);
 
-/** What a gateway asks other gateways and the brokers about a device, on behalf of a user. */
+/** A gateway's request to other gateways and brokers about a device, on behalf of a user. */
 export const inquirySchema = z.object({
   site: name,
   device: name,
@@ -113,10 +113,10 @@ export const brokerFindingsSchema = z.object({
   logins: z.array(loginSchema),
   rejections: z.array(rejectionSchema),
   unattributed: z.array(rejectionSchema),
-  /** Absent without a trace, also when the broker has no room for another. */
+  /** Absent without a trace, or when the broker is at its trace limit. */
   sightings: z.array(sightingSchema).optional(),
   isFull: z.boolean(),
-  /** Ids of the sightings that a link filter keeps from the asking gateway. */
+  /** Ids of the sightings that a link filter withholds from the requesting gateway. */
   filtered: z.array(text),
 });
 export type BrokerFindings = z.infer<typeof brokerFindingsSchema>;

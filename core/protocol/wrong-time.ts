@@ -9,9 +9,9 @@ const UNITS = [
   ['min', 60_000],
 ] as const;
 
-/** Why a gateway's mesh time or system clock is wrong, with the remedy and without a full stop; undefined if nothing shows it. */
+/** Describes a wrong mesh time or system clock and its remedy, without a final full stop; undefined if none is detected. */
 export function wrongTimeText(id: string, { ms, aheadOfWallMs, doubt, isPinned }: ClockStatus): string | undefined {
-  // A gateway of 0.2.0 does not say whether an operator set its time.
+  // A 0.2.0 gateway does not report isPinned.
   if (isPinned !== false) return undefined;
   const shows = (): string => `${id}'s clock shows ${new Intl.DateTimeFormat('en-GB', UTC).format(ms)} UTC`;
   const wrongTimes = 'so readings get wrong timestamps; set the system clock';

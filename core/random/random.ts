@@ -1,14 +1,14 @@
 import { createHash, randomBytes } from 'node:crypto';
 
-/** A stream of random numbers. Passed in everywhere, so that a seed replays a run exactly. */
+/** An injectable random source, so that a seed replays a run exactly. */
 export interface Random {
   /** Uniform in [0, 1). */
   next(): number;
-  /** Uniform whole number in [0, bound). */
+  /** A uniform integer in [0, bound). */
   below(bound: number): number;
   /** Standard normal: mean 0, variance 1. */
   gaussian(): number;
-  /** An independent stream for a named part, so that a new part does not shift the numbers of the others. */
+  /** An independent named stream, so that a new consumer does not change the others' numbers. */
   fork(name: string): Random;
 }
 
@@ -20,10 +20,10 @@ export function seededRandom(seed: string | number): Random {
   return new SeededRandom(seed);
 }
 
-/** A class, since a simulated fleet has tens of thousands of them: with functions of its own each took four times the memory. */
+/** A class, because a simulated fleet has tens of thousands of these and closures took four times the memory. */
 class SeededRandom implements Random {
   readonly #seed: string | number;
-  // Whole numbers of 32 bits with a sign: V8 keeps those without an object for each.
+  // Kept as signed 32-bit integers, which V8 stores unboxed.
   #a: number;
   #b: number;
   #c: number;
@@ -54,7 +54,7 @@ class SeededRandom implements Random {
     return Math.floor(this.next() * bound);
   }
 
-  /** Box and Muller 1958; two values from two, so one is kept. */
+  /** The Box-Muller transform yields two values; the second is saved for the next call. */
   gaussian(): number {
     const spare = this.#spare;
     if (spare !== undefined) {
@@ -72,7 +72,7 @@ class SeededRandom implements Random {
   }
 }
 
-/** A stream that nobody can predict or replay; for jitter and ids outside simulations. */
+/** Seeded from the system's entropy; for jitter and ids outside simulations. */
 export function systemRandom(): Random {
   return seededRandom(randomBytes(16).toString('hex'));
 }

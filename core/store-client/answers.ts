@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/* What a gateway answers about its store. */
+/* Gateway responses about the store. */
 export const storeCountSchema = z.object({
   points: z.number(),
   numbered: z.number(),

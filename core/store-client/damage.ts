@@ -5,7 +5,7 @@ import type { HttpClient } from './http-client.ts';
 /** The response of GET /store/damage: a sentence for each loss, with the next step for the operator. */
 export const storeDamageSchema = z.object({ problems: z.array(z.string()) });
 
-/** What an embedded store has lost to damaged files. Nothing for one that is offline, which is reported elsewhere, or too old to know. */
+/** An embedded store's losses to damaged files. Empty if it is offline (reported elsewhere) or an older version. */
 export async function readStoreDamage(http: HttpClient, signal?: AbortSignal): Promise<string[]> {
   const answer = await http.send({ method: 'GET', path: '/store/damage' }, signal).catch(() => undefined);
   return (answer?.status === 200 && tryParseJson(answer.body, storeDamageSchema)?.problems) || [];

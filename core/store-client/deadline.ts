@@ -1,10 +1,7 @@
 import { LatticeError } from '../errors/index.ts';
 import type { Clock } from '../time/index.ts';
 
-/**
- * Ends an operation at the latest after timeoutMs, or when one of the signals aborts: `cancel` is called, and the result
- * rejects with STORE_UNREACHABLE whether the operation notices or not.
- */
+/** On timeout or abort, calls `cancel` and rejects with STORE_UNREACHABLE without waiting for the operation. */
 export async function withDeadline<T>(
   operation: Promise<T>,
   options: { clock: Clock; timeoutMs: number; signals: readonly AbortSignal[]; cancel: () => void },
@@ -23,7 +20,7 @@ export async function withDeadline<T>(
     if (signal.aborted) onAbort();
     signal.addEventListener('abort', onAbort, { once: true });
   }
-  // The operation may fail after it was given up, and nobody is left to hear of it.
+  // Avoid an unhandled rejection if the operation fails after the deadline.
   operation.catch(() => {});
   try {
     return await Promise.race([operation, stopped]);

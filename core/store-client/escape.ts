@@ -1,5 +1,5 @@
 /**
- * Escapes of InfluxDB's line protocol, for both directions.
+ * Escaping and unescaping for InfluxDB line protocol.
  * https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/#special-characters
  */
 const MEASUREMENT_SPECIALS = /[, ]/g;
@@ -27,7 +27,7 @@ export function unescapeName(text: string): string {
   return text.includes('\\') ? text.replace(/\\([,= ])/g, '$1') : text;
 }
 
-/** In the names of fields a quote may be escaped too. */
+/** Field names may also escape quotes. */
 export function unescapeFieldName(text: string): string {
   return text.includes('\\') ? text.replace(/\\([,= "])/g, '$1') : text;
 }
@@ -36,7 +36,7 @@ export function unquoteString(text: string): string {
   return text.includes('\\') ? text.replace(/\\(["\\])/g, '$1') : text;
 }
 
-/** A name as InfluxQL quotes it. */
+/** Quotes an InfluxQL identifier. */
 export function quoteIdentifier(name: string): string {
   return `"${name.replace(/\\/g, '\\\\').replace(/"/g, '\\"').replace(/\n/g, '\\n')}"`;
 }

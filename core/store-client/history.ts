@@ -5,7 +5,7 @@ import { MetricsQlReader } from './metricsql-reader.ts';
 import type { EngineReader, MetricRange, ReadTarget } from './reader.ts';
 import { type StoreDeps, withoutLogin } from './target.ts';
 
-/** Throws QUERY_UNSUPPORTED for a store that is only written to. */
+/** Throws QUERY_UNSUPPORTED for a write-only store. */
 export function createReader(target: ReadTarget, deps: StoreDeps): EngineReader {
   if (target.driver === 'line-protocol')
     throw new LatticeError(
@@ -32,7 +32,7 @@ export async function readHistory(
     const stepMs = Math.max(bucketMs, ROLLUP_BUCKET_MS[level]);
     const toMs = first === undefined ? range.toMs : Math.min(range.toMs, first.startMs + bucketMs - 1);
     const older = await reader.buckets({ ...range, toMs }, stepMs, level);
-    // Retention may have cut into the oldest bucket, which its rollup still has whole.
+    // Retention may have trimmed the oldest raw bucket; its rollup is still complete.
     const whole = older.find(
       ({ startMs, count }) => stepMs === bucketMs && startMs === first?.startMs && count > first.count,
     );

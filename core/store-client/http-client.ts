@@ -18,21 +18,19 @@ export interface HttpRequest {
   body?: string | Uint8Array;
 }
 
-/** What the InfluxDB API answers, and what each answer means for the port. */
+/** A store's HTTP response. */
 export interface Answer {
   status: number;
   body: string;
-  /** Whether it has `X-Influxdb-Version`, which a proxy's own answers lack. So do those of InfluxDB 3. */
+  /** Whether it has `X-Influxdb-Version`, which proxies and InfluxDB 3 omit. */
   isFromInflux: boolean;
-  /** The value of that header. */
   influxVersion?: string | undefined;
-  /** The wait that its `Retry-After` asks for. */
   retryAfterMs?: number | undefined;
   /** The value of DAMAGE_HEADER. */
   damage?: string | undefined;
 }
 
-/** An answer whose body need not be text. */
+/** A response with a binary body. */
 export interface RawAnswer extends Omit<Answer, 'body'> {
   bytes: Buffer;
 }
@@ -40,11 +38,11 @@ export interface RawAnswer extends Omit<Answer, 'body'> {
 /** From one store of a group to another: a warning about the data in the response, URL-encoded. */
 export const DAMAGE_HEADER = 'x-lattice-damage';
 
-/** Connections at once to one store; more requests wait for a free one. */
+/** Per store; further requests wait for a free socket. */
 const SOCKETS_MAX = 8;
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 
-/** HTTP requests over connections that are kept open. Rejects with STORE_UNREACHABLE only; every answer is an Answer. */
+/** A keep-alive HTTP client. Resolves for any status; rejects only with STORE_UNREACHABLE. */
 export class HttpClient {
   readonly #config: HttpTarget;
   readonly #deps: StoreDeps;

@@ -110,7 +110,7 @@ export class InfluxQlReader implements EngineReader {
   }
 }
 
-/** Of a retention policy's duration, such as 17520h0m0s. 0s is Infinity. */
+/** Parses a retention policy's duration, such as 17520h0m0s. 0s is Infinity. */
 export function policyDurationMs(text: string): number {
   const parts = [...text.matchAll(/(\d+)([hms])/g)].map(([, n, unit = '']) => Number(n) * (UNIT_MS[unit] ?? 0));
   return parts.reduce((sum, ms) => sum + ms, 0) || Number.POSITIVE_INFINITY;

@@ -32,7 +32,7 @@ export class LocalStore {
   readonly #writes = new Map<number, PromiseWithResolvers<LocalResponse>>();
   #nextId = 0;
 
-  /** `url` has the address that the store is bound to. */
+  /** `url` must have the store's bind address. */
   static attach(url: string, port: MessagePort): LocalStore {
     return new LocalStore(url, port);
   }
@@ -60,13 +60,13 @@ export class LocalStore {
     return new PortSocket(port1);
   }
 
-  /** Throws STORE_UNREACHABLE while too many writes wait. */
+  /** Throws STORE_UNREACHABLE if too many writes are pending. */
   assertRoom(): void {
     if (this.#writes.size >= WRITES_MAX)
       throw new LatticeError('STORE_UNREACHABLE', `The store has not responded to ${WRITES_MAX} writes.`);
   }
 
-  /** Takes `write.numbers` away from the caller. Rejects with STORE_UNREACHABLE. */
+  /** Transfers `write.numbers` to the store's thread. Rejects with STORE_UNREACHABLE. */
   write(write: RowWrite): Promise<LocalResponse> {
     const id = this.#nextId++;
     const response = Promise.withResolvers<LocalResponse>();

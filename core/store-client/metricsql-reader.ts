@@ -92,7 +92,7 @@ export class MetricsQlReader implements EngineReader {
   }
 
   async countReadings(): Promise<ReadingCount> {
-    // It accepts timestamps up to two days ahead. A window that starts before 1970 matches nothing.
+    // VictoriaMetrics accepts timestamps up to two days ahead. A window that starts before 1970 matches nothing.
     const endMs = Math.round(this.#clock.wallMs()) + 2 * DAY_MS;
     const [all, seq] = ['tq', 'seq'].map((field) => this.#selector([`${MEASUREMENTS.reading}_${field}`]));
     const overAll = async (aggregate: string, rollup: string, selector = ''): Promise<number | undefined> => {
@@ -114,13 +114,13 @@ export class MetricsQlReader implements EngineReader {
     return { points: await distinct(all), numbered: await distinct(seq), oldestMs };
   }
 
-  /** A cluster's vmselect does not know it. */
+  /** Undefined for a cluster, whose vmselect lacks the flag. */
   async retentionMs(): Promise<number | undefined> {
     const [, amount, unit = ''] = /^([\d.]+)([hdwy]?)$/.exec((await this.#flag('retentionPeriod')) ?? '') ?? [];
     return amount === undefined ? undefined : Number(amount) * (UNIT_MS[unit] ?? 0);
   }
 
-  /** Whether it keeps one of two samples with the same timestamp; undefined if it does not say. */
+  /** Whether the server deduplicates samples with the same timestamp; undefined if unknown. */
   async deduplicates(): Promise<boolean | undefined> {
     const interval = await this.#flag('dedup.minScrapeInterval');
     return interval === undefined ? undefined : interval !== '0s';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { fnv1a, SHARD_COUNT, shardPreference } from '../protocol/index.ts';
 
-/** Embedded stores that share the data: each point is in some of them, and each of them answers for all. */
+/** A group of embedded stores. Each point is replicated to some of them, and any of them can answer a query. */
 export const storeGroupSchema = z.strictObject({
   members: z
     .array(
@@ -17,18 +17,17 @@ export const storeGroupSchema = z.strictObject({
 });
 export type StoreGroupConfig = z.output<typeof storeGroupSchema>;
 
-/** The tag that says where a point belongs, unless a group is told another. */
+/** The default tag for partitioning points. */
 export const PLACED_BY = 'device';
 
 /**
- * Which stores of a group have what: 64 parts, each with an order of preference by rendezvous hashing (Thaler & Ravishankar 1998), so that a
- * store that comes or goes moves its own parts only.
+ * Assigns 64 partitions to a group's stores by rendezvous hashing, so adding or removing a store moves only its own partitions.
  *
- * A point goes by its device and not by its series: dashboards ask for a device or group by it, and then one store computes each series of
- * the answer, whatever the function. What has no such tag goes by its measurement, for the same reason.
+ * Points are partitioned by device rather than series: dashboards filter or group by device, so one store can compute each result
+ * series with any function. Points without the tag are partitioned by measurement.
  */
 export class Placement {
-  /** How many stores have each point. */
+  /** The replication factor. */
   readonly copies: number;
   readonly #preferences: readonly (readonly number[])[];
 
@@ -44,7 +43,7 @@ export class Placement {
     return [...this.#preferences.keys()];
   }
 
-  /** All members by their place in the configuration; the first `copies` of them have the part. */
+  /** Member indexes in order of preference; the first `copies` hold the partition. */
   preferenceOf(part: number): readonly number[] {
     return this.#preferences[part] as readonly number[];
   }
@@ -57,13 +56,13 @@ export class Placement {
     return this.preferenceOf(part).indexOf(member) < this.copies;
   }
 
-  /** Parts of which none of the owners is among these members. */
+  /** The partitions with no replica among these members. */
   partsWithout(members: ReadonlySet<number>): number[] {
     return this.parts.filter((part) => !this.ownersOf(part).some((owner) => members.has(owner)));
   }
 }
 
-/** The part of a point, by the value of the tag that it is placed by, or by its measurement when it has none. */
+/** A point's partition, by its placement tag or else its measurement. */
 export function partOf(measurement: string, tag: string | undefined): number {
   return fnv1a(tag === undefined || tag === '' ? `/${measurement}` : tag) % SHARD_COUNT;
 }

@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 
-/** So much may be on its way before a writer waits for the reader. */
+/** A writer blocks when this much is unread. */
 const WINDOW_BYTES = 256 * 1024;
 
 /** One end of a connection between threads, with as much of `net.Socket` as HTTP needs. */
@@ -33,7 +33,7 @@ export class PortSocket extends Duplex {
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
-    // A buffer of its own: a pooled one would be copied whole.
+    // Copy to a new buffer: posting a pooled one would copy the whole pool.
     const bytes = new Uint8Array(chunks.reduce((sum, { chunk }) => sum + chunk.length, 0));
     let at = 0;
     for (const { chunk } of chunks) {

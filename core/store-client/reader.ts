@@ -26,15 +26,15 @@ export interface ReadingCount {
   /** All readings, and those with a sequence number. */
   points: number;
   numbered: number;
-  /** The timestamp of the oldest, from a store whose retention is always on. */
+  /** The oldest reading's timestamp, for a store whose retention is always on. */
   oldestMs?: number | undefined;
   /** A reading that was written twice may have been counted twice. */
   mayCountTwice?: true;
 }
 
 /**
- * What Lattice asks of a store, whatever its query language. Each method rejects with STORE_UNREACHABLE, STORE_AUTH,
- * STORE_MISCONFIGURED or QUERY_SYNTAX.
+ * The queries that Lattice needs from any store. Each method rejects with STORE_UNREACHABLE, STORE_AUTH, STORE_MISCONFIGURED or
+ * QUERY_SYNTAX.
  */
 export interface EngineReader {
   /** The warnings that came with the results so far. */
@@ -44,7 +44,7 @@ export interface EngineReader {
   /** The raw values, for a short range. */
   values(range: MetricRange): Promise<number[]>;
   countReadings(): Promise<ReadingCount>;
-  /** How long raw readings are kept: Infinity for ever, undefined if the store does not say. */
+  /** The retention of raw readings: Infinity if unlimited, undefined if unknown. */
   retentionMs(): Promise<number | undefined>;
   /** Runs InfluxQL, with times in epoch ms; absent if the engine has another language. */
   query?(statement: string): Promise<Series[]>;

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** POST /store/rollups: the leader of a site has an embedded store roll up what has changed, and tells it the time for retention. */
+/** The site's leader posts here to make an embedded store roll up changed data, and to give it the time for retention. */
 export const ROLLUPS_PATH = '/store/rollups';
 
 export const rollupRequestSchema = z.object({
@@ -17,14 +17,14 @@ const rollupOutcomeSchema = z.object({
   /** Points written. */
   minutes: z.number(),
   hours: z.number(),
-  /** Rollups that stayed, because the readings for their bucket are only a part. */
+  /** Existing rollups that were kept because their bucket's raw readings are incomplete. */
   kept: z.number(),
-  /** False while retention goes by running time, because the reported time is doubtful or has jumped. */
+  /** False while retention uses elapsed time, because the reported time is doubtful or has jumped. */
   isTimeTrusted: z.boolean(),
 });
 export type RollupOutcome = z.output<typeof rollupOutcomeSchema>;
 
-/** `busy`: the work goes on, and the request is to be repeated. */
+/** `busy`: still running; repeat the request. */
 export const rollupResponseSchema = z.union([
   rollupOutcomeSchema,
   z.object({ busy: z.literal(true) }),

@@ -1,7 +1,7 @@
-/** A series and the fields that its rows have. It is declared once, and holds until its id is declared again. */
+/** Declares a series and its rows' fields. Valid until the id is redeclared. */
 export interface RowDeclaration {
   id: number;
-  /** The series key as line protocol spells it, in ASCII. */
+  /** The series key in line protocol, in ASCII. */
   key: string;
   /** JSON of `RowField[]`, so that equal lists are easy to share. */
   fields: string;

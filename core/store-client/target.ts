@@ -3,7 +3,6 @@ import { basicAuthHeader } from '../auth/index.ts';
 import type { Clock } from '../time/index.ts';
 import { storeGroupSchema } from './placement.ts';
 
-/** One store that a gateway writes to and reads from. */
 export const storeTargetSchema = z
   .strictObject({
     driver: z
@@ -43,7 +42,7 @@ export interface StoreDeps {
   clock: Clock;
 }
 
-/** The header by which a request shows who asks; none when nothing is configured. */
+/** The Authorization header, if credentials are configured. */
 export function authorizationOf({
   username,
   password,

@@ -1,13 +1,11 @@
 /**
- * The two clocks of a process, and its timers, behind one interface.
- *
- * Monotonic time is for durations and deadlines; wall time is for stamps. They are never mixed: a difference of two
- * wall stamps is not a duration, since somebody may set the clock in between.
+ * Injectable time and timers. Use monotonic time for durations and deadlines, and wall time only for timestamps, since the wall
+ * clock can be set.
  */
 export interface Clock {
-  /** Milliseconds since an arbitrary start; never goes backwards. For durations and timers. */
+  /** From an arbitrary origin; never goes backwards. */
   monotonicMs(): number;
-  /** Milliseconds since 1970-01-01 UTC, as the machine believes; may jump. For stamps. */
+  /** Unix ms; may jump. */
   wallMs(): number;
   /** Calls back once after delayMs of monotonic time. */
   setTimer(delayMs: number, callback: () => void, precision?: 'coarse'): Timer;
@@ -21,7 +19,7 @@ export interface Clock {
 export const COARSE_GRID_MS = 500;
 
 export interface Timer {
-  /** Stops the timer; safe after it has fired, and safe twice. */
+  /** Idempotent, and safe after the timer has fired. */
   cancel(): void;
 }
 
@@ -42,7 +40,7 @@ export function delay(clock: Clock, delayMs: number, signal?: AbortSignal, preci
   });
 }
 
-/** Calls back every intervalMs, the next time counted from the end of the last call, until cancelled. All but the first are coarse. */
+/** Calls back intervalMs after the previous call ends, until cancelled. All timers but the first are coarse. */
 export function repeat(clock: Clock, intervalMs: number, callback: () => void | Promise<void>): Timer {
   let cancelled = false;
   const rearm = (): void => {
@@ -58,7 +56,7 @@ export function repeat(clock: Clock, intervalMs: number, callback: () => void | 
   };
 }
 
-/** Waits for the work, but no longer than timeoutMs, and leaves no timer behind. Rejects when the work does in that time. */
+/** Waits up to timeoutMs for the work, and rejects if it fails in that time. Leaves no timer running. */
 export async function waitAtMost(clock: Clock, timeoutMs: number, work: unknown): Promise<void> {
   const over = new AbortController();
   try {
@@ -68,7 +66,6 @@ export async function waitAtMost(clock: Clock, timeoutMs: number, work: unknown)
   }
 }
 
-/** Resolves once the signal has aborted. */
 export function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

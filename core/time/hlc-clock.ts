@@ -5,36 +5,35 @@ export interface HlcClockOptions {
   clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   /** See HlcOptions. Default: a minute. */
   aheadMsMax?: number;
-  /** How far the wall time may be from the truth, in ms; Infinity: every stamp is believed. Default: 0. */
+  /** The wall time's error bound; Infinity accepts every timestamp. Default: 0. */
   uncertaintyMs?: (() => number) | undefined;
 }
 
 export interface HlcRefusal {
-  /** Whose stamp it was. */
   peer: string;
-  /** By how much it lies ahead of the wall time here. */
+  /** How far the timestamp is ahead of local wall time. */
   aheadMs: number;
 }
 
-/** The clock stood at fromMs, beyond what is believed of the wall time, and goes on at toMs. Stamps above aboveMs are not believed. */
+/** The clock was reset from fromMs, too far ahead of wall time, to toMs. Timestamps above aboveMs are invalid. */
 export interface HlcPutBack {
   fromMs: number;
   toMs: number;
   aboveMs: number;
 }
 
-/** Peers that are counted apart; what comes from more is counted under OTHERS. */
+/** Further peers are counted under OTHERS. */
 const PEERS_MAX = 256;
 const OTHERS = 'others';
 const TOLD_INTERVAL_MS = 60_000;
-/** What others may drag the clock to, and the events above that, are still no sign that the wall time was put back. */
+/** Peers can legitimately push the clock up to the limit, and local events slightly past it; that must not trigger a reset. */
 const PUT_BACK_MARGIN_MS = 1_000;
 
 /**
- * The hybrid logical clock of a node (hlc.ts) on its wall clock, for all that the node stamps.
+ * A node's hybrid logical clock (hlc.ts), driven by its wall clock.
  *
- * Stamps of others are bounded, so it can only stand far ahead of the wall time when that has been put back: the clock was
- * wrong, and is right now. Then it begins anew at the wall time, and tells so those who keep stamps of the time before.
+ * Remote timestamps are limited, so the HLC can be far ahead only if the wall clock was set back. It then resets to wall time and
+ * notifies listeners that hold earlier timestamps.
  */
 export class HlcClock {
   readonly #clock: HlcClockOptions['clock'];
@@ -44,7 +43,7 @@ export class HlcClock {
   readonly #refused = new Map<string, number>();
   readonly #toldAtMs = new Map<string, number>();
   readonly #putBackCallbacks = new Set<(putBack: HlcPutBack) => void>();
-  /** Told of a refused stamp, of each peer once a minute. */
+  /** Called for a rejected timestamp, at most once a minute per peer. */
   onRefused: (refusal: HlcRefusal) => void = () => {};
 
   constructor({ clock, aheadMsMax = HLC_AHEAD_MS_MAX, uncertaintyMs = () => 0 }: HlcClockOptions) {
@@ -59,23 +58,23 @@ export class HlcClock {
     return this.#hlc.driftMs(this.#clock.wallMs());
   }
 
-  /** The greatest stamp that is believed now. */
+  /** The highest timestamp accepted now. */
   get believedMsMax(): number {
     return this.#clock.wallMs() + this.#aheadMsMax + this.#uncertaintyMs();
   }
 
-  /** Refused stamps by peer, since the start. */
+  /** Rejected timestamps by peer, since startup. */
   get refused(): ReadonlyMap<string, number> {
     return this.#refused;
   }
 
-  /** Called back, before the next stamp is given out, when the wall time was found to be far behind the last. */
+  /** Calls back after a reset, before the next timestamp is issued. */
   onPutBack(callback: (putBack: HlcPutBack) => void): () => void {
     this.#putBackCallbacks.add(callback);
     return () => this.#putBackCallbacks.delete(callback);
   }
 
-  /** A stamp greater than all before, but for those of a wall time that was put back since. */
+  /** Returns a timestamp greater than all earlier ones, except across a reset. */
   now(): number {
     const wallMs = this.#clock.wallMs();
     const fromMs = this.#hlc.lastMs;
@@ -88,11 +87,11 @@ export class HlcClock {
     return this.#hlc.now(wallMs);
   }
 
-  /** Takes the stamp of a peer into account. False when it is refused (HLC_STAMP_FUTURE): then it is counted, and the clock stays. */
+  /** Merges a peer's timestamp. If it is too far ahead (HLC_STAMP_FUTURE), only counts it and returns false. */
   receive(stampMs: number, peer: string): boolean {
     const wallMs = this.#clock.wallMs();
     const uncertaintyMs = this.#uncertaintyMs();
-    // Not by what receive() throws: a wrong clock may stamp a hundred thousand messages a second.
+    // Check first rather than catch: a wrong clock may timestamp 100,000 messages a second.
     if (this.#hlc.isTooFarAhead(stampMs, wallMs, uncertaintyMs)) {
       this.#refuse(peer, stampMs - wallMs);
       return false;
@@ -101,7 +100,7 @@ export class HlcClock {
     return true;
   }
 
-  /** Goes on above a stamp that an earlier life of this node kept; one beyond belief is put back by the next now(). */
+  /** Continues above a timestamp saved before a restart. If it is too far ahead, the next now() resets the clock. */
   restore(stampMs: number): void {
     this.#hlc.restore(stampMs);
   }

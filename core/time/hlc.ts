@@ -3,37 +3,33 @@ import { LatticeError } from '../errors/index.ts';
 /*
  * A hybrid logical clock: Kulkarni, Demirbas, Madappa, Avva, Leone, "Logical Physical Clocks" (OPODIS 2014), figure 5.
  *
- * A stamp has a physical part l, the greatest wall time that was heard of, in whole ms, and a counter c, which tells events
- * of the same l apart. Here it is one number of ms: l + c / 1024. Greater is later, and a float64 holds it exactly until the
- * year 2248, so that whole ms from before are stamps too. With h for the stamp, the two rules of the paper become
+ * A timestamp has a physical part l, the highest wall time seen in whole ms, and a counter c. It is stored as one number, h = l +
+ * c / 1024, which a float64 holds exactly until the year 2248; plain ms are therefore valid timestamps too. With the wall time pt
+ * in whole ms, the paper's rules become
  *
  *   send or local event:   h = max(h + 1/1024, pt)
  *   receive of m:          h = max(h + 1/1024, m + 1/1024, pt)
  *
- * since pt is a whole ms, and so either beats l, and c begins at 0, or adds nothing. A counter that is full carries into l:
- * a thousand events within one ms put the clock one ms ahead and keep its order.
- *
- * A stamp that lies too far ahead of the own wall time is refused, and leaves no trace: one wrong clock would else drag
- * along every other.
+ * A full counter carries into l, which preserves order. A timestamp too far ahead of local wall time is rejected, so that one
+ * wrong clock cannot advance all others.
  */
 
 export interface HlcOptions {
-  /** How far ahead of the own wall time the stamp of another may lie, in ms; the uncertainty of that time comes on top. */
+  /** How far a remote timestamp may be ahead of local wall time, in addition to that time's uncertainty. */
   aheadMsMax: number;
 }
 
-/** Stamps of one l. */
+/** Counter values per millisecond. */
 export const HLC_COUNTS = 1_024;
 const TICK_MS = 1 / HLC_COUNTS;
-/** A stamp in bytes: 48 bits of ms and 16 of the counter, big-endian, so that bytes compare as stamps do. */
+/** 48 bits of ms and 16 of counter, big-endian, so that byte order matches timestamp order. */
 export const HLC_BYTES = 8;
 const PHYSICAL_BYTES = 6;
-/** Wall time above is taken for this, some weeks before a float64 has no room for the counter. */
+/** Wall time is capped here, some weeks before a float64 runs out of bits for the counter. */
 const PHYSICAL_MS_MAX = 2 ** 43 - 2 ** 32;
-/** What a node may be ahead of another by default. */
 export const HLC_AHEAD_MS_MAX = 60_000;
 
-/** The clock of one node. Wall time, in ms since 1970, is handed in; it may jump. */
+/** Callers pass in the wall time, in Unix ms; it may jump. */
 export class Hlc {
   readonly #aheadMsMax: number;
   #lastMs = 0;
@@ -43,26 +39,22 @@ export class Hlc {
     this.#aheadMsMax = aheadMsMax;
   }
 
-  /** The last stamp that was given out or taken in; 0 before the first. */
+  /** 0 before the first event. */
   get lastMs(): number {
     return this.#lastMs;
   }
 
-  /** Stamps that receive() refused. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** The stamp of a local event or of what is sent: greater than every one before, given out or received. */
+  /** Timestamps a local event or a send. */
   now(physicalMs: number): number {
     this.#lastMs = Math.max(this.#lastMs + TICK_MS, wholeMs(physicalMs));
     return this.#lastMs;
   }
 
-  /**
-   * The stamp of a receipt: greater than the remote stamp and than every one before. Throws HLC_STAMP_FUTURE when the remote
-   * stamp lies too far ahead of the wall time, of which the truth may be `uncertaintyMs` away; then nothing has changed.
-   */
+  /** Timestamps a receive, above the remote timestamp. Throws HLC_STAMP_FUTURE, changing nothing, if that is too far ahead. */
   receive(remoteMs: number, physicalMs: number, uncertaintyMs = 0): number {
     if (this.isTooFarAhead(remoteMs, physicalMs, uncertaintyMs)) {
       this.#refused += 1;
@@ -73,31 +65,31 @@ export class Hlc {
     return this.#lastMs;
   }
 
-  /** Whether receive() would refuse. What is no finite number is no stamp. */
+  /** Whether receive() would throw. True for NaN. */
   isTooFarAhead(remoteMs: number, physicalMs: number, uncertaintyMs = 0): boolean {
     return !(remoteMs - physicalMs <= this.#aheadMsMax + uncertaintyMs);
   }
 
-  /** l - pt: how far the clock runs ahead of the wall time, in ms; 0 while it does not. */
+  /** l - pt: how far the clock is ahead of wall time, or 0. */
   driftMs(physicalMs: number): number {
     return Math.max(0, Math.floor(this.#lastMs) - wholeMs(physicalMs));
   }
 
-  /** Goes on above a stamp of an earlier life of this clock, whatever it says. */
+  /** Continues above a timestamp saved before a restart, without checking it. */
   restore(stampMs: number): void {
     this.#lastMs = Math.max(this.#lastMs, inTicks(stampMs));
   }
 
   /**
-   * Begins anew at the wall time, below stamps that were given out. For when that time itself was wrong and has been put
-   * right: to go on above it would be to keep the error for as long as it was great.
+   * Resets to wall time, below timestamps already issued. Use after a wall clock correction; otherwise the error would persist
+   * until real time caught up.
    */
   putBack(physicalMs: number): void {
     this.#lastMs = wholeMs(physicalMs);
   }
 }
 
-/** Negative when the first is earlier, 0 when they are the same. Stamps of two nodes can be the same: their names decide then. */
+/** Two nodes can issue equal timestamps; callers break the tie by node name. */
 export function compareHlc(one: number, other: number): number {
   return one - other;
 }
@@ -110,12 +102,12 @@ export function encodeHlc(stampMs: number): Buffer {
   return bytes;
 }
 
-/** Of 8 bytes, whatever they are; a counter above ours carries into the ms. */
+/** Accepts any 8 bytes; an oversized counter carries into the ms. */
 export function decodeHlc(bytes: Buffer): number {
   return bytes.readUIntBE(0, PHYSICAL_BYTES) + bytes.readUInt16BE(PHYSICAL_BYTES) / HLC_COUNTS;
 }
 
-/** Of a stamp that is finer than ours no less may be taken. */
+/** Rounds up, so that the result is never below the given timestamp. */
 function inTicks(stampMs: number): number {
   return Math.ceil(stampMs * HLC_COUNTS) / HLC_COUNTS;
 }

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from './clock.ts';
 
-/** Calls back `delayMs` after it was armed, so that work which is not pending causes no wake-up. Calls never overlap. */
+/** Calls back `delayMs` after `arm`, so that an idle process is not woken. Calls never overlap. */
 export class OnDemandTimer implements Timer {
   readonly #clock: Clock;
   readonly #delayMs: number;
@@ -23,7 +23,7 @@ export class OnDemandTimer implements Timer {
     if (!this.#isRunning) this.#schedule();
   }
 
-  /** For good: it cannot be armed again. */
+  /** Permanent: the timer cannot be armed again. */
   cancel(): void {
     this.#isCancelled = true;
     this.#timer?.cancel();

@@ -1,12 +1,11 @@
 /**
- * Sets of times, as spans that begin at their first ms and end before their last; in order, and with room between them.
- * A set that grows beyond its bound closes its smallest gap: it says more then than it was told, and never less.
+ * A set of times is a sorted list of disjoint half-open spans. Beyond its size limit the smallest gap is closed, so a set may
+ * over-approximate but never loses a time.
  */
 export type Span = [fromMs: number, toMs: number];
 
 export const SPANS_MAX = 128;
 
-/** All that is in one or the other. */
 export function union(some: readonly Span[], others: readonly Span[], spansMax = SPANS_MAX): Span[] {
   const joined: Span[] = [];
   for (const [fromMs, toMs] of [...some, ...others].sort((a, b) => a[0] - b[0])) {
@@ -18,7 +17,7 @@ export function union(some: readonly Span[], others: readonly Span[], spansMax =
   return joined;
 }
 
-/** What is in one set and not in the other. */
+/** Set difference. */
 export function minus(spans: readonly Span[], others: readonly Span[]): Span[] {
   const holes = union(others, [], Number.POSITIVE_INFINITY);
   const left: Span[] = [];
@@ -34,7 +33,6 @@ export function minus(spans: readonly Span[], others: readonly Span[]): Span[] {
   return left;
 }
 
-/** A set without one span. */
 export function without(spans: readonly Span[], [fromMs, toMs]: Span): Span[] {
   return spans.flatMap(([from, to]): Span[] => {
     const rest: Span[] = [
@@ -45,7 +43,7 @@ export function without(spans: readonly Span[], [fromMs, toMs]: Span): Span[] {
   });
 }
 
-/** The same times in whole buckets of that length. */
+/** Widens the spans to bucket boundaries. */
 export function inBuckets(spans: readonly Span[], bucketMs: number): Span[] {
   const whole = spans.map(([from, to]): Span => [bucketStart(from, bucketMs), -bucketStart(-to, bucketMs)]);
   return union(whole, []);
@@ -63,7 +61,7 @@ function closeSmallestGap(spans: Span[]): void {
   spans.splice(at, 1);
 }
 
-/** The end of what lies in the set and within a span, not longer than that. */
+/** The newest span of the set within the given range, cut to its last lengthMs. */
 export function newest(spans: readonly Span[], [fromMs, toMs]: Span, lengthMs: number): Span | undefined {
   for (const [from, to] of [...spans].reverse()) {
     const endMs = Math.min(to, toMs);

@@ -2,14 +2,14 @@ import { type Clock, COARSE_GRID_MS } from './clock.ts';
 
 const NS_PER_MS = 1_000_000;
 const MS_PER_S = 1_000;
-/** Node takes a longer one for one of 1 ms. */
+/** Node treats a longer timeout as 1 ms. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
-/** The first few are slow, since their code is cold. */
+/** The first few samples are slow, until the code is warm. */
 const READINGS = 32;
 
 /**
- * How far performance.now(), which begins anew in each thread and process, is behind process.hrtime(), which does not, in ms.
- * Of several readings the one counts whose two ends are nearest to each other: nothing came in between.
+ * The offset from performance.now(), which starts at 0 in each thread, to the machine-wide process.hrtime(). Uses the fastest
+ * sample, which was least likely interrupted.
  */
 function machineOffsetMs(): number {
   let offsetMs = 0;
@@ -27,18 +27,17 @@ function machineOffsetMs(): number {
 
 const OFFSET_MS = machineOffsetMs();
 
-/** The delay that ends at the grid point nearest to the one asked for. */
+/** Adjusts a delay to end on the nearest grid point. */
 export function onGridMs(delayMs: number, nowMs: number): number {
   if (delayMs <= 0 || delayMs % COARSE_GRID_MS !== 0) return delayMs;
   return Math.round((nowMs + delayMs) / COARSE_GRID_MS) * COARSE_GRID_MS - Math.floor(nowMs);
 }
 
 /**
- * The machine's own clocks. The only file of core/ that may touch Date, performance and timers.
+ * The only file in core/ that may use Date, performance and timers.
  *
- * `monotonicMs` is CLOCK_MONOTONIC in ms with its fraction, to about a microsecond: machine-wide, so that stamps of all threads
- * and processes of a machine can be compared. It began when the machine did, so a process starts far from 0. Not so
- * under faketime, which gives each process a clock of its own, nor across the move of a virtual machine to another host.
+ * `monotonicMs` is CLOCK_MONOTONIC since boot, to about a microsecond, so it is comparable across a machine's threads and
+ * processes. That does not hold under faketime, or across a virtual machine's migration.
  */
 export const systemClock: Clock = {
   monotonicMs: () => performance.now() + OFFSET_MS,

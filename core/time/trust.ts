@@ -46,7 +46,7 @@ export interface TimeTrust {
   onStep(listener: (step: ClockStep) => void): () => void;
 }
 
-/** A TimeTrust for the owner of a clock, which reports its steps and every other doubt. */
+/** A TimeTrust fed by a clock's owner, which reports steps and supplies other doubts. */
 export class StepLog implements TimeTrust {
   readonly #monotonicMs: () => number;
   readonly #doubt: () => TimeDoubt | undefined;

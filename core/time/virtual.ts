@@ -6,7 +6,7 @@ interface Pending {
   callback: () => void;
 }
 
-/** A clock that moves only when told to, for tests, dry runs and simulations. Timers fire in order of due time. */
+/** A manually advanced clock for tests and simulations. Timers fire in order of due time. */
 export class VirtualClock implements Clock {
   #monotonicMs = 0;
   #wallOffsetMs: number;
@@ -31,12 +31,12 @@ export class VirtualClock implements Clock {
     return { cancel: () => this.#pending.delete(pending) };
   }
 
-  /** Sets the wall clock alone, as a person or NTP would. */
+  /** Sets only the wall clock, as an operator or NTP would. */
   setWallMs(wallMs: number): void {
     this.#wallOffsetMs = wallMs - this.#monotonicMs;
   }
 
-  /** Moves both clocks on by durationMs, firing every timer that falls due on the way. */
+  /** Advances both clocks, firing the timers that fall due. */
   advance(durationMs: number): void {
     const endMs = this.#monotonicMs + durationMs;
     for (let next = this.#next(); next !== undefined && next.dueMs <= endMs; next = this.#next()) {
@@ -47,7 +47,7 @@ export class VirtualClock implements Clock {
     this.#monotonicMs = endMs;
   }
 
-  /** When the next timer falls due, in monotonic ms; undefined when none is set. */
+  /** Monotonic time; undefined if no timer is set. */
   nextDueMs(): number | undefined {
     return this.#next()?.dueMs;
   }

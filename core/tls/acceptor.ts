@@ -19,7 +19,7 @@ export const tcpSocketOf = (socket: Socket): Socket => (socket as { _parent?: So
 
 export interface TlsAcceptorOptions {
   config: TlsConfig;
-  /** Clients may then show a certificate; `authorized` says whether a configured CA signed it. */
+  /** Requests a client certificate; the socket's `authorized` says whether a configured CA signed it. */
   asksForCertificate?: boolean;
   handshakeTimeoutMs: number;
   /** For a failed handshake, and for files that cannot be reloaded. */

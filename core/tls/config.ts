@@ -2,7 +2,7 @@ import { z } from 'zod';
 
 const file = z.string().min(1).optional();
 
-/** What users set, under `tls` in settings.yaml. */
+/** The `tls` section of settings.yaml. */
 const settings = {
   certFile: file.describe('PEM file of your own certificate and its chain; reloaded when it changes.'),
   keyFile: file.describe('PEM file of its private key.'),

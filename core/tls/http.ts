@@ -4,7 +4,7 @@ import type { FastifyInstance, FastifyListenOptions } from 'fastify';
 import { isTlsHello, TlsAcceptor, type TlsAcceptorOptions } from './acceptor.ts';
 import type { TlsConfig } from './config.ts';
 
-/** As long as Node's HTTP server waits for a request's headers. */
+/** Matches Node's HTTP headers timeout. */
 const TIMEOUT_MS = 60_000;
 const REFUSAL = '{"code":"TLS_REQUIRED","error":"This port requires TLS; use https:// or wss://."}\n';
 

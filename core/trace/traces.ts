@@ -17,7 +17,6 @@ export class Trace<Entry> implements Subject {
   readonly username: string;
   readonly startedMs: number;
   readonly entries = new Map<string, Entry>();
-  /** Once set, the trace takes no more messages. */
   isFull = false;
 
   constructor({ site, device, user }: Inquiry, startedMs: number) {
@@ -38,7 +37,7 @@ export class Trace<Entry> implements Subject {
 
 /** A node's running traces. Each ends unless it is renewed. */
 export class Traces<Entry> {
-  /** Those that are not full. Hot paths check only its length. */
+  /** The traces that are not full. Hot paths check only the length. */
   open: readonly Trace<Entry>[] = [];
   readonly #leases = new Map<string, { trace: Trace<Entry>; timer: Timer }>();
   readonly #clock: Clock;

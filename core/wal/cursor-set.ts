@@ -11,7 +11,7 @@ interface CursorDisk {
   clock: Clock;
 }
 
-/** Every cursor of the log, also those that nobody has asked for since it was opened: they hold records back as well. */
+/** All of the log's cursors, including those not requested since opening, which also prevent trimming. */
 export class CursorSet implements Readers {
   readonly #disk: CursorDisk;
   readonly #gaps: Gaps;
@@ -24,7 +24,7 @@ export class CursorSet implements Readers {
     this.#gaps = gaps;
   }
 
-  /** Opens all cursors in the folder. One that points below the log's first position has lost what lay between. */
+  /** Opens all cursors in the folder. A cursor below the log's first position indicates a gap. */
   static async open(disk: CursorDisk, firstPosition: number, gaps: Gaps): Promise<CursorSet> {
     const set = new CursorSet(disk, gaps);
     for (const fileName of await disk.fs.readDirectory(disk.directory)) {
@@ -37,7 +37,7 @@ export class CursorSet implements Readers {
     return set;
   }
 
-  /** From now on no cursor moves beyond what is durable. */
+  /** Limits every cursor to the durable position. */
   watch(durablePosition: () => number): void {
     this.#durablePosition = durablePosition;
   }
@@ -50,7 +50,7 @@ export class CursorSet implements Readers {
     const existing = this.#cursors.get(name) ?? this.#opening.get(name);
     if (existing !== undefined) return existing;
     const cursor = await this.#open(name, startPosition, 'strict');
-    // Segments may have gone while its file was made.
+    // Segments may have been dropped while the cursor's file was created.
     cursor.advance(firstPosition());
     return cursor;
   }
@@ -94,7 +94,7 @@ export class CursorSet implements Readers {
     const unread = Math.max(fromPosition, this.lowestPosition() ?? fromPosition);
     for (const cursor of this.#cursors.values()) {
       cursor.advance(toPosition);
-      // On disk no cursor is ever below the first position. So one that is, when the log is opened, tells of a loss.
+      // Keep saved cursors at or above the first position, so that a lower one at opening proves a loss.
       await cursor.flush();
     }
     if (isAtBound) this.#gaps.add({ fromPosition: unread, toPosition: toPosition - 1, cause: 'dropped-at-bound' });

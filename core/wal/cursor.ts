@@ -5,8 +5,8 @@ import { diskError, type LogFile, type LogFs } from './fs.ts';
 import type { LogCursor } from './types.ts';
 
 /*
- * A cursor's file holds two slots in two disk sectors, written in turn: a write that is torn by a power cut can only
- * damage the older one. Both are written when the file is made, so that moving on needs no room on a full disk.
+ * A cursor file has two slots in separate sectors, written alternately, so a torn write damages only the older one. Both are
+ * written at creation, so advancing works on a full disk.
  *
  *   slot  0 magic u32   4 generation u32   8 position u64   16 CRC of 0..15 u32
  */
@@ -21,7 +21,7 @@ export function cursorFileName(name: string): string {
   return `cursor-${encodeURIComponent(name)}`;
 }
 
-/** The cursor's name from its file's name; undefined when the file is no cursor's. */
+/** Undefined unless it is a cursor file. */
 export function cursorOfName(fileName: string): string | undefined {
   const encoded = CURSOR_NAME.exec(fileName)?.[1];
   if (encoded === undefined) return undefined;
@@ -55,8 +55,8 @@ export class Cursor implements LogCursor {
   }
 
   /**
-   * Opens the cursor's file; one that is missing or damaged in both slots starts at `startPosition`. Rejects when that
-   * cannot be made durable, unless it is `lenient`: a full disk must not keep the log from opening.
+   * A missing or fully damaged cursor starts at `startPosition`. Rejects if that cannot be saved, unless `lenient`: a full disk
+   * must not prevent opening the log.
    */
   static async open(
     name: string,
@@ -96,7 +96,7 @@ export class Cursor implements LogCursor {
     this.#position = position;
     this.#timer ??= this.#clock.setTimer(FLUSH_INTERVAL_MS, () => {
       this.#timer = undefined;
-      // A flush that fails is tried again with the next advance, and at close. Until then the file is only behind.
+      // A failed flush is retried at the next advance and at close; the saved position only lags.
       this.flush().catch(() => {});
     });
   }
@@ -164,7 +164,7 @@ function decodeSlot(bytes: Buffer): Slot | undefined {
   };
 }
 
-/** A slot with a valid checksum and another magic number is of another format. */
+/** A valid checksum with a different magic number means an unknown format. */
 export function unknownCursorFormat(file: Buffer): string | undefined {
   const isUnknown = (at: number): boolean =>
     crc32(file.subarray(at, at + 16)) === file.readUInt32LE(at + 16) && file.readUInt32LE(at) !== SLOT_MAGIC;

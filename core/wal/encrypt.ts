@@ -51,7 +51,7 @@ export async function encryptSegments(fs: LogFs, directory: string, key: Encrypt
   }
 }
 
-/** Each first repairs its segment. The next opening mirrors the encrypted one. */
+/** Each mirror first repairs its segment. The next opening mirrors the encrypted segment. */
 async function dropPlainMirrors(fs: LogFs, directory: string, key: EncryptionKey): Promise<void> {
   const names = await fs.readDirectory(directory);
   for (const { base } of await plainSegments(fs, directory, key)) {

@@ -4,17 +4,17 @@ import { unknownKind } from '../files/index.ts';
 import type { LogFs } from './fs.ts';
 
 /*
- * Segments alone cannot say that records at their end are missing: a whole group that was lost leaves no trace. So a small
- * file beside them says up to where the log reached, and whether it was open or closed then (see also live-mark.ts).
- * It is written in place, in one sector, so that a full disk has room for it; one that is torn or missing says nothing.
+ * Segments alone cannot reveal that records are missing from their end, so this file records the log's end and whether it was
+ * closed (see also live-mark.ts). It is overwritten in place within one sector, which works on a full disk. A torn or missing
+ * mark is ignored.
  *
- *   0 magic u32   4 state u32 (1 open, 2 closed)   8 end u64   16 boot of the machine (36, padded with zeros)   52 CRC of 0..51 u32
+ *   0 magic u32   4 state u32 (1 open, 2 closed)   8 end u64   16 boot id (36, zero-padded)   52 CRC of 0..51 u32
  */
 export interface EndMark {
   state: 'open' | 'closed';
-  /** The position behind the last durable record at the time. */
+  /** The position after the last durable record. */
   end: number;
-  /** Which boot of the machine wrote it; empty when that cannot be told. */
+  /** The writer's boot id; empty if unknown. */
   machineBoot: string;
 }
 
@@ -25,7 +25,7 @@ const BOOT_OFFSET = 16;
 const BOOT_BYTES = 36;
 const CRC_OFFSET = 52;
 
-/** The mark in the folder; undefined when there is none that is whole. */
+/** Undefined if the mark is missing or damaged. */
 export async function readEndMark(fs: LogFs, directory: string): Promise<EndMark | undefined> {
   const bytes = Buffer.alloc(MARK_BYTES);
   try {
@@ -48,7 +48,7 @@ export async function readEndMark(fs: LogFs, directory: string): Promise<EndMark
   };
 }
 
-/** A mark with a valid checksum and another magic number or state is of another format. */
+/** A valid checksum with a different magic number or state means an unknown format. */
 export function unknownEndMarkFormat(file: Buffer): string | undefined {
   if (crc32(file.subarray(0, CRC_OFFSET)) !== file.readUInt32LE(CRC_OFFSET)) return undefined;
   return file.readUInt32LE(0) === MAGIC ? unknownKind(file.readUInt32LE(4), [1, 2]) : 'an unknown magic number';
@@ -64,7 +64,7 @@ export function encodeEndMark(mark: EndMark): Buffer {
   return bytes;
 }
 
-/** Makes the mark durable. Rejects with the disk's error; then the file says what it said before, or nothing. */
+/** Writes and syncs the mark. After an error, the file holds the old mark or an invalid one. */
 export async function writeEndMark(fs: LogFs, directory: string, mark: EndMark): Promise<void> {
   const file = await fs.open(join(directory, END_MARK_FILE), 'create');
   try {
@@ -78,19 +78,19 @@ export async function writeEndMark(fs: LogFs, directory: string, mark: EndMark):
 }
 
 /**
- * Whether records behind those that were found may have been there. A process that was killed loses nothing that it had
- * written, as long as the machine runs on; a machine that stopped may lose even what its disk had called synced.
+ * Whether records may be missing from the log's end. A killed process loses no completed writes, but a power cut may lose even
+ * synced ones.
  */
 export function mayLackTail(mark: EndMark | undefined, recoveredEnd: number, machineBoot: string): boolean {
-  // Records behind the mark of a clean close: the mark is of an earlier life, and says nothing about this one.
+  // Records beyond a clean-close mark mean that the mark is stale.
   if (mark === undefined || recoveredEnd < mark.end) return true;
   if (mark.state === 'closed') return recoveredEnd > mark.end;
   return mark.machineBoot === '' || mark.machineBoot !== machineBoot;
 }
 
 /**
- * Records before that position are on disk for certain. Those behind it may be in the memory of a machine that has run on since they were
- * written, also after a sync: one that fails leaves them there as if they were on disk.
+ * Records below this position are certainly on disk. Unless the machine has rebooted, later ones may be only in the page cache,
+ * even after a sync: a failed fsync marks its pages clean.
  */
 export function knownOnDiskTo(mark: EndMark | undefined, machineBoot: string): number {
   if (mark === undefined) return 0;

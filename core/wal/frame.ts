@@ -2,17 +2,17 @@ import { crc32 } from 'node:zlib';
 import { CIPHER_OVERHEAD_BYTES, type EncryptionKey } from '../files/index.ts';
 
 /*
- * A segment file is a header and then frames, one after the other. All numbers are little-endian.
+ * A segment file is a header followed by frames. Numbers are little-endian.
  *
  *   header  0 magic (8)   8 version u32   12 marker u32   16 base position u64   24 zero u32   28 CRC of 0..27 u32
  *   frame   0 marker u32   4 CRC of 8..end u32   8 payload bytes u32   12 position u64   20 payload
  *
- * The marker is a random number that belongs to this log. It starts every frame, so that reading can find the next good
- * frame behind damage, and it seeds every CRC, so that bytes in a payload that look like a frame (of another log, or
- * made by somebody who knows the format but not the marker) are never taken for one.
+ * The marker is a random number per log. It starts every frame, so a reader can resynchronise after damage, and seeds every CRC,
+ * so frame-like bytes in a payload are never mistaken for a frame.
  *
- * An encrypted segment has version 2, and the start of the key's id in place of the zero. Each payload is one AES-GCM message that also
- * authenticates the marker and position. The position's top bit says so, because a frame must be readable without the segment's header.
+ * An encrypted segment has version 2, and a prefix of the key id in place of the zero. Each payload is one AES-GCM message that
+ * also authenticates the marker and position. The position's top bit flags encryption, because a frame must be readable without
+ * the header.
  */
 export const SEGMENT_HEADER_BYTES = 32;
 export const FRAME_HEADER_BYTES = 20;
@@ -30,7 +30,7 @@ export interface SegmentHeader {
   version: number;
   marker: number;
   base: number;
-  /** Of an encrypted segment. */
+  /** Set for an encrypted segment. */
   keyId: Buffer | undefined;
 }
 
@@ -45,7 +45,7 @@ export function encodeSegmentHeader(base: number, marker: number, key?: Encrypti
   return header;
 }
 
-/** The header, or undefined when it is damaged or none. */
+/** Undefined if the header is invalid. */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC)) return undefined;
   if (crc32(bytes.subarray(0, 28)) !== bytes.readUInt32LE(28)) return undefined;
@@ -59,7 +59,7 @@ export function frameOverheadOf(key: EncryptionKey | undefined): number {
   return key === undefined ? FRAME_HEADER_BYTES : FRAME_HEADER_BYTES + CIPHER_OVERHEAD_BYTES;
 }
 
-/** Writes one frame at the offset; returns the offset behind it. */
+/** Returns the offset after the frame. */
 export function encodeFrame(
   into: Buffer,
   offset: number,
@@ -82,8 +82,8 @@ export function encodeFrame(
 }
 
 /**
- * Bytes of the good frame at the offset; 0 when there is none; negative when the buffer ends too soon: minus the bytes
- * that would be needed from the offset on (which, if the length field is damaged, may be far off).
+ * The length of the valid frame at the offset, or 0 if it is invalid. If the buffer is too short, returns minus the bytes needed,
+ * which a damaged length field may make huge.
  */
 export function frameBytesAt(bytes: Buffer, offset: number, end: number, marker: number): number {
   if (end - offset < FRAME_HEADER_BYTES) return -FRAME_HEADER_BYTES;
@@ -101,7 +101,7 @@ export function isEncryptedFrame(bytes: Buffer, offset: number): boolean {
   return bytes[offset + FLAG_OFFSET] === ENCRYPTED_FLAG;
 }
 
-/** The record in a good frame of `length` bytes; undefined when it fails authentication. */
+/** The record in a valid frame; undefined if it fails authentication. */
 export function frameRecordAt(bytes: Buffer, offset: number, length: number, key?: EncryptionKey): Buffer | undefined {
   const payload = bytes.subarray(offset + FRAME_HEADER_BYTES, offset + length);
   if (key === undefined) return payload;
@@ -115,9 +115,8 @@ function contextOf(marker: number, position: number): Buffer {
 }
 
 /**
- * Offset of the next good frame behind damage at the offset, or -1. `expected` is the position that should have been
- * there; only a frame that continues from it is taken: below the limit, and with no more positions lost than the damaged
- * bytes could have held.
+ * The offset of the next valid frame after damage, or -1. Its position must be from `expected` to below `limit`, and skip no more
+ * records than the damaged bytes could hold.
  */
 export function resync(
   bytes: Buffer,
@@ -127,8 +126,7 @@ export function resync(
   expected: number,
   limit: number,
 ): number {
-  // Mostly it is the payload that is damaged and the length still leads to the next frame. Then nothing inside the
-  // payload is looked at.
+  // Usually only the payload is damaged, and the length still leads to the next frame without scanning.
   if (end - offset >= FRAME_HEADER_BYTES) {
     const next = offset + FRAME_HEADER_BYTES + bytes.readUInt32LE(offset + 8);
     const isGood = expected + 1 < limit && frameBytesAt(bytes, next, end, marker) > 0;
@@ -147,8 +145,8 @@ export function resync(
 }
 
 /**
- * The marker of a segment whose header is damaged, told from its frames: a number that starts a good frame and also what
- * follows that frame. Undefined when no two frames in a row are whole, unless the first frame is where it must be.
+ * Recovers the marker of a segment with a damaged header: from a valid frame that is followed by the same marker, or from a valid
+ * first frame at the base position.
  */
 export function findMarker(bytes: Buffer, end: number, base: number): number | undefined {
   for (let offset = SEGMENT_HEADER_BYTES; offset + FRAME_HEADER_BYTES <= end; offset++) {

@@ -2,13 +2,13 @@ import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import type { EncryptionKey } from '../files/index.ts';
 
 /**
- * The disk as the log sees it: the few calls that durability depends on, so that a test can put a disk in its place that
- * loses what was not synced, fills up or fails. All calls are asynchronous and reject with Node's errors (`code` is an errno).
+ * The log's file system interface, so that tests can simulate lost writes, full disks and I/O errors. Calls reject with Node's
+ * errors.
  */
 export interface LogFs {
-  /** Creates the folder and those above it; well if it is there. */
+  /** Like `mkdir -p`. */
   makeDirectory(path: string): Promise<void>;
-  /** Names in the folder, in no order. */
+  /** Unordered. */
   readDirectory(path: string): Promise<string[]>;
   /** Opens for reading and writing. `create` makes the file if it is missing; `existing` rejects with ENOENT. */
   open(path: string, mode: 'create' | 'existing'): Promise<LogFile>;
@@ -16,13 +16,13 @@ export interface LogFs {
   openUnsynced?(path: string): Promise<LogFile>;
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
-  /** Makes the names in the folder durable. A new file is not durable before this, however often it was synced itself. */
+  /** A new file is not durable until its folder is synced. */
   syncDirectory(path: string): Promise<void>;
-  /** Which boot of the machine this is, as at most 36 characters; empty when that cannot be told. Never rejects. */
+  /** The boot id, at most 36 characters; empty if unknown. Never rejects. */
   machineBoot(): Promise<string>;
-  /** Takes the folder for this process alone. Rejects with DATA_LOCKED. Resolves with the call that gives it back. */
+  /** Locks the folder exclusively, and resolves with the unlock function. Rejects with DATA_LOCKED. */
   lock(directory: string): Promise<() => Promise<void>>;
-  /** The disk on which mirrors are repaired, if this one refuses changes after a read error. */
+  /** The file system for mirror repairs, if this one refuses writes after a read error. */
   readonly forRepair?: LogFs;
   /** The key of an encrypted folder. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
   keyFor?(directory: string): EncryptionKey | undefined;
@@ -30,9 +30,9 @@ export interface LogFs {
 
 export interface LogFile {
   size(): Promise<number>;
-  /** Writes all the bytes at the offset, or rejects; then any part of them may have been written. May sync what it writes. */
+  /** Writes all the bytes, or rejects after a possibly partial write. May also sync them. */
   writev(buffers: Uint8Array[], offset: number): Promise<void>;
-  /** Fills the buffer from the offset; resolves with the bytes read, fewer only at the end of the file. */
+  /** Resolves with the bytes read, which fill the buffer except at the end of the file. */
   pread(buffer: Uint8Array, offset: number): Promise<number>;
   truncate(bytes: number): Promise<void>;
   datasync(): Promise<void>;
@@ -41,10 +41,7 @@ export interface LogFile {
 
 const READ_BLOCK_BYTES = 4096;
 
-/**
- * Fills the buffer from the file. What the file lacks, and blocks that the disk refuses, are zeros: a bad sector costs
- * the records in it and no more.
- */
+/** Reads zeros for unreadable blocks and past the end of the file, so a bad sector loses only its own records. */
 export async function readTolerantly(file: LogFile, into: Buffer, offset: number): Promise<void> {
   try {
     into.fill(0, await file.pread(into, offset));
@@ -57,13 +54,12 @@ export async function readTolerantly(file: LogFile, into: Buffer, offset: number
   }
 }
 
-/** Whether the disk has no room, or the user's quota is used up. */
 export function isDiskFull(error: unknown): boolean {
   const errno = errnoOf(error);
   return errno === 'ENOSPC' || errno === 'EDQUOT';
 }
 
-/** An error of the disk as one of ours: DISK_FULL for no space and quota, DISK_FAILED for the rest. */
+/** Wraps an I/O error as DISK_FULL or DISK_FAILED. */
 export function diskError(error: unknown, doing: string): LatticeError {
   if (error instanceof LatticeError) return error;
   const code = isDiskFull(error) ? 'DISK_FULL' : 'DISK_FAILED';

@@ -1,6 +1,6 @@
 import type { LogGap } from './types.ts';
 
-/** What was lost, in order of position; neighbours of one cause are one gap, and nothing is listed twice. */
+/** Lost position ranges, sorted and disjoint. Adjacent ranges with the same cause are merged. */
 export class Gaps {
   #list: LogGap[] = [];
 
@@ -8,7 +8,7 @@ export class Gaps {
     return this.#list;
   }
 
-  /** Adds the positions from and to, both included. Nothing if there are none. */
+  /** Ignores an empty range. */
   add(gap: LogGap): void {
     if (gap.toPosition < gap.fromPosition) return;
     const last = this.#list.at(-1);

@@ -5,19 +5,18 @@ import { GroupCommitDelay } from './group-commit-delay.ts';
 import { type Appended, frameBytesOf, recordsIn } from './run.ts';
 import type { AppendWaiter } from './types.ts';
 
-/** One append that waits: the record, and who is told. */
+/** A pending append. */
 export interface Entry {
   record: Appended;
-  /** With its frames. */
+  /** Including frame overhead. */
   bytes: number;
   waiter: AppendWaiter;
 }
 
-/** Where groups go. */
 export interface GroupSink {
-  /** Makes room for a frame of so many bytes; resolves with the bytes that a group may have. Rejects when there is none. */
+  /** Makes room for a frame, and resolves with the largest allowed group size. Rejects if there is no room. */
   room(frameBytes: number): Promise<number>;
-  /** Writes and syncs the group; resolves with the position of its first record. Rejects: none of it is in the log. */
+  /** Writes and syncs the group, and resolves with its first position. On rejection, none of it is in the log. */
   commit(records: Appended[], bytes: number): Promise<number>;
 }
 
@@ -32,21 +31,18 @@ export interface GroupOptions {
 }
 
 export interface GroupCounters {
-  /** Appends that came when more than pendingBytesMax waited; they were taken, and their callers had to wait longer. */
+  /** Appends accepted above pendingBytesMax. */
   appendsSaturated: number;
-  /** Appends that were refused since four times pendingBytesMax waited. */
+  /** Appends rejected above REFUSE_FACTOR times pendingBytesMax. */
   appendsRefused: number;
   groups: number;
   groupsFailed: number;
 }
 
-/** Callers that do not wait for their appends are refused at this many times pendingBytesMax. */
+/** Limits callers that do not await their appends. */
 const REFUSE_FACTOR = 4;
 
-/**
- * Group commit (DeWitt et al. 1984): while one group is being synced the next one gathers, so the cost of a sync is
- * shared by all records that came meanwhile. Groups are written one after the other, records in order of arrival.
- */
+/** Group commit (DeWitt et al. 1984): records that arrive during one sync share the next. Records are written in arrival order. */
 export class GroupCommit {
   readonly counters: GroupCounters = { appendsSaturated: 0, appendsRefused: 0, groups: 0, groupsFailed: 0 };
   readonly #sink: GroupSink;
@@ -70,12 +66,11 @@ export class GroupCommit {
     this.#commitDelay = options.adaptiveGroupDelay ? new GroupCommitDelay() : undefined;
   }
 
-  /** Records that are not synced yet. */
   get pendingRecords(): number {
     return this.#pendingRecords;
   }
 
-  /** Bytes of records and their frames that are not synced yet. */
+  /** Unsynced bytes, including frame overhead. */
   get pendingBytes(): number {
     return this.#pendingBytes;
   }
@@ -90,7 +85,7 @@ export class GroupCommit {
     else if (this.#gathering !== undefined && this.#isGathered(this.#gathering)) this.#gathering.ended.abort();
   }
 
-  /** Resolves when all that waits now is settled. */
+  /** Resolves once all pending appends have settled. */
   async drain(): Promise<void> {
     this.#isClosed = true;
     this.#gathering?.ended.abort();
@@ -108,7 +103,7 @@ export class GroupCommit {
   }
 
   async #run(): Promise<void> {
-    // Lets what is appended in this turn of the event loop into the first group, and what other connections have sent by now.
+    // Yield, so that the first group includes this turn's appends and input already received on other connections.
     await (this.#commitDelay === undefined ? Promise.resolve() : new Promise(setImmediate));
     while (this.pendingRecords > 0) {
       const { groupDelayMs } = this.#options;
@@ -123,7 +118,7 @@ export class GroupCommit {
     this.#running = undefined;
   }
 
-  /** Lets more come, until there are enough of them. */
+  /** Waits for more records, up to waitMs or recordsMax. */
   async #gather(waitMs: number, recordsMax: number): Promise<void> {
     const gathering = { ended: new AbortController(), recordsMax };
     if (this.#isClosed || this.#isGathered(gathering)) return;
@@ -165,7 +160,7 @@ export class GroupCommit {
     }
   }
 
-  /** The first entries of the queue that fit into the bytes, at least one. */
+  /** The first entries that fit in bytesMax; at least one. */
   #peek(bytesMax: number): Entry[] {
     let end = this.#head;
     let bytes = 0;
@@ -183,7 +178,7 @@ export class GroupCommit {
       this.#pendingBytes -= bytes;
       this.#pendingRecords -= recordsIn(record);
     }
-    // Moving the rest down at half is linear in all; shifting each time would not be.
+    // Compacting at half is amortised O(1), unlike shifting on every group.
     if (this.#head * 2 >= this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
       this.#head = 0;

@@ -20,7 +20,7 @@ import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogOptions, LogRecord
 import { Waiters } from './waiters.ts';
 
 const MIB = 1024 * 1024;
-/** Recovery reads a segment as a whole, so its size bounds the memory that opening takes. */
+/** Recovery reads each segment whole, so this limits its memory. */
 const SEGMENT_BYTES_MAX = 256 * MIB;
 const GROUP_BYTES_MAX = MIB;
 
@@ -28,14 +28,13 @@ export interface LogDeps {
   clock: Clock;
   /** Default: the real disk. */
   fs?: LogFs;
-  /** Where a new log's frame marker comes from. Default: unpredictable. */
+  /** The source of a new log's frame marker. Default: system entropy. */
   random?: Random;
 }
 
 /**
- * Opens the log in the folder, whatever state a crash or a damaged disk has left it in; what is lost is in `gaps`.
- * Rejects with DATA_LOCKED when another process has it open, and with DISK_FULL or DISK_FAILED when the folder cannot be
- * used at all. A wrong or missing key is refused before anything is changed.
+ * Opens and recovers the log, listing any losses in `gaps`. Rejects with DATA_LOCKED if another process has it open, or DISK_FULL
+ * or DISK_FAILED if the folder is unusable. A wrong or missing key is rejected before any change.
  */
 export async function openLog(options: LogOptions, deps: LogDeps): Promise<SegmentedLog> {
   const { fs = nodeLogFs, clock, random = systemRandom() } = deps;
@@ -54,8 +53,8 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const recovered = await recover(segmentFs, directory, random, onDiskTo, options, key);
       const first = recovered.segments[0]?.base ?? 0;
       const cursors = await CursorSet.open({ fs, directory, clock }, first, recovered.gaps);
-      // A reader that was further than what is left has read records that are gone. Positions go on behind those, or it
-      // would take new records for old ones. The mark too says what was certainly there.
+      // A cursor or end mark beyond the recovered end proves that records were lost. Continue after them, or readers would skip
+      // new records.
       const end = Math.max(recovered.end, mark?.end ?? 0, cursors.highestPosition() ?? 0);
       const isNew = recovered.segments.length === 0 && mark === undefined && end === 0;
       const isTailCut =
@@ -67,13 +66,13 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const growthBytes = growthBytesOf(segmentBytes, (options.groupDelayMs ?? 0) > 0);
       const where = { fs: segmentFs, directory, segmentBytes, bytesMax, atBound, growthBytes, key };
       const store = new SegmentStore(where, recovered, end, cursors);
-      // The mark vouches for what is before it.
+      // Write the mark only if the records before it are durable.
       const { isDurable } = recovered;
       if (isDurable) await markOpen(fs, directory, { end, machineBoot });
       const liveMark = isDurable ? new LiveMark({ fs, directory, clock, machineBoot }) : undefined;
       const close = async (): Promise<void> => {
         await liveMark?.stop();
-        // Without it the next opening is only less sure of what it finds.
+        // Best effort: without the mark, the next opening only assumes a possibly lost tail.
         const closed = { state: 'closed', end: store.end, machineBoot } as const;
         if (isDurable) await writeEndMark(fs, directory, closed).catch(() => {});
         await unlock();
@@ -89,19 +88,19 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
   }
 }
 
-/** From now on the log is no longer as it was closed. A full disk must not keep it from opening. */
+/** Best effort: a full disk must not prevent opening the log. */
 async function markOpen(fs: LogFs, directory: string, at: { end: number; machineBoot: string }): Promise<void> {
   try {
     await writeEndMark(fs, directory, { state: 'open', ...at });
   } catch {
-    // An old mark of a clean close would vouch for what comes now.
+    // A stale clean-close mark would hide a later loss.
     await fs.unlink(join(directory, END_MARK_FILE)).catch(() => {});
   }
 }
 
 export class SegmentedLog implements DurableLog {
   readonly isTailCut: boolean;
-  /** False when the disk did not take what was found at opening, so that a power cut may still take it away. */
+  /** False if the recovered records could not be synced at opening, so a power cut may still lose them. */
   readonly isDurable: boolean;
   readonly #store: SegmentStore;
   readonly #cursors: CursorSet;
@@ -136,7 +135,7 @@ export class SegmentedLog implements DurableLog {
       found.liveMark?.advance(store.end);
       this.#waiters.wake(store.end);
       const group = { records: store.end - first, bytes, tookMs: clock.monotonicMs() - startMs };
-      // The group is durable by now: a listener that throws must not make it look refused.
+      // Deferred, so that a listener's exception cannot make a durable group look failed.
       if (options.onGroup !== undefined) queueMicrotask(() => options.onGroup?.(group));
       return first;
     };
@@ -173,7 +172,7 @@ export class SegmentedLog implements DurableLog {
     return this.#gaps.list;
   }
 
-  /** Bytes that wait to be synced. Callers that can slow down their sources should, well below pendingBytesMax. */
+  /** Unsynced bytes. Callers should apply backpressure well below pendingBytesMax. */
   get pendingBytes(): number {
     return this.#groups.pendingBytes;
   }

@@ -52,7 +52,7 @@ function mirrored(file: LogFile, openMirror: () => Promise<LogFile>): LogFile {
   let mirror: LogFile | undefined;
   const toBoth = async (change: (each: LogFile) => Promise<void>): Promise<void> => {
     mirror ??= await openMirror();
-    // The caller undoes a failed write, which must not overtake the other one.
+    // Wait for both writes: the caller's undo of a failed one must not race with the other.
     const results = await Promise.allSettled([change(file), change(mirror)]);
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   };
@@ -66,7 +66,7 @@ function mirrored(file: LogFile, openMirror: () => Promise<LogFile>): LogFile {
   };
 }
 
-/** Repairs each segment from its mirror, and the reverse. Resolves with the paths of the segments that lacked something. */
+/** Repairs each segment from its mirror, and the reverse. Resolves with the paths of the repaired segments. */
 export async function repairSegments(disk: LogFs, directory: string): Promise<string[]> {
   const fs = disk.forRepair ?? disk;
   const names = (await fs.readDirectory(directory)).map((name) => name.replace(/\.mirror$/, ''));
@@ -79,7 +79,7 @@ export async function repairSegments(disk: LogFs, directory: string): Promise<st
   return repaired;
 }
 
-/** Resolves with whether the segment lacked something. Recovery syncs the folder afterwards. */
+/** Resolves with whether the segment needed repair. Recovery syncs the folder afterwards. */
 export async function repairSegment(fs: LogFs, path: string, base: number): Promise<boolean> {
   const contents = [await contentOf(fs, path), await contentOf(fs, mirrorOf(path))];
   let [segment = Buffer.alloc(0), mirror = Buffer.alloc(0)] = contents;

@@ -3,7 +3,7 @@ import { type FileHandle, mkdir, open, readdir, rename, unlink } from 'node:fs/p
 import { keyFor, lockDirectory, machineBoot } from '../files/index.ts';
 import type { LogFile, LogFs } from './fs.ts';
 
-/** The real disk. Everything runs on libuv's thread pool, so a slow sync never holds up the event loop. */
+/** Runs on libuv's thread pool, so a slow sync never blocks the event loop. */
 export const nodeLogFs: LogFs = {
   async makeDirectory(path) {
     await mkdir(path, { recursive: true });
@@ -27,14 +27,14 @@ export const nodeLogFs: LogFs = {
 };
 
 /**
- * With O_DSYNC a write returns when it is durable, as if fdatasync came with it: one trip to the thread pool for a group
- * instead of two. Elsewhere the flag is missing or promises less than fdatasync does (macOS leaves it to the drive's cache).
+ * O_DSYNC combines the write and fdatasync in one trip to the thread pool. Outside Linux the flag is missing or weaker (macOS
+ * does not flush the drive's cache).
  */
 const SYNCED_WRITES = process.platform === 'linux' ? constants.O_DSYNC : 0;
 
 async function openFile(path: string, flags: number): Promise<LogFile> {
   const handle = await open(path, constants.O_RDWR | flags);
-  // What another process has left in the file may not be synced.
+  // Another process may have left unsynced data in the file.
   let isSynced = false;
   return {
     size: async () => (await handle.stat()).size,
@@ -53,7 +53,7 @@ async function openFile(path: string, flags: number): Promise<LogFile> {
   };
 }
 
-/** A disk that fills up takes a part of a write first and only refuses the rest, so go on until all is taken or refused. */
+/** A nearly full disk accepts a partial write before failing, so loop until done or rejected. */
 async function writeAll(handle: FileHandle, buffers: Uint8Array[], offset: number): Promise<void> {
   let rest = buffers;
   let at = offset;

@@ -7,7 +7,7 @@ import type { LogRecord } from './types.ts';
 const WINDOW_BYTES_MIN = 16 * 1024;
 const WINDOW_BYTES_MAX = 1024 * 1024;
 
-/** What a read has gathered so far, and how much more it may. */
+/** Collects the records of one read, up to a byte limit. */
 export class ReadBatch {
   readonly records: LogRecord[] = [];
   #bytesLeft: number;
@@ -20,7 +20,7 @@ export class ReadBatch {
     return Math.max(0, this.#bytesLeft);
   }
 
-  /** False when the record does not fit any more. The first one always does. */
+  /** Returns false if the record does not fit. The first always fits. */
   take(position: number, payload: Uint8Array): boolean {
     if (this.records.length > 0 && payload.length > this.#bytesLeft) return false;
     this.#bytesLeft -= payload.length;
@@ -30,9 +30,8 @@ export class ReadBatch {
 }
 
 /**
- * Reads durable records of one segment from the position on. Every CRC is checked again, since a disk may change its
- * mind; what fails is a gap, and reading goes on behind it. Resolves with the position at which to go on behind this segment, or
- * undefined when the batch is full.
+ * Reads a segment's durable records from the position on. CRCs are rechecked, since data can decay; failures are recorded as gaps
+ * and skipped. Resolves with the position after this segment, or undefined if the batch is full.
  */
 export async function readSegment(
   segment: Segment,
@@ -73,11 +72,11 @@ export async function readSegment(
     }
   }
   segment.noteReadEnd(end);
-  // A segment of which nothing is left must not be found again.
+  // Advance past an empty segment too, or it would be read again.
   return Math.max(end.position, segment.base + 1);
 }
 
-/** A buffer of its own for each window: the payloads that are handed out are views of it. */
+/** Allocates a new buffer each time, because returned payloads are views of it. */
 async function readWindow(file: LogFile, offset: number, end: number, wantedBytes: number): Promise<Buffer> {
   const withFrames = Math.min(Math.max(wantedBytes + (wantedBytes >> 2), WINDOW_BYTES_MIN), WINDOW_BYTES_MAX);
   const window = Buffer.allocUnsafeSlow(Math.min(Math.max(withFrames, wantedBytes), end - offset));

@@ -22,36 +22,35 @@ import { baseOfName, Segment, segmentName } from './segment.ts';
 import type { LogOptions } from './types.ts';
 
 /*
- * Opening reads every segment and believes only frames whose CRC and position fit. What it finds decides:
+ * Recovery scans every segment, and accepts only frames with a valid CRC and position.
  *
- *   good frames, then nothing good up to the end of the last segment   cut off, and told (isTailCut): mostly a write that
- *                                                                      was torn, but records that were acknowledged and
- *                                                                      then damaged or lost look the same
- *   good frames, damage, good frames                                   a gap; what lies behind the damage is kept
- *   a segment that ends before the next one begins, or a missing one   a gap
- *   frames at or beyond the base of the next segment                   left by a failed sync: those positions were given
- *                                                                      again, and the later segment counts
+ * - Damage at the end of the last segment is truncated and reported as isTailCut. It is usually a torn write, but lost
+ * acknowledged records look the same.
+ * - Damage between valid frames is a gap; later frames are kept.
+ * - A short or missing segment is a gap.
+ * - Frames at or beyond the next segment's base are left over from a failed sync. Their positions were reused, so the later
+ * segment wins.
  */
 export interface Recovered {
   segments: Segment[];
-  /** The segment to go on writing to; undefined when a new one must be begun. */
+  /** The segment to append to; undefined if a new one is needed. */
   active: Segment | undefined;
-  /** The position behind the last record. */
+  /** The position after the last record. */
   end: number;
   /** This log's frame marker; see frame.ts. */
   marker: number;
   gaps: Gaps;
-  /** Whether bytes were cut off the end of the last segment, or not even its header is whole. */
+  /** Whether the last segment was truncated, or its header is damaged. */
   isTailCut: boolean;
-  /** False when the disk did not take what may have been read from memory alone: a power cut may still take it away. */
+  /** False if records that may be only in the page cache could not be synced. */
   isDurable: boolean;
-  /** Bases whose file name is taken by a file that is not of this log. */
+  /** Bases whose file name is used by a file from elsewhere. */
   foreign: Set<number>;
 }
 
 /**
- * Reads the folder. What is before `onDiskTo` is on disk for certain. Rejects only when the folder cannot be listed or was written by a later
- * version (FORMAT_UNSUPPORTED), or for a wrong or missing key. With a key, every segment must be encrypted.
+ * Records below `onDiskTo` are known to be on disk. Rejects only for an unreadable folder, a later format (FORMAT_UNSUPPORTED),
+ * or a wrong or missing key. With a key, every segment must be encrypted.
  */
 export async function recover(
   fs: LogFs,
@@ -95,7 +94,7 @@ export async function recover(
       );
       for (const offset of corrected) {
         const frame = bytes.subarray(offset, offset + frameBytesAt(bytes, offset, bytes.length, segment.marker));
-        // If the disk does not take it, reading finds a gap there.
+        // If this write fails, readers will find a gap here.
         if (await settle(handle, frame, offset)) onRepaired?.(segment.path);
       }
       segments.push(segment);
@@ -142,8 +141,8 @@ export async function checkSegments(fs: LogFs, directory: string, checkRecord?: 
 }
 
 /**
- * Notes every good frame in the segment, and what is missing between them as gaps. Returns the offset from which on all frames are good, and
- * may not be on disk. With `corrected`, single flipped bits are corrected in `bytes`, and the offsets of their frames added to it.
+ * Indexes the segment's valid frames and records the gaps between them. Returns the offset of the trailing valid frames that may
+ * not be on disk. With `corrected`, fixes single-bit errors in `bytes` and appends those frames' offsets.
  */
 function scan(
   segment: Segment,
@@ -163,7 +162,7 @@ function scan(
     if (length > 0 && framePositionAt(bytes, offset) === expected) {
       if (key === undefined && isEncryptedFrame(bytes, offset)) throw missingKey(segment.path);
       const record = frameRecordAt(bytes, offset, length, key);
-      // A frame with a valid CRC is not torn, so its position stays taken.
+      // A frame with a valid CRC is not torn, so its position is not reused.
       if (record === undefined) gaps.add({ fromPosition: expected, toPosition: expected, cause: 'damaged' });
       const unknown = record && checkRecord?.(record);
       if (unknown !== undefined) throw unsupportedFormat(`Record ${expected} of ${segment.path}`, unknown);
@@ -190,9 +189,8 @@ function scan(
 }
 
 /**
- * Syncs what was found: a process that was killed between its write and its sync leaves records in the page cache alone, and they are about
- * to be taken for durable. So does a sync that failed, and there the next one succeeds without writing anything: what is not known to be on
- * disk is written anew. False when that failed.
+ * Rewrites and syncs bytes that may be only in the page cache, after a kill or a failed sync. A sync alone is not enough: after a
+ * failed one, the next succeeds without writing. Returns false on failure.
  */
 async function settle(file: LogFile, anew: Buffer, offset: number): Promise<boolean> {
   try {
@@ -204,7 +202,7 @@ async function settle(file: LogFile, anew: Buffer, offset: number): Promise<bool
   }
 }
 
-/** False when that failed; then a new segment must be begun. */
+/** Returns false on failure; a new segment is then needed. */
 async function cutTail(file: LogFile, bytes: number): Promise<boolean> {
   try {
     await file.truncate(bytes);
@@ -241,14 +239,14 @@ export async function findSegments(
     const unknown = header && unknownVersion(header.version, FORMAT_VERSIONS);
     if (unknown !== undefined) throw unsupportedFormat(join(directory, name), unknown);
     if (header?.keyId !== undefined) requireKey(key, header.keyId, join(directory, name));
-    // A whole header with another base: a copy that somebody gave this name. It is none of this log's business.
+    // A valid header with a different base is a renamed copy, not part of this log.
     if (header !== undefined && header.base !== base) foreign.add(base);
     else found.push({ base, size, header });
   }
   return found.sort((one, other) => one.base - other.base);
 }
 
-/** A file that cannot be opened is no damage (too many open files, rights): taking it for one would lose it for good. */
+/** An open failure (EMFILE, EACCES) is thrown: treating it as damage would lose the data permanently. */
 export async function withFile(fs: LogFs, path: string, work: (file: LogFile) => Promise<void>): Promise<void> {
   let file: LogFile;
   try {

@@ -2,7 +2,7 @@ import type { EncryptionKey } from '../files/index.ts';
 import { encodeFrame, FRAME_HEADER_BYTES } from './frame.ts';
 import type { RecordRun } from './types.ts';
 
-/** One append: a record, or runs of them that are written together or not at all. */
+/** A record, or runs of records that are written atomically. */
 export type Appended = Uint8Array | readonly RecordRun[];
 
 const TWO_POW_32 = 4_294_967_296;

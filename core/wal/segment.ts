@@ -3,7 +3,7 @@ import type { EncryptionKey } from '../files/index.ts';
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES } from './frame.ts';
 import type { LogFile, LogFs } from './fs.ts';
 
-/** Bytes between two entries of the index in memory: what a read may have to walk over before its first record. */
+/** The spacing of the sparse in-memory index, which limits how far a read must scan. */
 const INDEX_STRIDE_BYTES = 32 * 1024;
 const SEGMENT_NAME = /^\d{20}\.log$/;
 
@@ -11,7 +11,7 @@ export function segmentName(base: number): string {
   return `${String(base).padStart(20, '0')}.log`;
 }
 
-/** The first position of a segment from its file's name; undefined when the name is not a segment's. */
+/** The first position in a segment's file name; undefined for other names. */
 export function baseOfName(name: string): number | undefined {
   if (!SEGMENT_NAME.test(name)) return undefined;
   const base = Number(name.slice(0, 20));
@@ -23,22 +23,22 @@ export interface FramePlace {
   offset: number;
 }
 
-/** One segment file: what is durable in it, and where. Frames in it are in order of position. */
+/** One segment file and the index of its durable records. */
 export class Segment {
   readonly base: number;
   readonly path: string;
   readonly marker: number;
   readonly key: EncryptionKey | undefined;
-  /** The position behind the last durable record. */
+  /** The position after the last durable record. */
   end: number;
-  /** Durable bytes, header included; what lies behind them in the file does not count. */
+  /** Durable bytes, including the header. Anything beyond is ignored. */
   bytes = SEGMENT_HEADER_BYTES;
-  /** Set when it is no longer part of the log, so that a reader that was about to open it can tell. */
+  /** Lets a concurrent reader detect that the segment was deleted. */
   isDropped = false;
   readonly #fs: LogFs;
   readonly #indexPositions: number[] = [];
   readonly #indexOffsets: number[] = [];
-  /** Offset at which damage starts, and where the next good frame is. */
+  /** Maps the offset of damage to the next valid frame. */
   readonly #skips = new Map<number, FramePlace>();
   #readEnd: FramePlace | undefined;
   #file: Promise<LogFile> | undefined;
@@ -53,7 +53,7 @@ export class Segment {
     this.path = join(directory, segmentName(base));
   }
 
-  /** Makes the file, durable with its name. A file of that name is emptied: it holds nothing that counts (see callers). */
+  /** Creates the file durably. An existing file is truncated, so callers must ensure that it has no durable records. */
   static async create(
     fs: LogFs,
     directory: string,
@@ -74,7 +74,7 @@ export class Segment {
     return segment;
   }
 
-  /** Tells of a record that is durable at the offset, `bytes` long; the one before it may lie further back after damage. */
+  /** Registers a durable frame. After damage, it need not follow the previous one directly. */
   note(position: number, offset: number, bytes: number): void {
     const last = this.#indexOffsets.at(-1);
     if (last === undefined || offset - last >= INDEX_STRIDE_BYTES || position !== this.end) {
@@ -85,7 +85,7 @@ export class Segment {
     this.bytes = offset + bytes;
   }
 
-  /** Where to start a read: a frame at or before the position. Undefined when there is no record. */
+  /** A frame at or before the position, to start reading from. Undefined if the segment is empty. */
   placeNear(position: number): FramePlace | undefined {
     let low = 0;
     let high = this.#indexPositions.length;
@@ -102,12 +102,12 @@ export class Segment {
     return { position: indexed, offset: this.#indexOffsets[index]! };
   }
 
-  /** Tells where a read ended: the next one of the same reader starts there. */
+  /** Remembers where a read ended, so that a sequential reader need not scan. */
   noteReadEnd(place: FramePlace): void {
     this.#readEnd = place;
   }
 
-  /** Tells of damage at the offset, and where the next good frame is (at the end when there is none). */
+  /** Records damage at the offset, and the next valid frame or the segment's end. */
   skip(fromOffset: number, to: FramePlace): void {
     this.#skips.set(fromOffset, to);
   }
@@ -116,7 +116,7 @@ export class Segment {
     return this.#skips.get(offset);
   }
 
-  /** Works with the open file; it stays open while anybody does (the log holds the segment it writes to). */
+  /** The file is reference-counted; the log holds a reference to the active segment. */
   async use<T>(work: (file: LogFile) => Promise<T>): Promise<T> {
     const file = await this.hold();
     try {

@@ -16,23 +16,23 @@ export interface StoreOptions {
   segmentBytes: number;
   bytesMax: number;
   atBound: 'reject' | 'drop-oldest';
-  /** By how much a file grows; see padding.ts. */
+  /** See padding.ts. */
   growthBytes: number;
   key: EncryptionKey | undefined;
 }
 
-/** Who still has to read what, as the store sees it. */
+/** The segment store's view of the cursors. */
 export interface Readers {
-  /** The lowest position that a reader has yet to read; undefined when there are no readers. */
+  /** Undefined if there are no readers. */
   lowestPosition(): number | undefined;
   /**
-   * Called before a segment goes: makes durable that every reader is at its end or beyond. When it goes at the bound, what
-   * was not read by all (everything, if there are no readers) is recorded as dropped.
+   * Durably advances every reader past a segment before it is deleted. At the size limit, unread records (all, if there are no
+   * readers) are recorded as dropped.
    */
   beforeDrop(fromPosition: number, toPosition: number, isAtBound: boolean): Promise<void>;
 }
 
-/** The segments of a log: writes groups to the last one, begins new ones, drops old ones. */
+/** Appends groups to the last segment, and creates and deletes segments. */
 export class SegmentStore implements GroupSink {
   readonly #options: StoreOptions;
   readonly #readers: Readers;
@@ -43,11 +43,11 @@ export class SegmentStore implements GroupSink {
   #file: LogFile | undefined;
   #end: number;
   #buffer = Buffer.alloc(0);
-  /** Up to where the active file reaches. */
+  /** The active file's length, including padding. */
   #fileBytes = 0;
   #dropping: Promise<void> = Promise.resolve();
 
-  /** `end` is where positions go on: behind what was recovered, or further if a reader was further already. */
+  /** `end` is the next position: the recovered end, or higher if records were lost. */
   constructor(options: StoreOptions, recovered: Recovered, end: number, readers: Readers) {
     this.#options = options;
     this.#readers = readers;
@@ -62,7 +62,7 @@ export class SegmentStore implements GroupSink {
     return this.#segments[0]?.base ?? this.#end;
   }
 
-  /** The position behind the last durable record. */
+  /** The position after the last durable record. */
   get end(): number {
     return this.#end;
   }
@@ -110,7 +110,7 @@ export class SegmentStore implements GroupSink {
       const written = await this.#write(file, frames, offset, bytes);
       this.#fileBytes = Math.max(this.#fileBytes, offset + written);
     } catch (error) {
-      // A write that syncs by itself may fail as a sync does; see below.
+      // With O_DSYNC, a failed write may be a failed sync; see below.
       if (isDiskFull(error)) await this.#undo(active, file);
       else await this.#abandon(active, file);
       throw diskError(error, `Writing ${active.path}`);
@@ -119,9 +119,9 @@ export class SegmentStore implements GroupSink {
       await file.datasync();
     } catch (error) {
       /*
-       * After a failed fdatasync Linux marks the pages clean although they are not on disk: reads still show them, and
-       * the next fdatasync reports success. So this file is never trusted again; the positions are given again in a new
-       * one. (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020; PostgreSQL's fsyncgate.)
+       * After a failed fdatasync, Linux marks the pages clean although they are not on disk, and the next fdatasync succeeds. So
+       * abandon this file and reuse the positions in a new one (Rebello et al., "Can Applications Recover from fsync Failures?",
+       * ATC 2020).
        */
       await this.#abandon(active, file);
       throw diskError(error, `Syncing ${active.path}`);
@@ -141,7 +141,7 @@ export class SegmentStore implements GroupSink {
       await file.writev([frames], offset);
       return frames.length;
     } catch (error) {
-      // On a disk that is nearly full the zeros for later groups are not worth refusing this one.
+      // On a nearly full disk, retry with minimal padding.
       const least = frames.subarray(0, bytes + paddingBehind(offset + bytes));
       if (!isDiskFull(error) || least.length >= frames.length) throw error;
       await file.truncate(offset);
@@ -162,7 +162,7 @@ export class SegmentStore implements GroupSink {
     this.#active = undefined;
   }
 
-  /** Drops the oldest segment if the bound's policy allows it. Rejects with LOG_FULL. */
+  /** Drops the oldest segment if `atBound` allows it. Rejects with LOG_FULL. */
   async #makeRoom(frameBytes: number): Promise<void> {
     const [oldest, second] = this.#segments;
     const end = second?.base ?? this.#end;
@@ -174,7 +174,7 @@ export class SegmentStore implements GroupSink {
         `Appending ${frameBytes} bytes would exceed the limit of ${this.#options.bytesMax}.`,
       );
     }
-    // The last segment also says which position is next, so another one must be durable before it goes.
+    // The last segment records the next position, so create its successor before deleting it.
     if (second === undefined) await this.#begin();
     await this.#dropFirst(true);
   }
@@ -190,7 +190,7 @@ export class SegmentStore implements GroupSink {
       const created = await Segment.create(fs, directory, this.#end, this.#marker, this.#options.key);
       const file = await created.hold();
       if (this.#file !== undefined) await this.#active?.release();
-      // One of the same name had no durable record, and its file is now this one's.
+      // Replace an empty segment with the same base, whose file was just reused.
       if (this.#segments.at(-1)?.base === created.base) this.#segments.pop();
       this.#segments.push(created);
       this.#active = created;
@@ -201,7 +201,7 @@ export class SegmentStore implements GroupSink {
     }
   }
 
-  /** Cuts off what a failed write may have left, and syncs, so that a refused record does not come back after a crash. */
+  /** Truncates a failed write and syncs, so that rejected records cannot reappear after a crash. */
   async #undo(active: Segment, file: LogFile): Promise<void> {
     this.#fileBytes = active.bytes;
     try {
@@ -215,12 +215,12 @@ export class SegmentStore implements GroupSink {
   async #abandon(active: Segment, file: LogFile): Promise<void> {
     this.#active = undefined;
     this.#file = undefined;
-    // Only to save the space and the doubt: recovery lets the next segment's positions win either way.
+    // Best effort: recovery prefers the next segment's positions anyway.
     await file.truncate(active.bytes).catch(() => {});
     await active.release().catch(() => {});
   }
 
-  /** One at a time, oldest first, so that a crash in between leaves no hole. */
+  /** One at a time, oldest first, so that a crash leaves no hole. */
   #dropFirst(isAtBound: boolean): Promise<void> {
     const [chosen] = this.#segments;
     const dropped = this.#dropping.then(async () => {
@@ -234,7 +234,7 @@ export class SegmentStore implements GroupSink {
         await this.#options.fs.unlink(segment.path);
         await this.#options.fs.syncDirectory(this.#options.directory);
       } catch (error) {
-        // Left out here and still on disk, it would be followed by a hole when the log is opened again.
+        // Restore it: if later segments were deleted instead, the next opening would find a hole.
         segment.isDropped = false;
         this.#segments.unshift(segment);
         throw diskError(error, `Deleting ${segment.path}`);
@@ -244,7 +244,7 @@ export class SegmentStore implements GroupSink {
     return dropped;
   }
 
-  /** The frames for an offset of the active file, with padding if they make it longer. */
+  /** Encodes the frames, with padding if they extend the file. */
   #encode(records: Appended[], bytes: number, first: number, fileOffset: number): Buffer {
     const end = fileOffset + bytes;
     const length = end <= this.#fileBytes ? bytes : bytes + paddingBehind(end, this.#options.growthBytes);

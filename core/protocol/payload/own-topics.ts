@@ -101,7 +101,7 @@ function metricPart(metric: string, item: unknown): Part {
 }
 
 function bare(value: unknown): unknown {
-  // From Python.
+  // Python's null.
   if (value === 'None') return null;
   return typeof value === 'string' && typeof parseValue(value) === 'number' ? parseValue(value) : value;
 }
@@ -132,7 +132,7 @@ function decodeSenml(source: Source, pack: unknown, context: TimeContext): Devic
   return decodeParts(source, parts, context, []);
 }
 
-/** One by one, so that a rejected reading costs no other. `issues` belong to the whole message. */
+/** Decodes each part separately, so that one rejected reading does not affect the others. `issues` apply to the whole message. */
 function decodeParts(
   { site, device }: Source,
   parts: Part[],

@@ -21,12 +21,12 @@ function syntaxesOf(sign: string): { separator: RegExp; pair: RegExp }[] {
 
 const SYNTAXES = { '=': syntaxesOf('='), ':': syntaxesOf(':') };
 const FORM = /^[^\s=&]+=[^\s=&]*(?:&[^\s=&]+=[^\s=&]*)*&?$/;
-/** In a form, a plus is a space. Sketches that encode nothing still mean a UTC offset or an exponent by it. */
+/** In a form, a plus is a space, except in a UTC offset or exponent that a sketch left unencoded. */
 const ENCODED_SPACE = /(?<!\de|:\d\d(?:\.\d{1,9})?)\+/gi;
 
 /**
- * Reads `t=21.5 h=48`, `t=21.5;h=48`, a URL-encoded form, or `t:21.5,h:48` as Arduino's plotter has it. Undefined for any other
- * text, such as a log line.
+ * Reads `t=21.5 h=48`, `t=21.5;h=48`, a URL-encoded form, or Arduino's plotter format `t:21.5,h:48`. Undefined for other text,
+ * such as a log line.
  */
 export function parsePairs(text: string): Record<string, unknown> | undefined {
   const sign = text.includes('=') ? '=' : ':';

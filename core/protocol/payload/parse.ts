@@ -30,7 +30,7 @@ export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = [], onR
       onRepaired?.();
       return parseJsonExactly(json);
     }
-    // A bare 1234E5 or a 20-digit serial number is for parseValue to judge.
+    // Leave a bare 1234E5 or a 20-digit serial number to parseValue.
     return typeof json === 'number' && /e|^-?\d{16}/i.test(whole) ? whole.trim() : json;
   } catch {
     onRepaired?.();

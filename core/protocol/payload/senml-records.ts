@@ -8,7 +8,7 @@ import { DECIMAL, isObject } from './values.ts';
 const text = z.string().max(1_024).optional();
 const number = z.number().optional();
 const value = z.union([z.number(), z.string().regex(DECIMAL), z.null()]).optional();
-/** An error in these would change the meaning of later records, so it rejects the pack. */
+/** An error in a base field would change later records, so it rejects the pack. */
 const baseSchema = z.object({ bn: text, bt: number, bu: text, bv: number, bs: number, bver: z.int().optional() });
 const recordSchema = baseSchema.extend({
   n: text,

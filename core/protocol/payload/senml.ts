@@ -4,25 +4,24 @@ import { senmlSamples } from './senml-records.ts';
 import { inTableUnits } from './units.ts';
 
 /*
- * Readings that waited on a device, many in one message under `backfill`: SenML in JSON, RFC 8428. They are apart from `state`, since who
- * listens there takes what comes for the present.
+ * A device sends buffered readings to its `backfill` topic as SenML JSON (RFC 8428). They stay off `state`, whose subscribers
+ * assume current values.
  *
  *     [{"bn":"home/pi/","bt":1763800000.5,"boot":"k3f9","seq":17,"n":"temperature","u":"Cel","v":21.5},{"n":"door","vb":true},
  *      {"t":5,"seq":18,"n":"temperature","u":"Cel","v":21.6}]
  *
- * `seq`, `boot` and `tq` are ours (see reading.ts), which others pass over (section 4.4). A record with `seq`, or of another time, begins a
- * reading; `boot` and `tq` hold until they are said anew. Metrics that were unavailable are named in a text, `unavailable`, as in the store.
+ * `seq`, `boot` and `tq` are Lattice extensions (see reading.ts), which other parsers ignore (section 4.4). A record with `seq`
+ * or a new time starts a reading; `boot` and `tq` apply until changed. The string `unavailable` lists metrics without a value.
  */
 
-/** Payloads of `state` as objects. */
+/** A parsed `state` payload. */
 export type ReadingJson = Record<string, unknown>;
 
 const MS_PER_S = 1_000;
-/** Names what has no value. */
 const UNAVAILABLE = 'unavailable';
 const HEADER = new Set(['ts', 'seq', 'boot', 'tq']);
 
-/** The readings as one message; each has a stamp. */
+/** Every reading must have a timestamp. */
 export function encodeSenml(source: { site: string; device: string }, readings: readonly ReadingJson[]): string {
   const baseMs = Number(readings[0]?.['ts']);
   let boot: unknown;

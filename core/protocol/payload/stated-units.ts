@@ -14,7 +14,7 @@ interface Stated {
 
 /** Ends a key that states a unit. The rest of the key names the metric: `temperature_unit`, `TempUnit`. */
 export const UNIT_SUFFIX = /(?:^|[_. -])(?:[Uu]nits?|UNITS?|uom|unit_of_measurement)$|(?<=[a-z])Units?$/;
-/** Among several numbers, these are unlikely to mean `co2` or `uptime`. */
+/** When a payload has several numbers, these units are too generic to assign to one, such as `co2` or `uptime`. */
 const GENERIC_UNIT = /^(?:%|\/|ms|min|h|d)$/;
 
 /** Collects the units that a payload states, and replaces each `{value, unit}` by its value. */
@@ -44,7 +44,7 @@ function readObject(json: Json, prefix: string, depth: number, stated: Stated): 
   return values;
 }
 
-/** A list of objects by name, or else by index. */
+/** Keys a list of objects by name, or else by index. */
 function keyed(list: unknown[]): unknown {
   if (!list.some(isObject)) return list;
   const folded = foldNamedValues(list);

@@ -2,7 +2,7 @@
 const { UTC } = Date;
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
-/** Zones change their offset on a quarter of an hour. */
+/** Time zone offsets change only on quarter hours. */
 const OFFSET_STEP_MS = 15 * MINUTE_MS;
 const OFFSETS_MAX = 4_096;
 

@@ -26,8 +26,8 @@ export interface Sample {
   /** `time` was computed from the receive time. */
   isTimeRelative?: boolean | undefined;
   /**
-   * Neither kind shows that the device is alive now. `history` describes it at `time`, which identifies the reading. `unheard`
-   * has new values from its hub, such as a setpoint.
+   * Neither kind shows that the device is alive now. `history`: values from `time`, which identifies the reading. `unheard`: new
+   * values from the device's hub, such as a setpoint.
    */
   timing?: 'history' | 'unheard' | undefined;
   /** A JSON tree. */
@@ -45,11 +45,11 @@ export interface Sample {
 
 /** The declarations that a decoder's result depends on, for a gateway that caches it. */
 export interface Basis {
-  /** False if the message changed them, or saw an outdated one. */
+  /** False if the message changed the declarations, or used an outdated one. */
   readonly isReusable: boolean;
   /** What the decoder read. */
   readonly values: readonly unknown[];
-  /** Whether they are unchanged. */
+  /** Whether the declarations are unchanged. */
   isCurrent(): boolean;
 }
 
@@ -73,7 +73,7 @@ export interface InputMessage {
   receivedMs: number;
   /** The publishing account; empty for the broker itself. */
   account: string;
-  /** Decoders read what earlier messages declared, and remember nothing of this one. */
+  /** A dry run: decoders use earlier declarations, but keep no state from this message. */
   isTrial?: boolean;
 }
 
@@ -108,9 +108,9 @@ export interface NormalReading extends Reading {
   isCanonical: boolean;
   /** Original strings that are stored beside the values parsed from them. */
   texts?: Record<string, string> | undefined;
-  /** Of metrics outside the metric table. */
+  /** For metrics outside the metric table. */
   units?: Record<string, string> | undefined;
-  /** The units that metrics of the table were sent in. */
+  /** The original units of converted metrics. */
   convertedFrom?: Record<string, string> | undefined;
   /** The roles that the decoder or device declares. */
   roles?: Record<string, FieldRole> | undefined;
@@ -140,6 +140,6 @@ export interface TimeContext {
   /** IANA name, for timestamps without a zone. */
   timeZone: string;
   receivedMs: number;
-  /** A canonical `ts` that is ahead of this is rejected. It affects no point's content. */
+  /** A canonical `ts` too far ahead of this is rejected. It never affects a point's content. */
   nowMs: number;
 }

@@ -63,7 +63,7 @@ export function convertUnit(metric: string, value: number, unit: string): number
   return converterOf(metric, unit)?.(value);
 }
 
-/** Converts those of the flat values that `convertUnit` can. */
+/** Converts each flat value that `convertUnit` supports. */
 export function inTableUnits(
   values: Record<string, unknown>,
   units: Record<string, string> = {},

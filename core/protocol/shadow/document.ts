@@ -2,13 +2,13 @@ import { z } from 'zod';
 import { isNestedDeeper, LatticeError, messageOf } from '../../errors/index.ts';
 import type { ShadowState } from './merge.ts';
 
-/** Bytes of one request; as AWS IoT has it. */
+/** The request size limit, as in AWS IoT. */
 export const SHADOW_BYTES_MAX = 8 * 1024;
-/** Objects and arrays within each other, below `desired` or `reported`; as AWS IoT has it. */
+/** The nesting limit below `desired` or `reported`, as in AWS IoT. */
 const LEVELS_MAX = 6;
 const CLIENT_TOKEN_BYTES_MAX = 64;
 
-/** The name of a setting. Half of a surrogate pair would be another character elsewhere, and control characters part names in the shared state. */
+/** Lone surrogates would not survive UTF-8 encoding, and the shared state uses control characters as separators. */
 const settingSchema = z
   .string()
   .min(1)
@@ -18,28 +18,28 @@ const stateSchema: z.ZodType<ShadowState> = z.record(settingSchema, z.json());
 
 export const requestSchema = z.object({
   state: z.strictObject({ desired: stateSchema.nullish(), reported: stateSchema.nullish() }),
-  /** Comes back with the answer. */
+  /** Echoed in the response. */
   clientToken: z
     .string()
     .refine((token) => Buffer.byteLength(token) <= CLIENT_TOKEN_BYTES_MAX, 'is longer than 64 bytes')
     .exactOptional(),
-  /** The change is made only while the document has this version. */
+  /** Applies the update only if the document has this version. */
   version: z.int().min(0).exactOptional(),
 });
 export type ShadowRequest = z.infer<typeof requestSchema>;
 
-/** Seconds since 1970 in the place of each value. */
+/** Mirrors the state, with Unix seconds in place of each value. */
 const metadataSchema = z.record(z.string(), z.json());
 
 const conflictSchema = z.object({
-  /** What the gateways have agreed on; left out when that is nothing. */
+  /** The committed value, if any. */
   agreed: z.json().exactOptional(),
-  /** What was written meanwhile where there was no majority; null: to be taken away. The latest first. */
+  /** Values written without a quorum, newest first; null is a deletion. */
   written: z.array(z.object({ value: z.json(), by: z.string(), gateway: z.string(), timestamp: z.number() })),
 });
 export type ShadowConflict = z.infer<typeof conflictSchema>;
 
-/** A shadow as AWS IoT shows it, and what there is to say when gateways were parted. */
+/** An AWS IoT shadow document, plus `waiting` and `conflicts` for network partitions. */
 export const shadowDocumentSchema = z.object({
   state: z.object({
     desired: stateSchema.exactOptional(),
@@ -47,24 +47,24 @@ export const shadowDocumentSchema = z.object({
     delta: stateSchema.exactOptional(),
   }),
   metadata: z.object({ desired: metadataSchema.exactOptional(), reported: metadataSchema.exactOptional() }),
-  /** One more with each change of what is desired that the gateways agree on; 0 before the first. */
+  /** Incremented by each committed change to `desired`; 0 before the first. */
   version: z.int().min(0),
-  /** When it was made, in seconds since 1970. */
+  /** When the document was generated, in Unix seconds. */
   timestamp: z.number(),
   clientToken: z.string().exactOptional(),
-  /** Settings that hold already, and were written where there was no majority to agree on them. */
+  /** Settings that are in effect but were written without a quorum, and are not yet committed. */
   waiting: z.array(z.string()).exactOptional(),
-  /** Settings for which several values were written apart; a person settles them. */
+  /** Settings with conflicting concurrent writes, for an operator to resolve. */
   conflicts: z.record(z.string(), conflictSchema).exactOptional(),
 });
 export type ShadowDocument = z.infer<typeof shadowDocumentSchema>;
 
-/** What a device is told on `shadow/update/delta`. */
+/** The payload of `shadow/update/delta`. */
 export const shadowDeltaSchema = z.object({ state: stateSchema, version: z.int().min(0) });
 
 /** Throws SHADOW_INVALID. */
 export function parseShadowRequest(body: unknown): ShadowRequest {
-  // The schema recurses, so this comes first.
+  // Check the depth first, because the schema recurses.
   if (isNestedDeeper(body)) throw tooDeep();
   const { data, error } = requestSchema.safeParse(body);
   if (data === undefined) throw new LatticeError('SHADOW_INVALID', z.prettifyError(error));
@@ -72,7 +72,7 @@ export function parseShadowRequest(body: unknown): ShadowRequest {
   return data;
 }
 
-/** The JSON of a message; {} for none. Throws SHADOW_INVALID. */
+/** Parses a payload; {} if it is empty. Throws SHADOW_INVALID. */
 export function shadowJson(payload: Uint8Array): unknown {
   if (payload.byteLength > SHADOW_BYTES_MAX) {
     throw new LatticeError(

@@ -1,12 +1,9 @@
-/*
- * How states change and differ. An update names what it changes, at any depth: an object is merged, null removes, and anything else takes the
- * place of what was there (RFC 7396, JSON Merge Patch; so do the shadows of AWS IoT).
- */
+/* Shadow updates are JSON Merge Patches (RFC 7396), as in AWS IoT: objects merge, null deletes, and other values replace. */
 
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 export type ShadowState = { [name: string]: Json };
 
-/** The state with the patch merged in. Neither is changed. */
+/** Does not mutate its arguments. */
 export function mergePatch(state: ShadowState, patch: ShadowState): ShadowState {
   const merged = new Map(Object.entries(state));
   for (const [name, value] of Object.entries(patch)) {
@@ -16,7 +13,7 @@ export function mergePatch(state: ShadowState, patch: ShadowState): ShadowState 
   return Object.fromEntries(merged);
 }
 
-/** What is desired and is reported otherwise, or not at all; undefined when there is nothing. */
+/** The desired values that differ from the reported ones; undefined if there are none. */
 export function difference(desired: ShadowState, reported: ShadowState): ShadowState | undefined {
   const found: [string, Json][] = [];
   for (const [name, value] of Object.entries(desired)) {
@@ -31,7 +28,7 @@ export function difference(desired: ShadowState, reported: ShadowState): ShadowS
   return found.length === 0 ? undefined : Object.fromEntries(found);
 }
 
-/** Whether two values say the same; the order of names does not matter. */
+/** Deep equality, ignoring key order. */
 export function isSame(one: Json | undefined, other: Json | undefined): boolean {
   if (one === other) return true;
   if (Array.isArray(one) && Array.isArray(other)) {
@@ -49,7 +46,7 @@ export function isObject(value: unknown): value is ShadowState {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** An object takes the place of a value as what it comes to, without its nulls. */
+/** An object that replaces another kind of value is merged into {}, which strips its nulls. */
 function mergedValue(before: Json | undefined, value: Json): Json {
   return isObject(value) ? mergePatch(isObject(before) ? before : {}, value) : value;
 }

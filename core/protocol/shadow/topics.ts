@@ -1,22 +1,21 @@
 /**
- * Topics of device shadows, behind mesh/v1/{site}/{device}/. They are those of AWS IoT below its $aws/things/{thing}/, and `shadow/set`: a
- * broker knows who may publish to a topic, and not what is in a message, so what the device reports and what is desired of it
- * come on topics of their own.
+ * Shadow topics below mesh/v1/{site}/{device}/, as in AWS IoT's $aws/things/{thing}/. `shadow/set` is an addition: ACLs apply to
+ * topics, not payloads, so desired and reported state need separate topics.
  */
 export const SHADOW_KINDS = [
-  /** Asks for the document; the answer comes on `accepted` or `rejected`. */
+  /** Requests the document; the response arrives on `accepted` or `rejected`. */
   'shadow/get',
   'shadow/get/accepted',
   'shadow/get/rejected',
-  /** What the device reports: `{ state: { reported } }`. */
+  /** From the device: `{ state: { reported } }`. */
   'shadow/update',
   'shadow/update/accepted',
   'shadow/update/rejected',
-  /** What is desired and not reported, to the device. */
+  /** To the device: the desired values that differ from the reported ones. */
   'shadow/update/delta',
   /** The document after each change. */
   'shadow/update/documents',
-  /** What an operator desires of the device: `{ state: { desired } }`. */
+  /** From an operator: `{ state: { desired } }`. */
   'shadow/set',
   'shadow/set/accepted',
   'shadow/set/rejected',
