@@ -4,6 +4,7 @@ import {
   type DecodeOptions,
   type DeviceUpdate,
   decodeMessage,
+  issuesWithRanges,
   MESH_ROOT,
   metricOf,
   ReadingPoint,
@@ -85,7 +86,7 @@ function deviceResult(
 ): ExplainedDevice {
   const state = { site, device, availability, meta, error: error && faultOf(error) };
   if (reading === undefined) return state;
-  const { tsMs = receivedMs, issues = [] } = reading;
+  const { tsMs = receivedMs } = reading;
   const point = new ReadingPoint({ ...reading, site, device, tsMs, metrics: storedMetrics(reading) });
   const fields = Object.entries(point.fields).map(
     ([name, value]) => [name, typeof value === 'string' ? value : Number(value)] as const,
@@ -97,6 +98,6 @@ function deviceResult(
     time: new Date(tsMs).toISOString(),
     fields: Object.fromEntries(fields),
     units: { ...Object.fromEntries(units), ...reading.units },
-    issues,
+    issues: issuesWithRanges(reading) ?? [],
   };
 }

@@ -1,6 +1,6 @@
 import { duration, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type DeviceLabel, isProbe, meshTopic } from '../../../core/protocol/index.ts';
+import { type DeviceLabel, isProbe, meshTopic, metricOf } from '../../../core/protocol/index.ts';
 import { createReader, importedDevices, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
@@ -71,17 +71,18 @@ function detailsOf({
   metrics,
   units = {},
   labels = {},
+  roles = {},
   meta = {},
   issues = [],
   label,
   location,
 }: Device): [string[], string[][]][] {
   const values = Object.entries(metrics).map(([name, value]) => {
-    const unit = Object.hasOwn(units, name) ? ` ${units[name]}` : '';
-    return [name, JSON.stringify(value) + unit];
+    const unit = Object.hasOwn(units, name) ? units[name] : typeof value === 'number' && metricOf(name)?.symbol;
+    return [name, JSON.stringify(value) + (unit ? ` ${unit}` : ''), (Object.hasOwn(roles, name) && roles[name]) || ''];
   });
   return [
-    [['METRIC', 'VALUE'], values],
+    [['METRIC', 'VALUE', 'ROLE'], values],
     [['METRIC', 'SENT AS'], Object.entries(labels)],
     [
       ['PROPERTY', 'VALUE'],
