@@ -127,7 +127,7 @@ function withoutJsonSchemas(): Plugin {
   };
 }
 
-/** V8 keeps each file's source in memory, at two bytes a character if any is beyond Latin-1. */
+/** V8 keeps each file's source in memory, at two bytes per character if any is beyond Latin-1. */
 function oneByteSource(): Plugin {
   const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return {

@@ -7,7 +7,7 @@ import { tlsSchema } from '../core/tls/index.ts';
 
 const MIB = 1024 * 1024;
 
-/** Bounds of the embedded store. What is beyond one is refused with a message that names it; nothing dies of it. */
+/** Requests beyond a limit are refused with a message that names it. */
 export const storeLimitsSchema = z.strictObject({
   bodyBytesMax: z.int().min(1024).default(25_000_000).describe('Largest request body after decompression.'),
   writeQueueBytesMax: z
@@ -46,7 +46,6 @@ export const storeLimitsSchema = z.strictObject({
 });
 export type StoreLimits = z.output<typeof storeLimitsSchema>;
 
-/** Configuration of the process of the embedded store. */
 const fieldsSchema = z.strictObject({
   site: z.string().min(1).max(64).describe('Site whose accounts may log in.'),
   dataDir: z.string().min(1).describe("Directory for this store's data."),

@@ -5,32 +5,31 @@ import { asItStands, type Moment, meshStampOf, momentOf, restamped, type Stamp }
 import { type Life, momentIn, SYNC_UNCERTAINTY_MS_MAX, withLine } from './time-lines.ts';
 
 export interface TimestampsOptions {
-  /** The machine's. */
   clock: Clock;
-  /** What follows the mesh; undefined when the system's clock is taken as it is. */
+  /** Undefined if time sync is off and the system clock is used as is. */
   mesh: FollowedClock | undefined;
-  /** Id of the present life of the machine. */
+  /** The machine's current boot id. */
   life: string;
   lives: Life[];
-  /** The last stamp that was given by mesh time, as the log has it. */
+  /** The log's last mesh timestamp. */
   lastStampMs: number | undefined;
 }
 
 /**
- * Two clocks that follow the mesh, one of each run, may differ by a little, and readings keep their order all the same. When they
- * differ by more, somebody has set the mesh's time, and the new one holds.
+ * Smaller backward steps, as between two runs, are clamped to keep readings in order. A larger one means that mesh time was set,
+ * and is accepted.
  */
 const ORDER_MS_MAX = 1_000;
 
 /**
- * The stamps of readings: by mesh time when they are taken, if it is known then. If not they are stored with the moment in the life of
- * the machine, and stamped when they are published: that waits until mesh time is known, or until `giveUp`.
+ * Timestamps readings with mesh time. Until that is known, readings are stored with boot id and monotonic time, and publishing
+ * waits for sync or `giveUp`.
  */
 export class Timestamps {
   readonly #options: TimestampsOptions;
   #lives: Life[];
   #isWaiting = true;
-  /** No stamp by mesh time lies before these: of what is recorded, and of what is published. */
+  /** Lower bounds for the next recorded and the next published mesh timestamp. */
   #recordedMs: number;
   #publishedMs: number;
   #changed = Promise.withResolvers<void>();
@@ -42,7 +41,7 @@ export class Timestamps {
     this.#publishedMs = this.#recordedMs;
   }
 
-  /** What is known of the time as of now, for a reading that has no stamp of its own. */
+  /** The timestamp for a reading taken now. */
   now(): Stamp {
     const { clock, mesh, life } = this.#options;
     if (mesh?.isSynchronised) {
@@ -56,7 +55,7 @@ export class Timestamps {
     return mesh === undefined ? stamp : { ...stamp, moment };
   }
 
-  /** What time it is, as well as that is known; undefined while it is not. */
+  /** The best known time; undefined if the clock is unset. */
   nowMs(): number | undefined {
     const { clock, mesh } = this.#options;
     if (mesh?.isSynchronised) return mesh.wallMs();
@@ -64,31 +63,31 @@ export class Timestamps {
     return wallMs < READING_LIMITS.pastWallMs ? undefined : wallMs;
   }
 
-  /** The latest that it may be now, for stamps that others have given: a clock that knows it is wrong is no judge of them. */
+  /** The upper limit for validating external timestamps; unlimited while the clock is unset. */
   latestMs(): number {
     return this.nowMs() ?? Number.MAX_SAFE_INTEGER;
   }
 
-  /** What is known of the time once this run is first synchronised: to be made durable, and adopted then. */
+  /** The boot history plus this run's first sync. Persist it, then call `adopt`. */
   withFirstLine({ slewed }: FollowedClock): Life[] {
     const { target, quality } = slewed;
     const { uncertaintyMs, growthPpm } = quality;
     return withLine(this.#lives, { ...target, uncertaintyMs, growthPpm });
   }
 
-  /** Stamps by these from now on; who waits looks again. */
+  /** Switches to this history and wakes the waiters. */
   adopt(lives: Life[]): void {
     this.#lives = lives;
     this.#wake();
   }
 
-  /** Publishes what waits as it stands. */
+  /** Stops waiting for sync, so that pending readings are published with the best estimate. */
   giveUp(): void {
     this.#isWaiting = false;
     this.#wake();
   }
 
-  /** Resolves when more is known, or at the signal. */
+  /** Resolves when the clock state changes or the signal aborts. */
   async changed(signal: AbortSignal): Promise<void> {
     const aborted = Promise.withResolvers<void>();
     const onAbort = (): void => aborted.resolve();
@@ -98,12 +97,12 @@ export class Timestamps {
     signal.removeEventListener('abort', onAbort);
   }
 
-  /** What is published next does not follow on what was published last. */
+  /** Resets the ordering clamp, for when publishing jumps back in the log. */
   beginAnew(): void {
     this.#publishedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The record with the stamp that it is published with; undefined while it has to wait for one. */
+  /** The record with its final timestamp; undefined while it must wait for sync. */
   published(record: string): string | undefined {
     const moment = momentOf(record);
     if (moment === undefined) {
@@ -131,9 +130,9 @@ function inOrder(stampMs: number, lastMs: number): number {
   return stampMs < lastMs && lastMs - stampMs <= ORDER_MS_MAX ? lastMs : stampMs;
 }
 
-/** A machine without a clock of its own starts in 1970; no stamp is better than that one. */
+/** A machine without an RTC starts in 1970, which is worse than no timestamp. */
 function byWall(wallMs: number): Stamp {
   if (wallMs < READING_LIMITS.pastWallMs) return { tsMs: undefined, timeQuality: 'none' };
-  // The system's clock is taken as it is: nobody here knows whether something disciplines it.
+  // Only `est`, since the system clock may not be disciplined.
   return { tsMs: Math.round(wallMs), timeQuality: 'est' };
 }

@@ -20,14 +20,14 @@ export interface ShimUpdatesDeps {
   tls?: DeviceTls | undefined;
   acknowledged: () => number;
   onChange: () => void;
-  /** Ends the shim, so that the release that is to run begins. Left out: nobody would begin it, and there are no updates. */
+  /** Exits so that the selected release can start. Without it, updates are off. */
   restart: (() => void) | undefined;
   clock: Clock;
   random: Random;
   log: Logger;
 }
 
-/** The updates of a shim; undefined when it is configured to have none. */
+/** Undefined if updates are off. */
 export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDeps): Promise<Updater | undefined> {
   const { updates, device } = config;
   const { restart, log, ...rest } = deps;
@@ -49,17 +49,17 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
   });
 }
 
-/** Starts the release that is to run. Resolves with undefined when this program is to run itself, else with an exit code. */
+/** Starts the selected release. Resolves with its exit code, or undefined if this program should keep running. */
 export async function launch(config: UpdatesConfig, args: readonly string[], log: Logger): Promise<number | undefined> {
   const { updates } = config;
   if (updates === undefined || isRelease()) return undefined;
-  // Only this file: the rest of the data folder is for the release to check, which may be newer than this program.
+  // Checks only this file: the release, which may be newer, checks the rest of the data folder.
   await checkJsonVersion(join(config.dataDir, 'releases', 'state.json'));
   return launchRelease({
     folder: folderOf(config, log),
     args,
     clock: systemClock,
-    // What is on trial gives up by itself; this is for one that cannot.
+    // A backstop for a trial release that fails to roll itself back.
     trialMsMax: 2 * updates.withinMs,
     onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'release management failed'),
   });

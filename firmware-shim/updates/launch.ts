@@ -5,38 +5,37 @@ import { type Clock, delay, repeat, type Timer } from '../../core/time/index.ts'
 import type { ReleaseFolder } from './release-folder.ts';
 
 /*
- * The program that a device came with is started first, always, and starts the release that is to run. One that is proven takes its place
- * in the process. One on trial becomes its child: then the old program watches over the new one, which may not be able to do so itself.
+ * The factory program always starts first, and launches the selected release. A confirmed release replaces the process. One on
+ * trial runs as a supervised child, in case it cannot roll itself back.
  */
 
-/** Set for a release that was started so. */
+/** Set in the environment of a launched release. */
 const RELEASE_VARIABLE = 'LATTICE_RELEASE';
-/** How a release in the place of this program starts it again: as JSON, the arguments of the process. */
+/** The launcher's arguments as JSON, so that a release that replaced it can start it again. */
 const LAUNCHER_VARIABLE = 'LATTICE_LAUNCHER';
 const LOOK_MS = 500;
 /** Between two starts of a release on trial. */
 const PAUSE_MS = 1_000;
-/** How long a release that is done, or was told to end, may take. */
+/** Grace period between SIGTERM and SIGKILL. */
 const END_TIMEOUT_MS = 10_000;
 
 export interface LaunchOptions {
   folder: ReleaseFolder;
-  /** Arguments of the program. */
   args: readonly string[];
-  /** How long a release may be on trial until it is ended, whatever it says. */
+  /** Hard limit on a trial, after which the release is stopped. */
   trialMsMax: number;
   clock: Clock;
   onFault: (error: unknown) => void;
 }
 
-/** Whether this process is a release, which the program that the device came with has started. */
+/** Whether this process was started by the launcher. */
 export function isRelease(): boolean {
   return process.env[RELEASE_VARIABLE] !== undefined;
 }
 
 /**
- * The state as it is for the program that runs. Where a full disk has kept that from being noted, another release is on trial there, which gave way
- * to this one: how this one does says nothing of it.
+ * Corrects the state after a rollback that a full disk kept from being saved. Otherwise this program's health would count for the
+ * failed trial release.
  */
 export function asItRuns(state: UpdateState): UpdateState {
   if (state.trial === undefined || state.runs === process.env[RELEASE_VARIABLE]) return state;
@@ -47,8 +46,8 @@ export function asItRuns(state: UpdateState): UpdateState {
 }
 
 /**
- * Starts the release that is to run. Resolves with undefined when that is the program that the device came with, and else, if at all, with the
- * exit code of a release that was told to end.
+ * Starts the selected release. Resolves with undefined if that is the factory program, or with a supervised release's exit code
+ * after a stop signal.
  */
 export async function launchRelease(options: LaunchOptions): Promise<number | undefined> {
   const { folder, args } = options;
@@ -67,7 +66,7 @@ export async function launchRelease(options: LaunchOptions): Promise<number | un
   }
 }
 
-/** Begins anew with the program that the device came with; returns where whoever has started this process does that. */
+/** Re-executes the factory program. Returns in a supervised release, whose parent does the restart. */
 export function startAgain(): void {
   const launcher = process.env[LAUNCHER_VARIABLE];
   if (isRelease() && launcher === undefined) return;
@@ -79,7 +78,7 @@ export function startAgain(): void {
 
 async function started({ folder, onFault }: LaunchOptions): Promise<UpdateState> {
   let { state } = stepUpdate(await folder.load(), { type: 'started' });
-  // A disk that is full must not keep a device from its work.
+  // A full disk must not stop the device from starting.
   await folder.save(state).catch(onFault);
   while (state.runs !== undefined && (await folder.programOf(state)) === undefined) {
     ({ state } = stepUpdate(state, { type: 'lost' }));
@@ -88,7 +87,7 @@ async function started({ folder, onFault }: LaunchOptions): Promise<UpdateState>
   return state;
 }
 
-/** Resolves with its exit code when it was told to end, with undefined when it is to be seen what comes next. */
+/** Runs a trial release. Resolves with its exit code after a stop signal, or undefined to select a release again. */
 async function watchOver(
   { folder, trialMsMax, clock, onFault }: LaunchOptions,
   argv: string[],
@@ -111,7 +110,7 @@ async function watchOver(
   const looking = repeat(clock, LOOK_MS, async () => {
     isLate = clock.monotonicMs() - startedMs > trialMsMax;
     const isOnTrial = await folder.load().then(({ trial }) => trial !== undefined, onFault);
-    // What is proven runs without us.
+    // A confirmed release is restarted without supervision.
     if (isLate || isOnTrial === false) end();
   });
   try {
@@ -122,7 +121,7 @@ async function watchOver(
       const reason = 'The release neither became healthy nor exited before the timeout.';
       await folder.save(stepUpdate(state, { type: 'unwell', reason }).state);
     }
-    // One that ends at once must not keep the machine busy.
+    // Avoids a tight crash loop.
     if (state.trial !== undefined) await delay(clock, PAUSE_MS);
   } catch (error) {
     onFault(error);

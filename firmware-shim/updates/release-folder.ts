@@ -12,16 +12,15 @@ import { messageOf } from '../../core/errors/index.ts';
 import { nodeSlotFs, type SlotFs } from './slot-fs.ts';
 
 /*
- * The releases of a device in a folder:
+ * A device's release folder:
  *
- *   state.json           which slot is to run; replaced as a whole
- *   current -> a         the same as a link, for whoever starts programs by path
- *   a/program.mjs        a release that is whole
- *   a/chunks.json        what its chunks are known by, so that bytes which a card has lost are noticed
- *   b/program.part       one that is being fetched
+ *   state.json           the selected slot; replaced atomically
+ *   current -> a         a link to that slot, for starting it by path
+ *   a/program.mjs        a complete release
+ *   a/chunks.json        its chunk hashes, to detect card corruption
+ *   b/program.part       a partial download
  */
 
-/** The program in a slot. */
 export const PROGRAM = 'program.mjs';
 const PART = 'program.part';
 const CHUNKS = 'chunks.json';
@@ -48,16 +47,16 @@ const savedSchema = z.object({
 export interface ReleaseFolderOptions {
   directory: string;
   fs?: SlotFs;
-  /** The state cannot be read; the device goes on with what it came with. */
+  /** The state is unreadable, so the device falls back to the factory program. */
   onDamaged: (reason: string) => void;
 }
 
-/** Keeps releases in a folder, so that a power cut at any moment leaves one that can be started. */
+/** Stores releases so that a power cut at any moment leaves one that can start. */
 export class ReleaseFolder implements ReleaseStore {
   readonly #directory: string;
   readonly #fs: SlotFs;
   readonly #onDamaged: (reason: string) => void;
-  /** What a full disk did not take, and what it has instead. The former holds as long as nobody has changed the latter. */
+  /** A state that could not be saved, and the file's text at the time. It applies until the file changes. */
   #refused: { state: UpdateState; text: string | undefined } | undefined;
 
   constructor({ directory, fs = nodeSlotFs, onDamaged }: ReleaseFolderOptions) {
@@ -66,10 +65,10 @@ export class ReleaseFolder implements ReleaseStore {
     this.#onDamaged = onDamaged;
   }
 
-  /** The program that is to run, when it is there, with the bytes that were fetched. */
+  /** The selected program's path, if it is present and intact. */
   async programOf({ runs }: Pick<UpdateState, 'runs'>): Promise<string | undefined> {
     if (runs === undefined) return undefined;
-    // Not by the link, which is of an earlier state where the disk has refused this one.
+    // Not via the link, which is stale if the state could not be saved.
     const folder = join(this.#directory, runs);
     const program = join(folder, PROGRAM);
     return (await this.#isWhole(program, await this.#chunksIn(folder))) ? program : undefined;
@@ -88,7 +87,7 @@ export class ReleaseFolder implements ReleaseStore {
     }
   }
 
-  /** The link follows the state: where the power is cut between the two, the next start saves the state again. */
+  /** Writes the state, then the link. After a power cut in between, the next start saves both again. */
   async save(state: UpdateState): Promise<void> {
     try {
       await this.#save(state);
@@ -115,10 +114,10 @@ export class ReleaseFolder implements ReleaseStore {
     const folder = join(this.#directory, slot);
     await fs.makeDirectory(folder);
     const [program, part] = [join(folder, PROGRAM), join(folder, PART)];
-    // What was there may be this one, when the power was cut before the state said so, or begin as it does.
+    // The slot's program may be this release (after a power cut) or share its start, so reuse the matching chunks.
     if (await this.#isThere(program)) await fs.rename(program, part);
     let written = await this.#countRight(part, chunks);
-    // What comes behind is half written, or of another release.
+    // The rest is half-written or from another release.
     if ((await fs.readAt(part, written * CHUNK_BYTES, 1)).length > 0) await fs.truncate(part, written * CHUNK_BYTES);
     return {
       get written() {
@@ -142,7 +141,7 @@ export class ReleaseFolder implements ReleaseStore {
     return (await this.#fs.read(join(this.#directory, STATE)))?.toString('utf8');
   }
 
-  /** Undefined for a release that was fetched before they were kept, or where the card has lost them. */
+  /** Undefined if the hashes are lost, or the release predates them. */
   async #chunksIn(folder: string): Promise<readonly string[] | undefined> {
     try {
       const text = await this.#fs.read(join(folder, CHUNKS));
@@ -157,12 +156,12 @@ export class ReleaseFolder implements ReleaseStore {
       if (chunks === undefined) return await this.#isThere(path);
       return chunks.length > 0 && (await this.#countRight(path, chunks)) === chunks.length;
     } catch {
-      // What the card cannot read cannot be started either.
+      // An unreadable program cannot be started either.
       return false;
     }
   }
 
-  /** How many chunks of the file are right, from its beginning on. */
+  /** The number of leading chunks that match their hashes. */
   async #countRight(path: string, chunks: readonly string[]): Promise<number> {
     for (const [nth, chunk] of chunks.entries()) {
       const bytes = await this.#fs.readAt(path, nth * CHUNK_BYTES, CHUNK_BYTES);

@@ -2,14 +2,14 @@ import { open, readFile, rename, symlink, truncate } from 'node:fs/promises';
 import { errnoOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../core/files/index.ts';
 
-/** What the folder of releases needs of a disk. The power may be cut between any two calls, and within one. */
+/** The release folder's file system. Power may fail between or during any calls. */
 export interface SlotFs {
   makeDirectory(path: string): Promise<void>;
-  /** Undefined when there is none. */
+  /** Undefined if the file is missing. */
   read(path: string): Promise<Buffer | undefined>;
-  /** At most so many bytes from there; fewer at the end, none when there is no file. */
+  /** Returns fewer bytes at the end of the file, and none if it is missing. */
   readAt(path: string, position: number, bytes: number): Promise<Buffer>;
-  /** In place of what the file holds; nothing of it is durable before `sync`. */
+  /** Replaces the content; not durable until `sync`. */
   write(path: string, bytes: Uint8Array): Promise<void>;
   append(path: string, bytes: Uint8Array): Promise<void>;
   truncate(path: string, bytes: number): Promise<void>;
@@ -17,13 +17,12 @@ export interface SlotFs {
   rename(from: string, to: string): Promise<void>;
   /** A symbolic link. */
   link(target: string, path: string): Promise<void>;
-  /** Nothing happens when there is none. */
+  /** Ignores a missing file. */
   remove(path: string): Promise<void>;
-  /** Makes the names in the folder durable. */
   syncDirectory(path: string): Promise<void>;
 }
 
-/** The real disk; all is readable by its owner alone. */
+/** Creates files with owner-only access. */
 export const nodeSlotFs: SlotFs = {
   makeDirectory: makePrivateDirectory,
   async read(path) {

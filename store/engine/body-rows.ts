@@ -3,7 +3,7 @@ import type { RowField } from '../../core/store-client/index.ts';
 /** A list of fields that many series share. */
 export interface RowLayout {
   readonly fields: readonly RowField[];
-  /** Set by the engine: the id of the last measurement that had all fields with these types, and their places in it. */
+  /** Cached by the engine: the last measurement with all these fields and types, and their field ids in it. */
   measurement: number;
   places: readonly number[];
 }
@@ -11,15 +11,15 @@ export interface RowLayout {
 export interface RowShape {
   key: string;
   readonly layout: RowLayout;
-  /** Set by the engine: where the key was last found in a policy's index. */
+  /** Cached by the engine: the key's last position in a policy's index. */
   keyAt: number;
 }
 
-/** What the lines of a body say, for a sender that made them from rows. See `RowWrite`. */
+/** A body's lines in pre-parsed form. See `RowWrite`. */
 export interface BodyRows {
-  /** By line; undefined for one that is left to the parser. */
+  /** Per line; undefined if the line needs the parser. */
   readonly shapes: readonly (RowShape | undefined)[];
-  /** By line: where it starts in the body, and its row in `numbers`. `starts` ends with the body's length. */
+  /** Per line: its offset in the body, and its row's offset in `numbers`. `starts` ends with the body's length. */
   readonly starts: readonly number[];
   readonly rowAt: readonly number[];
   readonly numbers: Float64Array;

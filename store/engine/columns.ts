@@ -1,25 +1,25 @@
 import type { FieldType, FieldValue } from './types.ts';
 
 /**
- * Values of one field in a row of doubles, whatever its type, so that aggregates run over them without an object per
- * point. NaN means that the point lacks the field: line protocol has no NaN.
+ * One field's values as doubles, whatever its type, so that aggregates need no object per point. NaN marks a missing value, since
+ * line protocol has no NaN.
  */
 export interface Column {
-  /** The number itself; 0 and 1 of a boolean; of a text its place in `texts`. */
+  /** The number, 0 or 1 for a boolean, or an index into `texts` for a string. */
   readonly values: Float64Array;
   readonly texts?: readonly string[] | undefined;
-  /** Whole numbers beyond 2^53 by their row; `values` has the nearest double. */
+  /** Integers beyond 2^53, by row; `values` has the nearest double. */
   readonly wide?: ReadonlyMap<number, bigint> | undefined;
 }
 
-/** Points of one series in order of time, each stamp once: the rows `from` up to and without `to`. */
+/** One series' points, in rows [from, to), with strictly ascending timestamps. */
 export interface Run {
   readonly era: number;
   /** ns since the start of the era. */
   readonly timesNs: Float64Array;
   readonly from: number;
   readonly to: number;
-  /** By the field's place in its measurement. */
+  /** `place` is the field id. */
   column(place: number): Column | undefined;
 }
 
@@ -39,7 +39,7 @@ export function valueAt(column: Column | undefined, row: number, type: FieldType
   }
 }
 
-/** A column that grows, with texts of its own. */
+/** A writable column with its own string table. */
 export class ColumnBuilder implements Column {
   values: Float64Array;
   texts: string[] | undefined;
@@ -50,11 +50,11 @@ export class ColumnBuilder implements Column {
     this.values = new Float64Array(capacity).fill(Number.NaN);
   }
 
-  /** Takes the values of rows `from` up to `to` of a column into the rows from `at` on. */
+  /** Copies rows [from, to) of `source` to the rows starting at `at`. */
   copy(at: number, source: Column, from: number, to: number): void {
     const { values, texts } = source;
     for (let row = from, into = at; row < to; row++, into++) {
-      // A text mostly repeats, and then needs no lookup.
+      // Strings usually repeat, which saves the lookup.
       if (texts === undefined) this.values[into] = values[row] as number;
       else if (row > from && values[row] === values[row - 1]) this.values[into] = this.values[into - 1] as number;
       else this.set(into, source, row);
@@ -63,7 +63,7 @@ export class ColumnBuilder implements Column {
     for (const [row, exact] of source.wide) if (row >= from && row < to) this.#setWide(at + row - from, exact);
   }
 
-  /** Takes one value; one that is missing leaves what is there. */
+  /** Copies one value; a missing value leaves the row unchanged. */
   set(at: number, source: Column, row: number): void {
     const value = source.values[row] as number;
     if (Number.isNaN(value)) return;

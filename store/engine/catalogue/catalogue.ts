@@ -16,18 +16,18 @@ export interface MeasurementRecord {
   readonly policy: PolicyRecord;
   readonly fields: Map<string, Field>;
   readonly seriesByKey: Map<string, SeriesRecord>;
-  /** In order of their keys; undefined until somebody asks again after a change. */
+  /** Cached, sorted by key; cleared on a change. */
   sorted: readonly SeriesRecord[] | undefined;
-  /** Ids are never given twice, so that what is left of a dropped series belongs to nobody. */
+  /** Ids are never reused, so a dropped series' leftover points stay invisible. */
   nextSeries: number;
-  /** Points that are not sealed yet, by their era. */
+  /** Unsealed points, by era. */
   readonly tables: Map<number, HeadTable>;
-  /** The one that was written to last. */
+  /** The most recently written table. */
   table: HeadTable | undefined;
-  /** Sets of fields that senders write together, by their names and types. */
+  /** Cached field layouts of recent lines. */
   readonly layouts: Map<string, Layout>;
   deletions: Deletion[];
-  /** Of a measurement that holds rollups. */
+  /** Set if the measurement holds rollups. */
   rollup: RollupState | undefined;
 }
 
@@ -38,7 +38,7 @@ export interface PolicyRecord {
   durationNs: bigint;
   isDefault: boolean;
   readonly measurements: Map<string, MeasurementRecord>;
-  /** Series by their keys as lines spell them. */
+  /** Series by their keys as written in line protocol. */
   readonly keys: KeyIndex<SeriesRecord>;
 }
 
@@ -50,8 +50,8 @@ export interface DatabaseRecord {
 }
 
 /**
- * Databases, policies, measurements, fields and series in memory. What changes is noted, and goes to the file with the next
- * points that are sealed; until then the log tells the same.
+ * The in-memory schema: databases, policies, measurements, fields and series. Changes reach the catalogue file with the next
+ * seal; until then the log can rebuild them.
  */
 export class Catalogue {
   readonly databases = new Map<string, DatabaseRecord>();
@@ -63,7 +63,7 @@ export class Catalogue {
     return this.#seriesCount;
   }
 
-  /** An id that nothing in this store has had: of databases, policies, measurements, files and deletions alike. */
+  /** Unique across the store's databases, policies, measurements, files and deletions. */
   newId(): number {
     return this.#nextId++;
   }
@@ -72,7 +72,7 @@ export class Catalogue {
     this.#changes.push(change);
   }
 
-  /** Takes what has changed since the last time. */
+  /** Returns and clears the pending changes. */
   takeChanges(): CatalogueChange[] {
     this.#noteRollups();
     const changes = this.#changes;
@@ -83,7 +83,7 @@ export class Catalogue {
 
   load(stored: StoredCatalogue): void {
     const noted = stored.state.find(({ name }) => name === 'next_id')?.value ?? 1;
-    // What is in use is never given out again, whatever was noted.
+    // Never reuse an id that is in use, even if the stored counter is behind.
     this.#nextId = stored.files.reduce((next, { id, generation }) => Math.max(next, id + 1, generation + 1), noted);
     const databases = new Map<number, DatabaseRecord>();
     for (const { id, name } of stored.databases) databases.set(id, this.#putDatabase(id, name));
@@ -226,7 +226,7 @@ export class Catalogue {
     this.note(['putPolicy', id, database.id, name, durationNs, Number(isDefault)]);
   }
 
-  /** The next series' id is only noted where the series themselves do not tell it. */
+  /** nextSeries is persisted only when the stored series do not imply it. */
   #noteMeasurement({ id, policy, name, nextSeries }: MeasurementRecord): void {
     this.note(['putMeasurement', id, policy.id, name, nextSeries]);
   }
@@ -247,7 +247,7 @@ export class Catalogue {
   }
 }
 
-/** In the order of their keys' bytes, as influxd lists them. */
+/** Sorted by key bytes, as influxd lists them. */
 export function sortedSeries(measurement: MeasurementRecord): readonly Series[] {
   measurement.sorted ??= [...measurement.seriesByKey.values()].sort((a, b) => compareBytes(a.key, b.key));
   return measurement.sorted;

@@ -13,11 +13,10 @@ import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 
 /*
- * SQLite does not notice a flipped bit in a text, and a page of its tree that is damaged takes everything below it along: a
- * catalogue that loses the names loses all points. It is small and changes seldom, so a copy is made at every change, with a
- * CRC behind it. When the file no longer is what was copied, it is made anew from the copy, and the log has what came since.
+ * SQLite does not detect bit flips in text, and losing the catalogue loses all points. It is small and rarely changes, so every
+ * change writes a copy with a CRC. A file that no longer matches is restored from the copy; the log supplies later changes.
  *
- *   the file's bytes   then 0 magic u32   4 CRC of the file u32   8 version f64 (how often the catalogue was changed)
+ *   the file's bytes   then 0 magic u32   4 CRC of the file u32   8 version f64 (the number of changes)
  */
 const MAGIC = 0x5950_4f43;
 const TRAILER_BYTES = 16;
@@ -32,8 +31,8 @@ const copyOf = (path: string): string => `${path}.copy`;
 const temporaryOf = (path: string): string => `${copyOf(path)}.tmp`;
 
 /**
- * Copies the file, which must be closed, and makes the copy durable. What the file says counts already, so nothing is thrown: where there is no room for
- * two copies, the old one goes first, since it would bring back what is no longer so. The next change makes one if this does not.
+ * Durably copies the file, which must be closed. Never throws, since the change is already committed. On failure it removes the
+ * stale copy, which also frees space, and tries once more; the next change tries again.
  */
 export function renewCopy(path: string, version: number): void {
   for (let tries = 0; tries < 2; tries++) {
@@ -47,7 +46,7 @@ export function renewCopy(path: string, version: number): void {
 }
 
 function writeCopy(path: string, version: number): void {
-  // Somebody else has the file open, or the disk is full: then SQLite's log alone has the last changes, and a copy would undo them.
+  // A remaining WAL (another reader, or a full disk) holds changes that a copy would lose.
   if (existsSync(`${path}-wal`)) throw new Error(`${path} is incomplete without its write-ahead log`);
   const bytes = readFileSync(path);
   const trailer = Buffer.alloc(TRAILER_BYTES);
@@ -70,7 +69,7 @@ function writeCopy(path: string, version: number): void {
   closeSync(directory);
 }
 
-/** The copy, if there is one that is whole. */
+/** Undefined if the copy is missing or damaged. */
 export function readCopy(path: string): CatalogueCopy | undefined {
   let all: Buffer;
   try {
@@ -85,14 +84,14 @@ export function readCopy(path: string): CatalogueCopy | undefined {
   return crc32(bytes) === crc ? { bytes, crc, version: all.readDoubleLE(end + 8) } : undefined;
 }
 
-/** Puts the copy in the place of the file, which is kept beside it for whoever wants to look. */
+/** Replaces the file with its copy, keeping the original as `.damaged`. */
 export function restoreCopy(path: string, { bytes }: CatalogueCopy): void {
   const damaged = `${path}.damaged`;
   rmSync(damaged, { force: true });
   try {
     copyFileSync(path, damaged);
   } catch {
-    // It may be missing, or the disk cannot read it.
+    // The file may be missing or unreadable.
   }
   for (const suffix of ['-wal', '-shm']) rmSync(`${path}${suffix}`, { force: true });
   const file = openSync(path, 'w', 0o600);

@@ -17,9 +17,8 @@ import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts'
 import { hasImageCopy, openImage, readImage, writeImage } from './encrypted-image.ts';
 
 /*
- * What the store knows beside the points themselves: names, ids, which chunk files count, and from which position on the log
- * is needed. One transaction moves all of it together, so that a crash leaves the state before or after, and the log leads
- * on from either.
+ * The catalogue file holds names, ids, the live chunk files and the log position to replay from. One transaction updates them
+ * all, so recovery works from either side of a crash.
  */
 const ROLLUP_TABLE = `
   CREATE TABLE rollup(measurement_id INTEGER PRIMARY KEY, verified TEXT NOT NULL, pending TEXT NOT NULL) STRICT;
@@ -69,15 +68,14 @@ const SCHEMA = `
   CREATE TABLE state(name TEXT PRIMARY KEY, value INTEGER NOT NULL) STRICT, WITHOUT ROWID;
   ${ROLLUP_TABLE}
 `;
-/** Form 1 had no rollups; a file is changed to the present form with its first change. */
+/** Format 1 had no rollups; a file is upgraded on its first change. */
 const FORM = 2;
-/** Where SQLite's file header holds the form. */
+/** The format version's offset in SQLite's file header. */
 const USER_VERSION_OFFSET = 60;
 const SQLITE_IOERR_SHMSIZE = 4874;
-/** How often the catalogue was changed, in `state`. */
+/** The key of the change counter in `state`. */
 const VERSION = 'version';
 
-/** Every way in which the file changes. */
 const CHANGES = {
   addDatabase: 'INSERT OR REPLACE INTO database VALUES (?, ?)',
   dropDatabase: 'DELETE FROM database WHERE id = ?',
@@ -136,14 +134,14 @@ function unknownForm(form: number): string | undefined {
   return form > FORM ? unknownVersion(form, [1, FORM]) : undefined;
 }
 
-/** Checks the file and its copy without SQLite, which may write as it opens one. Rejects with FORMAT_UNSUPPORTED. */
+/** Checks the file and its copy without SQLite, which may write on opening. Rejects with FORMAT_UNSUPPORTED. */
 export async function checkCatalogueFormat(path: string): Promise<void> {
   const check = (bytes: Buffer | undefined): string | undefined =>
     bytes?.toString('latin1', 0, 15) === 'SQLite format 3'
       ? unknownForm(bytes.readInt32BE(USER_VERSION_OFFSET))
       : undefined;
   const copy = readCopy(path);
-  // A file that is one bit away from its copy is damaged, even if that bit is in its form.
+  // A file one bit away from its copy is damaged rather than newer, even if that bit is in the version.
   const isFlipped = (bytes: Buffer): boolean => copy !== undefined && correctBit(bytes, crc32(bytes) ^ copy.crc);
   await checkFileFormat(path, (bytes) => {
     const unknown = check(bytes);
@@ -154,7 +152,7 @@ export async function checkCatalogueFormat(path: string): Promise<void> {
   if (unknown !== undefined) throw unsupportedFormat(`${path}.copy`, unknown);
 }
 
-/** Opens the file, which it makes if need be. Throws FORMAT_UNSUPPORTED on one of a later form. */
+/** Opens or creates the file. Throws FORMAT_UNSUPPORTED for a newer format. */
 function open(path: string, inMemory?: DatabaseSync, isExclusive = false): DatabaseSync {
   const db = inMemory ?? new DatabaseSync(path);
   try {
@@ -168,7 +166,7 @@ function open(path: string, inMemory?: DatabaseSync, isExclusive = false): Datab
     return db;
   } catch (error) {
     db.close();
-    // A full disk has no room for the shared index of SQLite's log. A sole user keeps that in memory.
+    // A full disk has no room for the WAL's shared index; exclusive mode keeps it in memory.
     const isFull = (error as { errcode?: number }).errcode === SQLITE_IOERR_SHMSIZE;
     if (isFull && !isExclusive) return open(path, undefined, true);
     throw error;
@@ -179,13 +177,13 @@ function formOf(db: DatabaseSync): number {
   return (db.prepare('PRAGMA user_version').get() as { user_version: number }).user_version;
 }
 
-/** Whether neither the file nor its copy is there; to be asked before it is read, which makes a new one. */
+/** Whether both the file and its copy are missing. Call before reading, which creates the file. */
 export function isCatalogueLost(path: string): boolean {
   const isMade = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
   return !isMade && readCopy(path) === undefined && !isEncryptedFile(`${path}.copy`);
 }
 
-/** What the file holds; `isRestored` when it was damaged and came back from its copy. Throws DISK_FAILED without one. */
+/** `isRestored` means that a damaged file was restored from its copy. Throws DISK_FAILED if there is no copy. */
 export function readCatalogue(path: string, key = keyFor(path)): StoredCatalogue & { isRestored: boolean } {
   if (key === undefined) return readPlainCatalogue(path);
   const image = readImage(path, key);
@@ -197,7 +195,7 @@ export function readCatalogue(path: string, key = keyFor(path)): StoredCatalogue
   return { ...read(path, openImage(image?.bytes)), isRestored: image?.isRestored ?? false };
 }
 
-/** As readCatalogue. With `isInLog` the log has the store's whole history, so an unreadable catalogue is set aside and begun again. */
+/** Like readCatalogue. If the log has the store's whole history (`isInLog`), an unreadable catalogue is set aside and rebuilt. */
 export function readOrResetCatalogue(path: string, isInLog: boolean): ReturnType<typeof readCatalogue> {
   try {
     return readCatalogue(path);
@@ -213,12 +211,12 @@ export function readOrResetCatalogue(path: string, isInLog: boolean): ReturnType
   }
 }
 
-/** Rewrites a plain catalogue in an encrypted folder. It also finishes a rewrite that was interrupted. */
+/** Encrypts a plain catalogue in an encrypted folder, or finishes an interrupted attempt. */
 export function encryptCatalogue(path: string): void {
   const key = keyFor(path);
   if (key === undefined || isCatalogueLost(path)) return;
   const isPlain = !isEncryptedFile(path) && !isEncryptedFile(`${path}.copy`);
-  // This moves SQLite's log into the file, or repairs the file from its copy.
+  // This checkpoints the WAL, or repairs the file from its copy.
   if (isPlain) readPlainCatalogue(path);
   if (isPlain || (existsSync(`${path}.copy`) && !isEncryptedFile(`${path}.copy`))) {
     const db = isPlain ? open(path) : openImage(readImage(path, key)?.bytes);
@@ -273,7 +271,7 @@ function versionOf({ state }: StoredCatalogue): number {
   return state.find(({ name }) => name === VERSION)?.value ?? 0;
 }
 
-/** Undefined when SQLite finds fault with the file. */
+/** Undefined if the file is corrupt. */
 function tryRead(path: string): StoredCatalogue | undefined {
   try {
     return read(path);
@@ -299,12 +297,12 @@ function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
   }
 }
 
-/** Makes the changes in one transaction, which is on disk when this returns, and mostly so is the copy. What it throws has changed nothing. */
+/** Commits the changes in one durable transaction, and renews the copy if possible. If it throws, nothing has changed. */
 export function changeCatalogue(path: string, changes: readonly CatalogueChange[]): void {
   if (changes.length === 0) return;
   const key = keyFor(path);
   const copy = key === undefined && !existsSync(`${path}-wal`) ? readCopy(path) : undefined;
-  // Damage since the last change would otherwise get into the copy too.
+  // Repair first, or damage since the last change would reach the copy too.
   if (copy !== undefined && !isAsCopied(path, copy)) readPlainCatalogue(path);
   const db = open(path, key && openImage(readImage(path, key)?.bytes));
   let version: number;
@@ -320,7 +318,7 @@ export function changeCatalogue(path: string, changes: readonly CatalogueChange[
     db.exec('COMMIT');
     if (key !== undefined) writeImage(path, key, db.serialize());
   } finally {
-    // Closing rolls back what was not committed, and moves the rest from SQLite's log into the file.
+    // Closing rolls back an open transaction and checkpoints the WAL.
     db.close();
   }
   if (key === undefined) renewCopy(path, version);

@@ -21,8 +21,8 @@ import {
 } from '../../../core/files/index.ts';
 
 /*
- * SQLite cannot encrypt its file. An encrypted catalogue is therefore opened in memory, and its image is written whole after each
- * change, to the file and then to its copy. Authentication takes the place of the copy's CRC.
+ * SQLite cannot encrypt its file, so an encrypted catalogue is opened in memory. After each change its whole image is written to
+ * the file and then the copy. Authentication replaces the copy's CRC.
  */
 export interface Image {
   bytes: Buffer;

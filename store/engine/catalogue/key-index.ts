@@ -1,10 +1,10 @@
 /*
- * Finds a series by its key as it stands in a line, on the bytes. A sender mostly sends its series in the same order again
- * and again, so the first guess is the one that came after the present one last time; it costs a comparison and no hash.
+ * Looks up a series by its key's raw bytes. Senders usually repeat their series order, so it first tries the key that followed
+ * last time, which needs no hash.
  */
 const SLOTS_MIN = 64;
 const BYTES_MIN = 4_096;
-/** Spellings that are kept; the spelling of a sender is stable, so more would come of an attack or of churn. */
+/** Only churn or an attack would exceed this; the index is then cleared. */
 const KEYS_MAX = 1_000_000;
 
 const SPACE = 0x20;
@@ -16,7 +16,7 @@ const HASH_START = 0x811c_9dc5;
 const HASH_PRIME = 0x0100_0193;
 
 export class KeyIndex<T> {
-  /** What belongs to each key. */
+  /** The value for each key. */
   readonly owners: T[] = [];
   #bytes = new Uint8Array(0);
   #words = new DataView(this.#bytes.buffer);
@@ -24,13 +24,10 @@ export class KeyIndex<T> {
   #starts = new Uint32Array(0);
   #hashes = new Int32Array(0);
   #following = new Uint32Array(0);
-  /** 1 + the key's place, or 0; open addressing. */
+  /** Open addressing: 1 + the key's index, or 0. */
   #slots = new Uint32Array(0);
 
-  /**
-   * The key that begins at the offset and ends before a space; -1 when it is not known or has none. `before` is the key of the
-   * line before, or -1.
-   */
+  /** The index of the key from `start` to the next space, or -1. `before` is the previous line's key, or -1. */
   find(bytes: Uint8Array, start: number, before: number): number {
     if (this.owners.length === 0) return -1;
     const guess = before < 0 ? 0 : (this.#following[before] as number);
@@ -40,7 +37,7 @@ export class KeyIndex<T> {
     for (; ; at++) {
       const byte = bytes[at];
       if (byte === SPACE) break;
-      // Escapes are rare, and a key without fields is none.
+      // Escaped keys and lines without fields are left to the parser.
       if (byte === undefined || byte === NEWLINE || byte === BACKSLASH) return -1;
       hash = Math.imul(hash ^ byte, HASH_PRIME);
     }
@@ -54,7 +51,7 @@ export class KeyIndex<T> {
     }
   }
 
-  /** As find(), for a caller that has a view of the bytes: the guess is compared four bytes at a time. */
+  /** Like find(), but compares the guess four bytes at a time. */
   findNext(bytes: Uint8Array, words: DataView, start: number, before: number): number {
     const guess = before < 0 ? 0 : (this.#following[before] as number);
     if (guess >= this.owners.length) return this.find(bytes, start, before);
@@ -72,7 +69,7 @@ export class KeyIndex<T> {
     return (this.#starts[key + 1] as number) - (this.#starts[key] as number);
   }
 
-  /** Takes a key that was not found; one with escapes is not kept. */
+  /** Adds a new key, unless it contains escapes. */
   add(bytes: Uint8Array, start: number, end: number, owner: T): void {
     let hash = HASH_START;
     for (let at = start; at < end; at++) {
@@ -93,7 +90,7 @@ export class KeyIndex<T> {
   }
 
   clear(): void {
-    // Series that are removed one by one ask for it each time, and there may be a megabyte of slots.
+    // Every series removal calls this, and the slots can be a megabyte.
     if (this.owners.length === 0) return;
     this.owners.length = 0;
     this.#used = 0;
@@ -105,7 +102,7 @@ export class KeyIndex<T> {
     const from = this.#starts[key] as number;
     const length = (this.#starts[key + 1] as number) - from;
     if (bytes[start + length] !== SPACE) return false;
-    // What tells series apart mostly stands at the end.
+    // Compares backwards, since keys usually differ at the end.
     for (let at = length - 1; at >= 0; at--) if (bytes[start + at] !== this.#bytes[from + at]) return false;
     return true;
   }

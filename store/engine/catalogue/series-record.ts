@@ -2,25 +2,25 @@ import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/inde
 import type { FieldType, Series } from '../types.ts';
 import type { MeasurementRecord } from './catalogue.ts';
 
-/** Fields as they stand in a line, one after the other. */
+/** The sequence of fields in a line. */
 export interface Layout {
-  /** Each name as it is spelled, with the equals sign. */
+  /** Each escaped name, with its `=`. */
   readonly names: readonly Uint8Array[];
   readonly types: readonly FieldType[];
-  /** The fields' places in their measurement. */
+  /** Field ids. */
   readonly places: readonly number[];
 }
 
-/** A series; its tags are taken apart when a query asks for them, since writing needs the key alone. */
+/** Tags are parsed lazily, since writes need only the key. */
 export class SeriesRecord implements Series {
   readonly measurement: MeasurementRecord;
   readonly id: number;
   readonly key: string;
-  /** The fields of its last line: most likely those of the next one. */
+  /** The last line's layout, as a guess for the next. */
   layout: Layout | undefined;
-  /** Changes with every point that is written or deleted. */
+  /** Incremented by every write or deletion. */
   version = 0;
-  /** The time of a point that it had when it was last looked for one, in ms. */
+  /** The newest point's time, as cached by the last expiry check. */
   newestMs: number | undefined;
   #tags: ReadonlyMap<string, string> | undefined;
 

@@ -1,10 +1,10 @@
 import type { Chunk } from '../codec/index.ts';
 import type { ChunkFile } from './file.ts';
 
-/** No file has so many chunks. */
+/** An upper bound, used to build cache keys. */
 const CHUNKS_PER_FILE = 2 ** 24;
 
-/** Chunks as they were read last, so that dashboards that ask again do not unpack again. The longest unused goes first. */
+/** An LRU cache of decoded chunks. */
 export class ChunkCache {
   readonly #bytesMax: number;
   readonly #chunks = new Map<number, { chunk: Chunk; bytes: number }>();
@@ -39,7 +39,7 @@ export class ChunkCache {
     return chunk;
   }
 
-  /** Lets go of a file's chunks, as it is about to be removed. */
+  /** Evicts a file's chunks. */
   forget(file: ChunkFile): void {
     for (const [key, entry] of this.#chunks) {
       if (Math.floor(key / CHUNKS_PER_FILE) !== file.id) continue;

@@ -8,14 +8,14 @@ import { ENCRYPTED_FRAME_MAGIC, Entries, FOOTER_BYTES, FRAME_MAGIC, HEADER_BYTES
 import { markDamaged, readIndexCopy, renewIndexCopy } from './index-copy.ts';
 import { readAt, readTail, scanFrames } from './read-frames.ts';
 
-/** Chunks of one measurement and era, which stand together: from entry `start` up to and without `end`. */
+/** The contiguous entries [start, end) of one measurement and era. */
 export interface Group {
   era: number;
   start: number;
   end: number;
 }
 
-/** A chunk file that is open for reading. */
+/** A chunk file reader. */
 export class ChunkFile {
   readonly id: number;
   readonly path: string;
@@ -23,14 +23,14 @@ export class ChunkFile {
   readonly entries: Entries;
   /** False when the index and its copy are lost, and chunks of unknown contents may be missing. */
   readonly isComplete: boolean;
-  /** Undefined when the file is missing, or the disk does not open it. */
+  /** Undefined if the file cannot be opened. */
   readonly #file: number | undefined;
   readonly #key: EncryptionKey | undefined;
   readonly #groups = new Map<number, Group[]>();
   readonly #damaged = new Set<number>();
   #needsRewrite = false;
 
-  /** Damage costs the chunks that it hits and no more. `keepsCopy`: see index-copy.ts. */
+  /** Damage loses only the affected chunks. For `keepsCopy`, see index-copy.ts. */
   constructor(id: number, path: string, keepsCopy = false) {
     this.id = id;
     this.path = path;
@@ -56,17 +56,17 @@ export class ChunkFile {
     return this.#file === undefined;
   }
 
-  /** The entries that were found unreadable so far. */
+  /** The entries found unreadable so far. */
   get damaged(): ReadonlySet<number> {
     return this.#damaged;
   }
 
-  /** Whether points of it are known to be unreadable. */
+  /** Whether some points are known to be unreadable. */
   get isDamaged(): boolean {
     return this.#damaged.size > 0 || !this.isComplete;
   }
 
-  /** Whether it has faults, even such as reading corrects. */
+  /** Also true for errors that reading corrects. */
   get needsRewrite(): boolean {
     return this.#needsRewrite || this.isDamaged;
   }
@@ -77,7 +77,6 @@ export class ChunkFile {
     return rows;
   }
 
-  /** Ids of the measurements that it holds something of. */
   measurements(): number[] {
     return [...this.#groups.keys()];
   }
@@ -98,7 +97,7 @@ export class ChunkFile {
     return low;
   }
 
-  /** Reads a chunk; undefined when it is damaged. */
+  /** Undefined if the chunk is damaged. */
   read(at: number): Chunk | undefined {
     const packed = this.packed(at);
     try {
@@ -109,12 +108,12 @@ export class ChunkFile {
     }
   }
 
-  /** The bytes of a chunk, decrypted; undefined when they are damaged. */
+  /** A chunk's decrypted bytes; undefined if damaged. */
   packed(at: number, mayBePlain = this.#key === undefined): Uint8Array | undefined {
     if (this.#damaged.has(at) || this.#file === undefined) return undefined;
     const frame = readAt(this.#file, this.entries.offset(at), HEADER_BYTES + this.entries.payloadBytes(at));
     if (frame === undefined) return this.#lose(at);
-    // The header from the index, since that is the one that queries use.
+    // Checks the index's copy of the header, which is the one that queries use.
     const header = this.entries.header(at).subarray(8);
     const payload = frame.subarray(HEADER_BYTES);
     const syndrome = crc32(payload, crc32(header)) ^ frame.readUInt32LE(4);

@@ -5,7 +5,7 @@ import { ENCRYPTED_FILE_VERSION, ENCRYPTED_FRAME_MAGIC, FILE_VERSION, FOOTER_BYT
 import { readIndexCopy } from './index-copy.ts';
 import { readAt, readFooter, readFrame } from './read-frames.ts';
 
-/** Describes the version of a footer, or of an index with its footer, if it is unknown. */
+/** Describes a footer's version if it is unknown. `tail` may include the index. */
 export function unknownFileVersion(tail: Buffer): string | undefined {
   return unknownVersion(tail.readUInt32LE(tail.length - FOOTER_BYTES + 12), [FILE_VERSION, ENCRYPTED_FILE_VERSION]);
 }
@@ -22,7 +22,7 @@ export function checkChunkFormat(path: string): Promise<void> {
       const start = readAt(file, 0, HEADER_BYTES + KEY_ID_BYTES);
       if (start?.readUInt32LE(0) !== ENCRYPTED_FRAME_MAGIC) return;
       const [key, keyId] = [keyFor(path), start.subarray(HEADER_BYTES)];
-      // Another id is damage unless the frame's CRC fits.
+      // A different key id is just damage, unless the frame's CRC is valid.
       if (!key?.id.equals(keyId) && readFrame(file, 0, size)) requireKey(key, keyId, path);
     } finally {
       closeSync(file);
@@ -30,13 +30,12 @@ export function checkChunkFormat(path: string): Promise<void> {
   });
 }
 
-/** No checksum covers the version. It is damaged, not newer, if the same index was copied with a known one. */
+/** No checksum covers the version. If the same index was copied with a known version, the file is damaged rather than newer. */
 function isKnownByCopy(path: string, footer: Buffer): boolean {
   const copy = readIndexCopy(path)?.subarray(-FOOTER_BYTES);
   return copy?.readUInt32LE(4) === footer.readUInt32LE(4) && unknownFileVersion(copy) === undefined;
 }
 
-/** Whether the file was written without encryption. */
 export function isPlainChunkFile(path: string): boolean {
   const file = openSync(path, 'r');
   try {

@@ -1,11 +1,10 @@
 /*
- * A chunk file is frames, an index and a footer, all at multiples of 8 bytes, numbers little-endian. It is written once and
- * never changed. The index repeats the frames' headers, so that opening reads little; when it is damaged the frames tell
- * the same, since each begins with the magic and has its own CRC.
+ * An immutable chunk file: frames, an index and a footer, 8-byte aligned and little-endian. The index repeats the frame headers
+ * so that opening is cheap; a damaged index is rebuilt from the frames' magic numbers and CRCs.
  *
  *   frame, entry   0 magic u32, 4 CRC of 8..end u32 (in the index: 0 offset of the frame f64)
  *                  8 payload bytes u32   12 measurement u32   16 rows u32   20 era i32
- *                  24 first series u32   28 last series u32   32 first stamp f64   40 last stamp f64 (ns in the era)
+ *                  24 first series u32   28 last series u32   32 first time f64   40 last time f64 (ns in the era)
  *   footer         0 magic u32   4 CRC of the index u32   8 entries u32   12 version u32   16 offset of the index f64
  *
  * In an encrypted file (version 2) frames have another magic, and the payload is the key's id and one AES-GCM message, which also
@@ -22,7 +21,7 @@ export const ENCRYPTED_FILE_VERSION = 2;
 const WORDS = HEADER_BYTES / 4;
 const DOUBLES = HEADER_BYTES / 8;
 
-/** Headers of frames in a row, read in place: opening a file makes no object per chunk. */
+/** The index's frame headers, read in place to avoid an object per chunk. */
 export class Entries {
   readonly count: number;
   readonly bytes: Uint8Array;
@@ -30,7 +29,7 @@ export class Entries {
   readonly #i32: Int32Array;
   readonly #f64: Float64Array;
 
-  /** The bytes must begin at a multiple of 8 in their buffer. */
+  /** `bytes` must be 8-byte aligned. */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
     this.count = bytes.length / HEADER_BYTES;
@@ -90,7 +89,7 @@ export interface FrameHeader {
   lastNs: number;
 }
 
-/** The header without its CRC, which goes over the payload too. */
+/** Leaves the CRC unset, since it also covers the payload. */
 export function encodeHeader(header: FrameHeader, payloadBytes: number): Buffer {
   const bytes = Buffer.alloc(HEADER_BYTES);
   bytes.writeUInt32LE(FRAME_MAGIC, 0);

@@ -3,9 +3,9 @@ import { basename, dirname, join } from 'node:path';
 import { isIntactTail } from './read-frames.ts';
 
 /*
- * A truncated or missing chunk file has lost its index, and with it the record of what it held. So `indexes/` has a copy of each file's
- * index and footer, and an empty marker for a damaged file, which the next start verifies first. Both can be derived again: they are
- * written without a sync, and not at all on a full disk.
+ * A truncated or missing chunk file loses its index, and so the record of its contents. `indexes/` therefore keeps a copy of each
+ * index and footer, and marks damaged files for verification at the next start. Both can be rebuilt, so writes are unsynced and
+ * best effort.
  */
 const besideOf = (path: string, suffix: string): string =>
   join(dirname(dirname(path)), 'indexes', `${basename(path, '.chunks')}.${suffix}`);

@@ -2,7 +2,7 @@ import { readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { ENCRYPTED_FRAME_MAGIC, Entries, FOOTER_BYTES, FOOTER_MAGIC, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';
 
-/** Undefined when the file ends before, or the disk cannot read there. */
+/** Undefined on a short read or a disk error. */
 export function readAt(file: number, offset: number, length: number): Buffer | undefined {
   const into = Buffer.allocUnsafeSlow(length);
   try {
@@ -51,7 +51,7 @@ function endsAt(footer: Buffer, size: number): boolean {
   return footer.readDoubleLE(16) + footer.readUInt32LE(8) * HEADER_BYTES + FOOTER_BYTES === size;
 }
 
-/** Finds the frames of a file without an index by their magic. It is complete if they follow each other up to where the index began. */
+/** Recovers the index by scanning for frame magic numbers. It is complete if the frames are contiguous up to the old index. */
 export function scanFrames(file: number, size: number): { entries: Entries; isComplete: boolean } {
   const headers: Buffer[] = [];
   let end = 0;

@@ -15,14 +15,14 @@ import {
   HEADER_BYTES,
 } from './frame.ts';
 
-/** Enough that packing pays and few enough that one series' last minutes are read quickly. */
+/** Large enough to compress well, and small enough to read a series' last minutes quickly. */
 const CHUNK_ROWS = 8_192;
 const CHUNK_COLUMNS = 256;
-/** A bad sector costs a chunk, so a small file has smaller ones. */
+/** A bad sector loses a whole chunk, so small files use smaller chunks. */
 const CHUNKS_MIN = 32;
 const CHUNK_ROWS_MIN = 256;
 
-/** Writes a new chunk file: the runs of each measurement and era in order of their series, and of time within one. */
+/** Writes a chunk file. Within each measurement and era, add runs in order of series and then time. */
 export class ChunkFileWriter {
   readonly #path: string;
   readonly #file: number;
@@ -43,7 +43,7 @@ export class ChunkFileWriter {
   #isOpen = true;
   #rowsBefore = 0;
 
-  /** A file of that name was left by a process that was killed, and is replaced. */
+  /** Overwrites any file left by a killed process. */
   constructor(path: string, rowsExpected = Number.POSITIVE_INFINITY) {
     this.#rowsMax = Math.min(CHUNK_ROWS, Math.max(CHUNK_ROWS_MIN, Math.ceil(rowsExpected / CHUNKS_MIN)));
     this.#path = path;
@@ -51,7 +51,7 @@ export class ChunkFileWriter {
     this.#file = openSync(path, 'w', 0o600);
   }
 
-  /** Points that it was given. */
+  /** Rows added so far. */
   get rows(): number {
     return this.#rowsBefore + this.#rowsHere;
   }
@@ -60,7 +60,7 @@ export class ChunkFileWriter {
     return this.#offset;
   }
 
-  /** What follows belongs to this measurement, which has so many fields, and to this era. */
+  /** Starts a measurement and era; `places` is the measurement's field count. */
   begin(measurement: number, era: number, places: number): void {
     this.#flush();
     this.#measurement = measurement;
@@ -79,7 +79,7 @@ export class ChunkFileWriter {
     }
   }
 
-  /** Adds a packed chunk, and completes its header. Without `packed` the frame stands for a damaged chunk, and has no valid CRC. */
+  /** Appends an encoded chunk and completes its header. Without `packed`, it writes an invalid CRC to mark a damaged chunk. */
   addFrame(header: Buffer, packed: Uint8Array | undefined): void {
     const key = this.#key;
     let payload = packed ?? new Uint8Array(0);
@@ -96,7 +96,7 @@ export class ChunkFileWriter {
     this.#offset += HEADER_BYTES + payload.length;
   }
 
-  /** Makes the file durable. With `hasLostFrames` its index is invalid, so that readers go on reporting the damage. */
+  /** Makes the file durable. `hasLostFrames` writes an invalid index, so that readers keep reporting the damage. */
   finish(hasLostFrames = false): void {
     this.#flush();
     const index = Buffer.concat(this.#entries);
@@ -115,7 +115,7 @@ export class ChunkFileWriter {
     closeSync(directory);
   }
 
-  /** Removes what was written so far. */
+  /** Deletes the partial file. */
   abandon(): void {
     this.#close();
     rmSync(this.#path, { force: true });
@@ -126,7 +126,7 @@ export class ChunkFileWriter {
     this.#isOpen = false;
   }
 
-  /** Whether a new series would add columns to a chunk that has many: each column has room for all rows. */
+  /** Whether a new series would add columns to an already wide chunk; each column takes space for all rows. */
   #isTooWide(series: number, run: Run): boolean {
     if (this.#width < CHUNK_COLUMNS || this.#series.at(-1) === series) return false;
     for (let place = 0; place < this.#places; place++) {

@@ -4,23 +4,23 @@ import { packIntegers, unpackIntegers } from './packed-integers.ts';
 import { SectionReader, type SectionWriter } from './words.ts';
 
 /*
- * A chunk holds rows of one measurement and one era, in order of series and then of time, so a series with many points
- * fills chunks of its own, and thousands with a few each share one.
+ * A chunk holds rows of one measurement and era, sorted by series and then time. A busy series fills its own chunks, and
+ * thousands of sparse ones share one.
  *
- *   u32 x 4     rows, series, columns, exponent of ten of the unit of time (sensors stamp in ms, seldom in ns)
- *   integers    ids of the series; points of each; first stamp of each; steps between the stamps within each
- *   per column  u32 x 2: its place in the measurement, its bytes; then the column
+ *   u32 x 4     rows, series, columns, the time unit's power of ten (sensors mostly use ms)
+ *   integers    series ids; rows per series; first timestamp per series; timestamp deltas
+ *   per column  u32 x 2: field id, byte length; then the column
  */
 const UNIT_EXPONENTS = [9, 6, 3];
 
-/** Rows in order of series and time, ready to be written. */
+/** Rows sorted by series and time. */
 export interface ChunkRows {
   rows: number;
-  /** Ascending, with the rows of each. */
+  /** Ascending series ids; `counts` has the rows of each. */
   series: readonly number[];
   counts: readonly number[];
   timesNs: Float64Array;
-  /** By the field's place; undefined where no row has it. */
+  /** Indexed by field id; undefined if no row has the field. */
   columns: readonly (Column | undefined)[];
 }
 
@@ -47,25 +47,25 @@ export function writeChunk(into: SectionWriter, chunk: ChunkRows): void {
     const start = into.length;
     into.u32(2)[0] = place;
     writeColumn(into, chunk.columns[place] as Column, rows);
-    // The writer may have moved, so the length goes where it belongs by its place.
+    // The buffer may have been reallocated, so write the length by offset.
     new DataView(into.bytes.buffer).setUint32(start + 4, into.length - start - 8, true);
   }
 }
 
-/** A chunk as it is read: columns are unpacked when they are asked for. */
+/** A chunk whose columns are decoded lazily. */
 export class Chunk {
   readonly rows: number;
   readonly timesNs: Float64Array;
   readonly #series: Float64Array;
-  /** Where the rows of each series begin, and where the last one ends. */
+  /** Each series' first row, followed by the total row count. */
   readonly #starts: Uint32Array;
   readonly #packed = new Map<number, Uint8Array>();
   readonly #columns = new Map<number, Column>();
   readonly #era: number;
-  /** Memory that it takes once every column is unpacked. */
+  /** Memory use with every column decoded. */
   readonly bytesMax: number;
 
-  /** Throws RangeError on bytes that are no chunk. */
+  /** Throws RangeError on invalid bytes. */
   constructor(era: number, payload: Uint8Array) {
     this.#era = era;
     const from = new SectionReader(payload);
@@ -89,7 +89,6 @@ export class Chunk {
     this.bytesMax = payload.length + rows * 8 * (1 + columnCount) + seriesCount * 12;
   }
 
-  /** The rows of a series, if it has some here. */
   run(series: number): Run | undefined {
     const index = indexOf(this.#series, series);
     if (index < 0) return undefined;

@@ -5,14 +5,14 @@ import type { SectionReader, SectionWriter } from './words.ts';
 
 /*
  * One field of a chunk:
- *   u32 x 2        values that are there; flags
- *   u32 bitmap     which rows have one, when not all do
- *   numbers        those values
- *   blob           the texts (JSON, zstd when long), for a field of texts
- *   blob           rows and digits of whole numbers beyond 2^53 (JSON), when there are some
+ *   u32 x 2        value count; flags
+ *   u32 bitmap     the rows that have a value, unless all do
+ *   numbers        the values
+ *   blob           string fields only: the strings (JSON, zstd if long)
+ *   blob           if any: rows and digits of integers beyond 2^53 (JSON)
  */
 const Flag = { texts: 1, packedTexts: 2, wide: 4 } as const;
-/** Below it zstd's own cost is more than what it saves. */
+/** Below this, zstd's overhead exceeds its savings. */
 const TEXT_BYTES_PACKED = 512;
 
 let present = new Float64Array(0);
@@ -56,7 +56,7 @@ export function readColumn(from: SectionReader, rows: number): Column {
   return { values, texts, wide };
 }
 
-/** Moves the values that are there from the front to their rows; from the end, so that none is overwritten before. */
+/** Expands dense values to their rows in place, backwards so that none is overwritten. */
 function spread(values: Float64Array, bitmap: Uint32Array, rows: number, count: number): void {
   let left = count;
   for (let row = rows - 1; row >= 0; row--) {

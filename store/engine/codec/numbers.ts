@@ -2,10 +2,9 @@ import { packedBytes, packIntegers, unpackIntegers } from './packed-integers.ts'
 import type { SectionReader, SectionWriter } from './words.ts';
 
 /*
- * Sensors send decimals: 21.57 is 2157 hundredths, and whole numbers pack well. So values are scaled by the least power of
- * ten that makes all of them whole and gives each of them back exactly when divided again; then either they or their
- * differences are packed, whichever is smaller. What is no decimal (a quotient, say) is kept as doubles: the upper halves,
- * which have sign, exponent and leading digits and are much alike, packed, the lower ones as they are.
+ * Sensors send decimals, and integers pack well: 21.57 is 2157 hundredths. So values are scaled by the smallest lossless power of
+ * ten, and then they or their deltas are bit-packed, whichever is smaller. Other values stay doubles, with the similar upper
+ * halves packed and the lower halves raw.
  *
  *   header u32 x 2: form, exponent of ten       Differences: the first value as a double, then the packed differences.
  */
@@ -23,7 +22,7 @@ function room(name: keyof typeof scratch, count: number): Float64Array {
   return scratch[name];
 }
 
-/** Writes finite numbers; each comes back as it was, but for -0, which becomes 0. */
+/** Writes finite numbers losslessly, except that -0 becomes 0. */
 export function writeNumbers(into: SectionWriter, values: Float64Array, count: number): void {
   const exponent = decimalExponent(values, count);
   if (exponent === undefined) {
@@ -69,7 +68,7 @@ export function readNumbers(from: SectionReader, into: Float64Array, count: numb
   for (let at = 0; at < count; at++) into[at] = (into[at] as number) / power;
 }
 
-/** The least exponent of ten that makes every value a whole number and back; undefined when there is none. */
+/** The smallest power of ten that scales every value losslessly to an integer, if any. */
 function decimalExponent(values: Float64Array, count: number): number | undefined {
   let exponent = 0;
   let power = 1;
@@ -80,13 +79,13 @@ function decimalExponent(values: Float64Array, count: number): number | undefine
     for (;;) {
       const scaled = Math.round(value * power);
       if (!(scaled <= SCALED_MAX && scaled >= -SCALED_MAX)) return undefined;
-      // Both are whole or decimal exactly, and division rounds correctly, so equality is proof.
+      // Division is correctly rounded, so equality proves the round trip.
       if (scaled / power === value) break;
       if (++exponent > EXPONENT_MAX) return undefined;
       power = POWERS_OF_TEN[exponent] as number;
     }
   }
-  // An earlier value may have become too large by what a later one needed.
+  // A later value's larger exponent may make an earlier value overflow.
   return greatest * power <= SCALED_MAX ? exponent : undefined;
 }
 

@@ -1,20 +1,19 @@
 import type { SectionReader, SectionWriter } from './words.ts';
 
 /*
- * Whole numbers in blocks of 256: each block has its least value and packs what its values are above that into as few bits
- * as the greatest of them needs (frame of reference; Goldstein et al. 1998). A spike widens its own block alone.
+ * Frame-of-reference bit packing (Goldstein et al. 1998): each block stores its minimum and packs the offsets from it in as few
+ * bits as possible. A spike widens only its own block.
  */
 const BLOCK = 256;
 const BITS_PER_WORD = 32;
 const TWO_POW_32 = 4_294_967_296;
 
-/** Bits that hold the whole numbers from 0 to the greatest. */
 function bitsFor(greatest: number): number {
   if (greatest < TWO_POW_32) return BITS_PER_WORD - Math.clz32(greatest);
   return 2 * BITS_PER_WORD - Math.clz32(Math.floor(greatest / TWO_POW_32));
 }
 
-/** Bytes that packIntegers would write, without the headers of the blocks. */
+/** The size that packIntegers would write, excluding block headers. */
 export function packedBytes(values: Float64Array, count: number): number {
   let bits = 0;
   for (let start = 0; start < count; start += BLOCK) {
@@ -31,7 +30,7 @@ export function packedBytes(values: Float64Array, count: number): number {
   return bits / 8;
 }
 
-/** Writes whole numbers; the difference of any two must be below 2^53. */
+/** The difference of any two values must be below 2^53. */
 export function packIntegers(into: SectionWriter, values: Float64Array, count: number): void {
   const blocks = Math.ceil(count / BLOCK);
   const leasts = new Float64Array(blocks);
@@ -93,7 +92,7 @@ function widthAt(widthWords: Uint32Array, block: number): number {
   return ((widthWords[block >> 2] as number) >>> ((block & 3) * 8)) & 0xff;
 }
 
-/** Beyond 32 bits a block has a word per value and packs the rest behind them. */
+/** Above 32 bits, a block stores one word per value, followed by the remaining bits packed. */
 function wordsOf(width: number, length: number): number {
   if (width <= BITS_PER_WORD) return Math.ceil((width * length) / BITS_PER_WORD);
   return length + Math.ceil(((width - BITS_PER_WORD) * length) / BITS_PER_WORD);

@@ -1,11 +1,11 @@
 /*
- * Chunks are made of sections that begin at multiples of 8 bytes, so that they can be read as numbers in place. Numbers are
- * little-endian, as on every machine that Node.js is made for but s390x.
+ * Chunk sections are 8-byte aligned, so that typed arrays can read them in place. This assumes little-endian, which holds on
+ * every Node.js platform but s390x.
  */
 const ALIGNMENT_BYTES = 8;
 const BYTES_MIN = 64 * 1024;
 
-/** Bytes that grow, written in sections. */
+/** A growable buffer of aligned sections. */
 export class SectionWriter {
   #bytes = new Uint8Array(BYTES_MIN);
   #length = 0;
@@ -14,7 +14,7 @@ export class SectionWriter {
     return this.#length;
   }
 
-  /** The bytes so far; valid until the next write. */
+  /** Valid until the next write. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -33,14 +33,14 @@ export class SectionWriter {
     return new Float64Array(this.#bytes.buffer, start, count);
   }
 
-  /** Bytes with their length before them. */
+  /** Writes length-prefixed bytes. */
   blob(bytes: Uint8Array): void {
     this.u32(2)[0] = bytes.length;
     const start = this.#reserve(bytes.length);
     this.#bytes.set(bytes, start);
   }
 
-  /** Room of that many bytes, zeroed. It may move the bytes: arrays that were given out before, and `#bytes` as it was read before, are of no use after it. */
+  /** Reserves zeroed space. It may reallocate, which invalidates earlier views and references to `#bytes`. */
   #reserve(bytes: number): number {
     const start = this.#length;
     const end = Math.ceil((start + bytes) / ALIGNMENT_BYTES) * ALIGNMENT_BYTES;
@@ -55,7 +55,7 @@ export class SectionWriter {
   }
 }
 
-/** Reads what a SectionWriter has written, without copying. The bytes must begin at a multiple of 8 in their buffer. */
+/** Reads a SectionWriter's output without copying. The bytes must be 8-byte aligned. */
 export class SectionReader {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -80,7 +80,7 @@ export class SectionReader {
     return new Uint8Array(this.#bytes.buffer, this.#take(length), length);
   }
 
-  /** Throws RangeError beyond the end: then the bytes are not what they were taken for. */
+  /** Throws RangeError past the end, which indicates corruption. */
   #take(bytes: number): number {
     const start = this.#at;
     if (start + bytes > this.#bytes.length) throw new RangeError('a section ends beyond its chunk');
