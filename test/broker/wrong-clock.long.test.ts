@@ -33,7 +33,7 @@ async function startPair(aheadMs: number, clockUncertaintyMs = 0) {
   return { clock, right, startRight, wrong: await startWrong(), startWrong };
 }
 
-/** Neighbours compare what they retain often, as a test has no half minute. */
+/** Neighbours compare retained messages every 300 ms instead of every 30 s. */
 const federate: typeof createFederation = (options) =>
   createFederation({ ...options, limits: { ...options.limits, retainedCompareMs: 300 } });
 
@@ -47,7 +47,7 @@ function metricIn(page: string, metric: string): number {
   return Number(line.split(' ')[1]);
 }
 
-/** What a broker retains of the two topics, as a new subscriber gets it. */
+/** The retained messages that a new subscriber receives on the two topics. */
 async function retainedAt({ port }: TestBroker): Promise<Record<string, string>> {
   const client = await connect(port);
   await client.mqtt.subscribeAsync(['mesh/v1/home/+/meta', END], { qos: 1 });
@@ -72,7 +72,7 @@ describe('a broker whose clock is an hour ahead', () => {
     await retain(atRight, BOTH, 'before');
     await retain(atWrong, BOTH, 'from the future');
     await retain(atWrong, HERE, 'only there');
-    // Delivered as what they are, messages that were acknowledged; not retained.
+    // The messages were acknowledged, so they are delivered, but they are not retained.
     await eventually(() => expect(atRight.payloads(HERE)).toEqual(['only there']));
     expect(atRight.payloads(BOTH)).toEqual(['before', 'from the future']);
     expect(await retainedAt(right)).toEqual({ [BOTH]: 'before' });
@@ -85,13 +85,13 @@ describe('a broker whose clock is an hour ahead', () => {
     expect(metricIn(page, 'lattice_hlc_drift_ms')).toBeLessThan(1_000);
     const told = right.log.filter(({ code }) => code === 'HLC_STAMP_FUTURE');
     expect(told).toMatchObject([{ peer: 'b1', aheadMsMax: 60_000 }]);
-    // The timestamp aged on its way, by no more than this test has run.
+    // The timestamp aged in transit, by at most the test's run time.
     expect(Math.abs((told[0]?.['aheadMs'] as number) - HOUR_MS)).toBeLessThanOrEqual(Date.now() - startMs);
-    // The one that is ahead has no reason to refuse anything.
+    // The broker whose clock is ahead rejects nothing.
     expect(await metricsOf(wrong)).not.toContain('lattice_hlc_refused_total{');
 
-    // The last stamp before it is put right says how wrong it was. A machine that stands still between the two would have what it wrote
-    // before count as later than it was.
+    // The broker estimates its clock error from its last timestamp before the correction. The extra minute keeps a stall at that
+    // point from making its earlier writes look newer than they are.
     clock.aheadMs += 60_000;
     await retain(atWrong, 'mesh/v1/home/d3/other', 'last');
     clock.aheadMs = 0;
@@ -100,7 +100,7 @@ describe('a broker whose clock is an hour ahead', () => {
       await eventually(async () => expect(await retainedAt(broker)).toEqual({ [BOTH]: 'after', [HERE]: 'only there' }));
     }
     expect(metricIn(await metricsOf(wrong), 'lattice_hlc_drift_ms')).toBeLessThan(1_000);
-    // From here on it is believed.
+    // Its timestamps are now accepted.
     await retain(atWrong, BOTH, 'last of all');
     for (const broker of [right, wrong]) {
       await eventually(async () => expect(await retainedAt(broker)).toMatchObject({ [BOTH]: 'last of all' }));
@@ -113,7 +113,8 @@ describe('a broker whose clock is an hour ahead', () => {
     await retain(atWrong, BOTH, 'from the future');
     await retain(atWrong, HERE, 'only there');
     await retain(await connect(right.port), BOTH, 'after');
-    // It takes the moment of its return for that of its last stamp: what it wrote within so short a time before would count as later than it was.
+    // On restart the broker maps its last timestamp to the present. The extra minute keeps its earlier writes from looking newer
+    // than they are.
     clock.aheadMs += 60_000;
     await retain(atWrong, 'mesh/v1/home/d3/other', 'last');
     await wrong.stop();
@@ -152,7 +153,7 @@ describe('a broker whose clock is an hour ahead', () => {
       client = await connect(to.port, kept);
       await eventually(() => expect(client.payloads()).toEqual([`${index}`]));
     }
-    // A connection that is still open at the one goes when the client comes to the other.
+    // Connecting at the other broker closes the existing connection.
     const closed = new Promise<void>((resolve) => client.mqtt.once('close', resolve));
     await connect(wrong.port, kept);
     await closed;

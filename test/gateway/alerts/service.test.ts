@@ -263,7 +263,7 @@ describe('a silence', () => {
 });
 
 describe('silent devices', () => {
-  /** Each device reports once in 20 s, at its own moment. */
+  /** Each device reports every 20 s, at its own offset. */
   async function run(devices: readonly string[], seconds: number): Promise<void> {
     for (let second = 0; second < seconds; second++) {
       for (const [at, device] of devices.entries()) if (at % 20 === second % 20) site.send(device, { n: 1 });

@@ -34,13 +34,13 @@ interface Gateway {
   onFrame?: Parameters<Transport['onFrame']>[1];
 }
 
-/** Two gateways' alerting over an in-memory KV store, in virtual time. The first that runs leads and owns every device. */
+/** Two gateways' alerting over an in-memory KV store, in virtual time. The first running gateway leads and owns every device. */
 export class Site {
   readonly clock = new VirtualClock();
   readonly store = new MemoryStore(this.clock);
   readonly group = new MemoryCoordinator(this.store);
   readonly devices = new Map<string, DeviceEntry>();
-  /** Every attempt to publish, and those that succeeded. */
+  /** `attempts` holds every publish attempt, and `sent` the successful ones. */
   readonly attempts: AlertNotification[] = [];
   readonly sent: AlertNotification[] = [];
   readonly points: Point[] = [];
@@ -93,7 +93,7 @@ export class Site {
     return this.settle(this.service.add(alertRuleRequestSchema.parse({ name: 'rule', ...rule }), 'ada'));
   }
 
-  /** `ageMs`: of its timestamp. `waitedMs`: at the broker. */
+  /** `ageMs` is the timestamp's age on receipt. `waitedMs` is the time spent queued at the broker. */
   send(
     device: string,
     metrics: Record<string, MetricValue>,

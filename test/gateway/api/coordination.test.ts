@@ -158,7 +158,7 @@ describe('/v1/coordination', () => {
       const answer = await ask('ledger', { method: 'POST', body });
       expect([answer.status, answer.json().code]).toEqual([400, 'COORDINATION_REJECTED']);
     }
-    // The same entry again does not follow the newest any more.
+    // A repeated entry is rejected because it no longer follows the newest one.
     expect((await ask('ledger', { method: 'POST', body: good })).json()).toMatchObject({ succeeded: false });
     const lines = (await ask('ledger', { account: READER })).text.trim().split('\n');
     expect(lines.map((line) => JSON.parse(line).act)).toEqual(['ledger.genesis', 'test']);

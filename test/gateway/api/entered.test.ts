@@ -59,7 +59,7 @@ it('what a program has the gateways do is entered by the gateway, unless whoever
   const entry = own.succeeded ? String(own.entry.sequence) : '';
   expect(await transfer('gateway-3', { 'lattice-entry': entry })).toBe(200);
   expect(await acts()).toEqual([byGateway, ['gateway-3', 'gateway.transfer', { name: 'gateway-3' }]]);
-  // That one tells of another.
+  // The header names an entry for a different operation.
   expect(await transfer('gateway-2', { 'lattice-entry': entry })).toBe(200);
   expect(await acts()).toHaveLength(3);
 });

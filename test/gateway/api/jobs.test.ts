@@ -17,7 +17,7 @@ const records = new Map<string, JobRecord>([
       last: { ...run, durationMs: 1_200, outcome: 'failed', detail: 'no store' },
     },
   ],
-  // Of a job that is off by now.
+  // A job that has since been disabled.
   ['store-usage', { schedule: '0 * * * *', nextDueMs: START_MS }],
 ]);
 const jobs = [

@@ -43,7 +43,7 @@ beforeEach(async () => {
   health = {};
   api = createApi({
     authenticator: new Authenticator({ accounts, siteKey: SITE_KEY, clock: new VirtualClock() }),
-    // Each status differs from the one before, as it does while readings come in.
+    // The status changes on every call, as it does during ingestion.
     status: async () => {
       statusesAsked += 1;
       return { ...status, devices: statusesAsked, uptimeS: statusesAsked, shards: Array(statusesAsked).fill(1) };

@@ -7,7 +7,7 @@ import { coordinationRoutes } from '../../../gateway/api/coordination/routes.ts'
 import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../support/eventually.ts';
 
-/** As many as a gateway serves at once. */
+/** A gateway's limit of concurrent watches. */
 const WATCHES = 256;
 
 it('keeps no place for those who went before their watch began', async () => {
@@ -17,7 +17,7 @@ it('keeps no place for those who went before their watch began', async () => {
   };
   const app = Fastify({ forceCloseConnections: true });
   onTestFinished(() => app.close());
-  // Checking a password takes a while, and so does a state that has to catch up.
+  // Simulates a slow password check, or a replica that must catch up.
   const checked = Promise.withResolvers<void>();
   let waiting = 0;
   app.addHook('preHandler', () => {

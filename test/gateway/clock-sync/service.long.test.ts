@@ -41,7 +41,7 @@ describe('the clocks of a site', () => {
     site.lead('g1');
     await synchronised();
     await measuredBy('udp');
-    // They share one monotonic clock, so they can be compared to the microsecond; a busy machine measures worse.
+    // The services share one monotonic clock, so they can be compared exactly. The margin allows for a busy machine.
     await eventually(() => expect(site.spreadMs()).toBeLessThan(0.5));
     expectSameTime(
       () => site.clocks.get('g2')?.service.wallMs() ?? Number.NaN,
@@ -75,13 +75,13 @@ describe('the clocks of a site', () => {
     await synchronised();
     await measuredBy('mqtt');
     await eventually(() => expect(site.spreadMs()).toBeLessThan(5));
-    // Messages and probes come on one topic, and neither is taken for a bad one of the other kind.
+    // Messages and probes share a topic, and neither may be counted as a malformed packet of the other kind.
     for (const service of services()) expect(service.status().refused['malformed']).toBe(0);
   });
 
   it('fall back to the connections between gateways where UDP does not pass, and say so', async () => {
     for (const name of NAMES) await site.add(name, { time: { probe: { port: 0 } } });
-    // Nobody answers at the addresses that the agreement knows.
+    // Nothing listens on the probe ports that the cluster configuration implies.
     site.lead('g1');
     await synchronised();
     await measuredBy('tcp');
@@ -90,7 +90,7 @@ describe('the clocks of a site', () => {
   it('follow a reference outside, and answer NTP clients by it', async () => {
     const reference = await site.add('g1', { aheadMs: 5_000, time: { ntp: { port: 0 } } });
     site.lead('g1');
-    // A site of one majority less: it waits, so the others are needed first.
+    // The leader waits for a majority, so start the others first.
     await site.add('g2', { aheadMs: 5_000 });
     await site.add('g3', { aheadMs: 5_000 });
     await synchronised();

@@ -5,7 +5,7 @@ import { Alerts, anomaliesConfigSchema } from '../../../../gateway/analytics/ano
 import { decoder } from '../../../core/inputs/support.ts';
 import { batchOf } from '../../series/batch-of.ts';
 
-/** A jump after a hundred quiet readings. */
+/** Feeds 100 constant readings, then a jump. */
 function watch(alerts: Alerts): void {
   for (let second = 0; second <= 100; second++) {
     const metrics = { temperature: second === 100 ? 60 : 20 };

@@ -33,7 +33,7 @@ async function watch(scenario: object): Promise<Watched> {
 
 describe('the anomaly detector', () => {
   it('finds the labelled events of the recorded motes, and nothing else', async () => {
-    // At speed 500 a reading comes every 10 ms; the recordings that all four have take 4,416 of them.
+    // At speed 500 a reading comes every 10 ms. The four recordings have 4,416 readings in common.
     const { alerts, truths, readings } = await watch({
       stop: { afterS: 44.15 },
       fleets: [{ kind: 'mote-replay', speed: 500 }],

@@ -24,7 +24,7 @@ function note(gateway: CountingGateway, device: string, temperature: number, sit
   gateway.note(reading);
 }
 
-/** Everybody tells the first gateway. */
+/** Flushes all gateways and replicates their state to north1. */
 function tell(): void {
   for (const gateway of [north1, north2, south]) gateway.gatherer.flush();
   north2.tell(north1);

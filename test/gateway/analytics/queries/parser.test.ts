@@ -51,7 +51,7 @@ describe('parseQuery', () => {
     ['last(battery)', { ...none, lastMs: undefined, source: { kind: 'last', metric: 'battery' } }],
     ['count(readings)', { ...none, ...tenMinutes, source: { kind: 'readings' } }],
     ['total(deadletters)', { ...none, lastMs: undefined, source: { kind: 'total', name: 'deadletters' } }],
-    // Names of a mesh may look like anything.
+    // Site and device names may look like durations or numbers.
     [
       'last(battery) where site = 10m and device = 42',
       {

@@ -8,7 +8,7 @@ import { encodeRecord } from '../../../../gateway/pipeline/buffer/index.ts';
 import { FLAGS, ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
 
-/** What counts at one gateway, on a state without a disk: what was flushed stands, and a crash takes the rest. */
+/** One gateway's statistics over in-memory state. Flushed counts survive a simulated crash; the rest is lost. */
 export class CountingGateway {
   readonly buffer = new MemoryLog();
   readonly state: State;
@@ -34,7 +34,7 @@ export class CountingGateway {
     this.gatherer = this.#newGatherer();
   }
 
-  /** It owns the shards of these readings from now on. */
+  /** Takes ownership of these readings' shards. */
   owns(...readings: readonly StampedReading[]): void {
     for (const { site, device } of readings) this.shards.add(shardOf(site, device));
   }
@@ -44,7 +44,7 @@ export class CountingGateway {
     this.note(reading, keptMs);
   }
 
-  /** `keptMs`: its receive time, if another gateway owned the shard then. */
+  /** `keptMs` is the reading's receive time, if another gateway owned the shard then. */
   note(reading: StampedReading, keptMs?: number): void {
     const batch = new ReadingBatch();
     const shape = this.table.rowOf(reading.site, reading.device).shapeOf(reading.metrics);
@@ -52,14 +52,14 @@ export class CountingGateway {
     this.gatherer.noteBatch(batch);
   }
 
-  /** As after SIGKILL: what was flushed is there, and what is in the buffer. */
+  /** Restarts as after SIGKILL: only the flushed state and the buffer survive. */
   async restart(options: { isUnobserved?: boolean } = {}): Promise<void> {
     this.table = new SeriesTable();
     this.gatherer = this.#newGatherer(options);
     await countLeftOver(this.buffer, this.gatherer);
   }
 
-  /** All that this state has and the other has not. */
+  /** Replicates this gateway's state to `other`. */
   tell(other: CountingGateway): void {
     other.state.join(this.state.since(other.state.vector()));
   }

@@ -9,7 +9,7 @@ import { CountingGateway, readingOf } from './gateways.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-/** Longer than others need to tell what they have counted. */
+/** Longer than gateways take to replicate their counts. */
 const SETTLED_MS = 11_000;
 
 let clock: VirtualClock;
@@ -34,7 +34,6 @@ function countAt(gateway: CountingGateway): number {
   return Number(ask(gateway, 'count(readings) last 24h').rows[0]?.value ?? 0);
 }
 
-/** Lets the timers run. */
 async function runFor(durationMs: number): Promise<void> {
   for (let ms = 0; ms < durationMs; ms += 1_000) {
     clock.advance(1_000);
@@ -73,12 +72,12 @@ describe('a gateway that counts', () => {
     }
     a.tell(b);
     b.owns(nextReading());
-    // Nothing of it was stored, so the stand-by takes all that it kept into its buffer.
+    // None of the readings reached the store, so the standby buffers all that it kept.
     for (const { reading, keptMs } of kept) await b.take(reading, keptMs);
     for (let n = 0; n < 4; n++) await b.take(nextReading());
     settle(b);
     expect(countAt(b)).toBe(24);
-    // It comes back, with the rest in its buffer, and hears that another has taken over.
+    // a restarts with the rest in its buffer, and learns that b has taken over.
     a.shards.clear();
     await a.restart();
     b.tell(a);
@@ -107,12 +106,12 @@ describe('a gateway that counts', () => {
       a.owns(nextReading());
       a.gatherer.start();
       await a.take(nextReading());
-      // Its timers do not run meanwhile.
+      // a stalls, so its timers do not run.
       const missed = Array.from({ length: 15 }, () => ({ reading: nextReading(), keptMs: clock.wallMs() }));
       b.owns(nextReading());
       for (const { reading, keptMs } of missed) await b.take(reading, keptMs);
       if (then === 'goes on') await b.take(nextReading());
-      // It wakes up, and takes what has waited for it before it hears of the new map.
+      // a resumes, and ingests its backlog before it learns of the new shard map.
       for (const { reading } of missed) await a.take(reading);
       a.shards.clear();
       settle(b);
@@ -173,7 +172,7 @@ describe('a gateway that counts', () => {
     a.table.delete(a.table.rowOf('north', 'one'));
     expect(changesAfter(['one', 15])).toEqual([['one', 10, 15]]);
     a.gatherer.forget(a.shards);
-    // The second device gets the place that the first had.
+    // The second device reuses the first one's slot.
     expect(changesAfter(['two', 50], ['one', 20])).toEqual([]);
     expect(changesAfter(['two', 53], ['one', 21])).toEqual([
       ['two', 50, 53],
@@ -209,7 +208,7 @@ describe('a gateway that counts', () => {
     }
     expect(countAt(a)).toBe(200);
     expect(ask(a, 'max(temperature) last 24h').rows).toEqual([{ value: 199, count: 200 }]);
-    // Of an hour and of ten minutes behind it.
+    // Fine windows remain for about 70 minutes, and coarser ones before that.
     const cells = a.state.sizes.entries - a.state.sizes.removals;
     expect(cells).toBeLessThan(2 * (70 + 15) + 10);
     clock.advance(25 * HOUR_MS);
@@ -230,7 +229,7 @@ describe('a gateway that counts', () => {
       return a.state.sizes.entries;
     };
     const before = await entriesAfter(4);
-    // Those for tens of minutes still come.
+    // Only ten-minute windows are still added.
     expect((await entriesAfter(4)) - before).toBeLessThan(2 * 30);
     expect(countAt(a)).toBe(480);
   });

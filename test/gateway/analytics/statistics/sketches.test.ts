@@ -4,7 +4,7 @@ import { deviceName } from '../../../../core/protocol/index.ts';
 import { Devices, DISTINCT_ERROR, Numbers, RELATIVE_ERROR } from '../../../../gateway/analytics/statistics/index.ts';
 import { VALUE_BYTES_MAX } from '../../../../gateway/cluster/crdt/codec/value-codec.ts';
 
-/** Of sensors: both signs, zeros, many magnitudes; and what no sensor says. */
+/** Typical sensor values (both signs, zeros, many magnitudes) and extremes. */
 const values = fc.array(
   fc.oneof(
     fc.double({ min: -100, max: 100, noNaN: true }),

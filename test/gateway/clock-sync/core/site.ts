@@ -15,17 +15,17 @@ const DELAY_MS = 0.2;
 interface Member {
   node: ClockNode;
   boot: string;
-  /** Its monotonic clock is so far ahead of that of the world. */
+  /** Offset of the member's monotonic clock from simulated time. */
   aheadMs: number;
 }
 
-/** Nodes joined without loss, moved by hand; the first leads. */
+/** Clock nodes on a lossless network, stepped by the test. The first one leads. */
 export class Site {
   readonly members = new Map<string, Member>();
   readonly notes: [string, string][] = [];
   readonly saved = new Map<string, SavedClock>();
   readonly steps: [string, ClockStep][] = [];
-  /** Members whose messages lack what 0.2.0 did not send. */
+  /** Members that send messages in the 0.2.0 format. */
   readonly released = new Set<string>();
   nowMs = 1_000;
   #away = new Set<string>();
@@ -90,7 +90,7 @@ export class Site {
     this.#away.delete(name);
   }
 
-  /** These machines stand still for so long, and their monotonic clocks with them; they notice it when they go on. */
+  /** Suspends these machines, including their monotonic clocks. They detect the suspend on resume. */
   sleep(names: readonly string[], forMs: number): void {
     this.nowMs += forMs;
     for (const name of names) this.get(name).aheadMs -= forMs;

@@ -5,7 +5,7 @@ const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 24 * HOUR_MS;
 const WRONG = { '3 hours behind': -3 * HOUR_MS, 'in 1970': -WALL_MS, 'a year ahead': YEAR_MS };
 const NO_DOUBT = [undefined, undefined, undefined];
-/** A broker needs the rest of the 15 s that a site may take. */
+/** A site must follow within 15 s, and a broker needs the remainder. */
 const FOLLOWS_WITHIN_MS = 5_000;
 
 function running(walls: Record<string, number>): Site {
@@ -15,7 +15,7 @@ function running(walls: Record<string, number>): Site {
   return site;
 }
 
-/** Restarts every member with what it saved, and with these system clocks. */
+/** Restarts every member from its saved state, with these system clock offsets. */
 function restart(site: Site, walls: Record<string, number>, term = 2): void {
   for (const [name, offMs] of Object.entries(walls)) site.add(name, offMs, site.saved.get(name));
   site.lead('a', term);

@@ -41,7 +41,7 @@ describe('MqttResponder', () => {
     made.answer(topic, asked, 0);
     expect(made.answer(topic, asked, 0)).toBeUndefined();
     expect(made.answer(topic, Buffer.from('LCP'), 0)).toBeUndefined();
-    // The same id of another device is another question.
+    // The same id from another device is not a replay.
     expect(made.answer('$shard/17/mesh/v1/home/pi2/time', asked, 0)).toBeDefined();
     expect(made.counts).toEqual({ answered: 2, malformed: 1, forged: 0, replayed: 1 });
   });

@@ -17,7 +17,7 @@ import { expectSameTime } from '../../../support/clock-reading.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 const SITE_KEY = 'a site key of some length';
-/** Mesh time over the machine's monotonic clock: nowhere near its wall clock. */
+/** Base of mesh time, chosen far from the machine's wall clock. */
 const MESH_MS = 1_000_000_000_000;
 const passwordOf = (device: string): string => derivedPassword(SITE_KEY, 'device', device);
 const keyOf = (device: string) => timePacketKey(passwordOf(device));
@@ -109,7 +109,7 @@ describe('UdpResponder', () => {
     send(Buffer.concat([good, Buffer.from('x')]));
     send(Buffer.alloc(TIME_PACKET_BYTES, 0xff));
     await eventually(() => expect(answers.counts).toEqual({ answered: 1, malformed: 3, forged: 1, replayed: 1 }));
-    // Datagrams of the loopback keep their order, so what would have been answered is here before this one.
+    // Loopback keeps datagrams in order, so any earlier response would arrive before this one.
     send(encodeQuestionPacket('pi2', { id: idOf(3), t1Ms: 0 }, keyOf('pi2')));
     await eventually(() => expect(heard).toHaveLength(1));
     expect(decodeAnswerPacket(heard[0] as Buffer, 'pi2', keyOf('pi2'))).toHaveProperty('answer');
@@ -149,7 +149,7 @@ describe('UdpTime', () => {
     const liar = createSocket('udp4');
     liar.bind(0, '127.0.0.1');
     await once(liar, 'listening');
-    // It passes the questions on, gives each true answer twice, and adds one of its own that it cannot seal.
+    // A relay that forwards requests, duplicates each real response, and adds a forged one with an invalid MAC.
     const onward = createSocket('udp4');
     let asker = 0;
     liar.on('message', (bytes, { port }) => {

@@ -10,10 +10,10 @@ import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/
 import { refidOfText } from '../../../../gateway/clock-sync/ntp/refid.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
-/** UTC minus monotonic, in truth. */
+/** The true value of UTC minus monotonic time. */
 const TRUE_OFFSET_MS = 1_790_000_000_000;
 
-/** A server that is there in arithmetic only: what it says follows from when the request reaches it. */
+/** An association with a simulated server, whose reply is computed from the request's arrival time. */
 function exchange(options: Partial<AssociationOptions> = {}) {
   let nonce = 0n;
   const association = new Association({ ...ASSOCIATION_DEFAULTS, nonce: () => ++nonce, ...options });
@@ -35,7 +35,7 @@ function exchange(options: Partial<AssociationOptions> = {}) {
       transmit: stampOfMs(atMs + TRUE_OFFSET_MS),
       ...change,
     });
-  /** Question and answer, with 5 ms each way. */
+  /** One exchange, with 5 ms each way. */
   const poll = (nowMs: number, change: Partial<NtpPacket> = {}): Reception =>
     association.receive(answer(ask(nowMs), nowMs + 5, change), nowMs + 10);
   return { association, ask, answer, poll };
@@ -116,7 +116,7 @@ describe('an answer', () => {
     ['zeroTransmit', { transmit: 0n }],
     ['impossibleTimes', { receive: 0n }],
     ['impossibleTimes', { transmit: stampOfMs(TRUE_OFFSET_MS + 4) }],
-    // It says that it had the question for 15 ms, of 10.
+    // The server claims 15 ms of processing in a 10 ms round trip.
     ['impossibleTimes', { transmit: stampOfMs(TRUE_OFFSET_MS + 20) }],
     ['rootDistanceTooLarge', { rootDelayMs: 3_000 }],
     ['rootDistanceTooLarge', { rootDispersionMs: 1_000 }],
@@ -221,7 +221,7 @@ describe('what is stated', () => {
     fc.assert(
       fc.property(rounds, server, ppm, (all, { rootDelayMs, rootDispersionMs, lie }, driftPpm) => {
         const { association, ask, answer } = exchange();
-        // True time runs from 0; the monotonic clock is off it by drift.
+        // True time starts at 0, and the monotonic clock drifts from it.
         const monotonic = (trueMs: number): number => trueMs * (1 + driftPpm / 1e6);
         const wrongMs = lie * (rootDelayMs / 2 + rootDispersionMs);
         let trueMs = 0;
@@ -235,7 +235,7 @@ describe('what is stated', () => {
           trueMs += wait;
           const estimate = association.estimate(monotonic(trueMs));
           const utcMs = monotonic(trueMs) + (estimate?.offsetMs ?? Number.NaN);
-          // 0.25 µs is what a double of a present date cannot tell.
+          // A double resolves current dates only to about 0.25 µs.
           const errorMs = Math.abs(utcMs - (trueMs + TRUE_OFFSET_MS)) - 0.000_5;
           expect(errorMs).toBeLessThanOrEqual(estimate?.uncertaintyMs ?? Number.NaN);
         }

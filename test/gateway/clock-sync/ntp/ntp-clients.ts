@@ -8,7 +8,10 @@ import { PEER_PATH } from '../../../support/peers.ts';
 const run = promisify(execFile);
 const env = { ...process.env, PATH: PEER_PATH, LC_ALL: 'C' };
 
-/** What Debian's chronyd, which sets nothing, finds the machine's clock to be off by against that server, in ms. Rejects when it finds none. */
+/**
+ * Measures the local clock's offset from the server with chronyd, in ms, without setting the clock. Rejects if chronyd gets no
+ * result.
+ */
 export async function chronydOffsetMs(port: number): Promise<number> {
   const folder = await mkdtemp(join(tmpdir(), 'lattice-chronyd-'));
   try {
@@ -28,7 +31,7 @@ export async function chronydOffsetMs(port: number): Promise<number> {
   }
 }
 
-/** ntpdig, of Debian's own Python, can only ask port 123, so the port is put in as it looks up the host. */
+/** ntpdig can query only port 123, so run it under Debian's Python with getaddrinfo patched to substitute the port. */
 const NTPDIG_AT_PORT = `
 import runpy, shutil, socket, sys
 real, port = socket.getaddrinfo, int(sys.argv[1])

@@ -6,7 +6,7 @@ const msFrom = (iso: string): number => Date.parse(iso);
 
 describe('a stamp', () => {
   it.each([
-    // RFC 5905, figure 4, and the ends of what a stamp can tell.
+    // Values from RFC 5905, figure 4, and the limits of the timestamp range.
     ['1970-01-01T00:00:00Z', 2_208_988_800n << 32n],
     ['1999-12-31T00:00:00Z', 3_155_587_200n << 32n],
     ['2036-02-07T06:28:15Z', 0xffff_ffffn << 32n],
@@ -49,7 +49,7 @@ describe('a stamp', () => {
   });
 
   it('is given back as it was where a double can hold it', () => {
-    // 21 bits of a second are what a double of the present resolves.
+    // A double resolves current dates to about 21 fractional bits of a second.
     const stamp = fc.tuple(fc.integer({ min: 0x8000_0000, max: 0xffff_ffff }), fc.integer({ min: 0, max: 2 ** 20 }));
     fc.assert(
       fc.property(stamp, ([seconds, part]) => {

@@ -14,7 +14,7 @@ interface Packet {
   bytes: Buffer;
 }
 
-/** Gateways a, b and c whose packets take 1 ms; `on` sees each and may lose, change or repeat it. */
+/** Gateways a, b and c with 1 ms latency. The `on` hook may drop, alter or duplicate each packet. */
 class Network {
   readonly clock = new VirtualClock();
   readonly drivers = new Map<string, ProbeDriver>();
@@ -154,7 +154,7 @@ describe('an end of clock probes', () => {
       ['replayed', 'thief:1', 'home/a', ''],
     ]);
     expect(network.sent).toHaveLength(1);
-    // The one answer goes to a, who never asked.
+    // The only response goes to a, which sent no probe.
     network.clock.advance(10);
     expect(a.counters()).toMatchObject({ exchanges: 0, refused: { unasked: 1 } });
     expect(network.exchanges).toEqual([]);
@@ -180,7 +180,7 @@ describe('an end of clock probes', () => {
 
   it('does not take the reply of another gateway for the one that was asked', () => {
     const network = new Network();
-    // c has the key as well, and gets to see what is meant for b.
+    // Redirect b's probes to c, which has the same key.
     network.on = (packet) => [packet.from === 'a' ? { ...packet, to: 'c' } : packet];
     network.of('a').probe('b', 1, 1);
     network.clock.advance(10);
@@ -204,7 +204,7 @@ describe('an end of clock probes', () => {
     network.waitedMsMax = 1.01;
     network.clock.advance(10);
     expect(network.exchanges).toHaveLength(1);
-    // Lag at one end is no silence: nobody is called unanswered, and no other path is taken for it.
+    // Local lag does not count as an unanswered probe, so it triggers no change of path.
     network.clock.advance(5_000);
     expect(network.of('a').counters()).toMatchObject({ exchanges: 1, rejectedLag: 2, unanswered: 0 });
     expect(network.unanswered).toEqual([]);

@@ -9,7 +9,7 @@ describe('the lag of the event loop', () => {
     const lag = new LoopLag(0);
     expect(lag.enter(100.01, 100)).toBeCloseTo(0.01);
     lag.leave(150);
-    // Back in epoll the loop found the datagram waiting: it came while the callback ran.
+    // The datagram arrived while the callback ran, so epoll returns immediately.
     expect(lag.enter(150.02, 100.001)).toBeCloseTo(50.02);
     lag.leave(150.03);
     expect(lag.enter(150.04, 100.001)).toBeCloseTo(50.04);
@@ -39,7 +39,7 @@ describe('the lag of the event loop', () => {
         let idleMs = 0;
         for (let turn = 0; queue.length > 0; turn++) {
           const overheadMs = overheads[turn % overheads.length] as number;
-          // epoll: at once when something waits, and a moment is booked as idle all the same.
+          // epoll returns immediately when a datagram is waiting, but a little idle time is still recorded.
           const sleptMs = Math.max(0.001, (queue[0] as { arrivesMs: number }).arrivesMs - nowMs);
           nowMs += sleptMs;
           idleMs += sleptMs;

@@ -38,7 +38,7 @@ function encode(packet: Probe | Reply, key = KEY): Buffer {
   return packet.kind === 'probe' ? encodeProbe(packet, key) : draftReply(packet, key)(packet.t3Ms);
 }
 
-/** A packet that a peer with the right key made by other rules. */
+/** A modified packet with a valid HMAC. */
 function sealed(change: (bytes: Buffer) => void, packet: Probe | Reply = probeOf()): Buffer {
   const bytes = encode(packet);
   change(bytes);

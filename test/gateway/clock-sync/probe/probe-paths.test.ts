@@ -10,7 +10,7 @@ import {
 } from '../../../../gateway/clock-sync/probe/index.ts';
 import { ProbeListeners } from '../../../../gateway/clock-sync/probe/listeners.ts';
 
-/** A path on which probes are answered, or not, at once. */
+/** A fake path that answers probes immediately, or never. */
 class Source implements ProbeSource {
   readonly path: ProbePathName;
   readonly listeners = new ProbeListeners();
@@ -100,7 +100,7 @@ describe('the choice of a path', () => {
     expect(udp.asked.slice(1)).toEqual(Array(3).fill(['b', 3]));
     expect(tcp.asked.slice(1)).toEqual(Array(3).fill(['b', 3]));
     expect(mqtt.asked).toHaveLength(12);
-    // What a try does not get is no news: the path in use answers.
+    // Failed recovery probes are not reported, because the active path still works.
     expect(unanswered).toHaveLength(heard);
     tcp.answers = true;
     clock.advance(1_000);

@@ -17,7 +17,7 @@ function newProber(limits: Partial<typeof PROBE_LIMITS> = {}): Prober {
   return new Prober({ own: A, boot, nonce, firstSequence: 100, limits: { ...PROBE_LIMITS, ...limits } });
 }
 
-/** Sends a probe at a time. */
+/** Sends a probe at time `t1Ms`. */
 function sendTo(prober: Prober, peer: string, t1Ms: number): Probe {
   const probe = prober.make(peer) as Probe;
   prober.sent(probe, t1Ms);

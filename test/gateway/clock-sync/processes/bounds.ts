@@ -1,13 +1,13 @@
 import type { MemberReading } from '../../../bench/clock/member-spec.ts';
 
-/** By how much one clock is ahead of another, at least and at most, and by how much they say that they may be apart. */
+/** Lower and upper bounds on one clock's lead over another, and their combined stated uncertainty. */
 export interface ErrorBounds {
   leastMs: number;
   mostMs: number;
   statedMs: number;
 }
 
-/** What one clock showed at some moment between two moments of another. */
+/** Computes the bounds from one clock's reading, bracketed by two readings of the other clock. */
 export function boundsOfError(shown: MemberReading, before: MemberReading, after: MemberReading): ErrorBounds {
   return {
     leastMs: shown.ms - after.ms,
@@ -16,7 +16,7 @@ export function boundsOfError(shown: MemberReading, before: MemberReading, after
   };
 }
 
-/** What all of them leave. They differ by less than a clock moves against another in the time that the readings take. */
+/** Intersects the bounds. The result is approximate, because the clocks drift slightly between readings. */
 export function tightest(bounds: readonly ErrorBounds[]): ErrorBounds {
   return {
     leastMs: Math.max(...bounds.map(({ leastMs }) => leastMs)),

@@ -9,11 +9,11 @@ import { describeWithPeers } from '../../../support/peers.ts';
 import { boundsOfError, type ErrorBounds, tightest } from './bounds.ts';
 
 const HOUR_MS = 3_600_000;
-/** Debian's; the loader puts in where libraries are on this machine. For programs with threads. */
+/** Debian's thread-safe libfaketime. The dynamic loader expands $LIB. */
 const LIBRARY = '/usr/$LIB/faketime/libfaketimeMT.so.1';
-/** What two processes of a busy machine may be apart; the goals for an idle one are in bench:clock. */
+/** Allowed offset between two processes on a busy machine. bench:clock has the targets for an idle one. */
 const APART_MS_MAX = 1;
-/** Less than half of what a clock that is 200 ppm fast stays ahead by while that is not known. */
+/** Less than half the steady lead of a clock with 200 ppm of uncompensated drift. */
 const CORRECTED_MS_MAX = 0.35;
 const DRIFT_PPM = 200;
 const DRIFT_PPM_OFF_MAX = 40;
@@ -36,9 +36,9 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
       path: 'udp',
       members: [
         { name: 'honest' },
-        // Both its clocks go too fast.
+        // Both the wall clock and the monotonic clock run fast.
         { name: 'fast', wrapper: ['faketime', '-m', '-f', `+0 x${1 + DRIFT_PPM / 1e6}`] },
-        // Its wall clock is what the file says, read again every second.
+        // The wall clock follows the file, which is reread every second.
         {
           name: 'ahead',
           env: {
@@ -81,7 +81,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
       const { wallMs } = await ahead.read();
       expect(wallMs - before.wallMs).toBeGreaterThan(HOUR_MS);
     });
-    // A correction of each round from then on has come in.
+    // Wait long enough for later rounds' corrections to arrive.
     await eventually(async () => {
       const { ms } = await honest.read();
       expect(ms - before.ms).toBeGreaterThan(3_000);
@@ -91,7 +91,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
   });
 
   it('find out how fast the one goes, and make up for it', async () => {
-    // Until then each correction is late by what drifts away while it is made: 200 ppm of 4 s.
+    // Until the frequency is estimated, each correction lags by the drift during a round: 200 ppm of 4 s.
     await eventually(async () => {
       const [{ frequencyPpm: honestPpm }, { frequencyPpm: fastPpm }] = [await honest.read(), await fast.read()];
       expect(Math.abs(fastPpm - honestPpm + DRIFT_PPM)).toBeLessThan(DRIFT_PPM_OFF_MAX);
@@ -109,7 +109,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
   }
 });
 
-/** How far a member is ahead of an honest one, whose monotonic clock is that of this process. */
+/** Bounds on a member's lead over the honest member, which shares this process's monotonic clock. */
 async function errorsOf(member: Member, honest: Member): Promise<ErrorBounds[]> {
   const all: ErrorBounds[] = [];
   for (let reading = 0; reading < READINGS; reading++) {
@@ -123,7 +123,7 @@ async function errorsOf(member: Member, honest: Member): Promise<ErrorBounds[]> 
   return all;
 }
 
-/** Neither says that its error is less than it must be. */
+/** Asserts that each member's stated uncertainty covers its true error. */
 async function expectTruthWithin(members: readonly Member[], honest: Member): Promise<void> {
   for (const member of members) {
     for (const { leastMs, mostMs, statedMs } of await errorsOf(member, honest)) {

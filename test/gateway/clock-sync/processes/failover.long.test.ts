@@ -8,10 +8,10 @@ import { SAMPLE_MS } from '../../../bench/clock/member-spec.ts';
 import { ClockSite, type Member } from '../../../bench/clock/site.ts';
 import { eventually } from '../../../support/eventually.ts';
 
-/** Or by the stated uncertainty, if a busy machine makes that larger. */
+/** Limit on how far mesh time may move. A larger stated uncertainty, as on a busy machine, raises it. */
 const MOVED_MS_MAX = 1;
 const RATE_PPM_MAX = 500;
-/** Between a moment and the reading of it the clock may have been corrected. */
+/** The clock may be corrected between a sample's nominal time and its reading. */
 const READ_LATE_MS = 0.02;
 
 describe('the clocks of gateways whose master is killed', () => {
@@ -36,7 +36,7 @@ describe('the clocks of gateways whose master is killed', () => {
     const [second, third] = [site.member('gw-2'), site.member('gw-3')];
     await samplesUntil([second, third], startMs + 3_000);
 
-    // Nobody leads while they find out that the first is dead.
+    // There is no leader until the failure is detected.
     await site.member('gw-1').kill();
     const killedMs = systemClock.monotonicMs();
     await samplesUntil([second, third], killedMs + 1_500);
@@ -56,7 +56,7 @@ describe('the clocks of gateways whose master is killed', () => {
     const startMs = systemClock.monotonicMs();
     site.lead('gw-3');
     await samplesUntil([second, third], startMs + 4_000);
-    // The new master is measured by nobody; the other one follows it.
+    // The new master is the reference, and the other member follows it.
     expectAgreement(second, third, startMs);
     for (const member of [second, third]) expectSteady(member, startMs);
   });
@@ -72,15 +72,15 @@ function expectAgreement(member: Member, master: Member, fromMs: number): void {
   }
 }
 
-/** Resolves when they have told what they showed at that moment of this machine's monotonic clock. */
+/** Resolves once all members have reported a sample at or after this monotonic time. */
 async function samplesUntil(members: readonly Member[], atMs: number): Promise<void> {
   const hasTold = ({ samples }: Member): boolean => (samples.at(-1)?.[0] ?? 0) >= atMs;
   await eventually(() => expect(members.every(hasTold)).toBe(true));
 }
 
 /**
- * Mesh time goes on as it went: by this machine's monotonic clock, which all of them share. Each sample follows upon the one before at a rate
- * that a clock may have, and so did each reading in between.
+ * Asserts that mesh time advances steadily against the shared monotonic clock: every sample, and every reading in between, stays
+ * within the allowed rate.
  */
 function expectSteady({ name, samples, faults }: Member, fromMs: number): void {
   expect({ name, ...faults }).toMatchObject({ name, backwards: 0, offRate: 0 });

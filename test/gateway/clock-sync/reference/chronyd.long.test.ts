@@ -41,7 +41,7 @@ function ntpReference(...chronyds: Chronyd[]): NtpReference {
   return new NtpReference({ config, clock: systemClock, random: seededRandom(1), log });
 }
 
-/** Against the machine's wall clock, which chronyd serves here: its error, within what both state. */
+/** Asserts that a sample matches the wall clock, which chronyd serves here, within their combined uncertainty. */
 function expectWallTime({ atMonotonicMs, utcMs, uncertaintyMs }: ReferenceSample): void {
   const wall = readWallClock(systemClock);
   const apartMs = utcMs - atMonotonicMs - (wall?.utcMs ?? Number.NaN) + (wall?.atMonotonicMs ?? Number.NaN);
@@ -80,7 +80,7 @@ describeWithPeers('our client with three chronyds, of which one lies', ['chronyd
 });
 
 describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () => {
-  /** Asks that chronyd, as chronyc by itself would ask the one of the system. */
+  /** A system reference whose chronyc queries the test's chronyd instead of the system's. */
   function systemReference(kept: Chronyd): SystemReference {
     const asked = ['-h', '127.0.0.1', '-p', String(kept.commandPort)];
     return new SystemReference({

@@ -11,18 +11,18 @@ import { PEER_PATH } from '../../../support/peers.ts';
 const env = { ...process.env, PATH: PEER_PATH, LC_ALL: 'C' };
 
 export interface ChronydOptions {
-  /** Followed, asked as often as `polling` says in the words of chrony.conf; without one it serves the machine's own clock at localStratum. */
+  /** Upstream server; `polling` is in chrony.conf syntax. Without one, chronyd serves the local clock at localStratum. */
   server?: { port: number; polling?: string };
-  /** Asked from; from another one each time when left out. */
+  /** Source port for requests. Random for each request by default. */
   clientPort?: number;
   localStratum?: number;
-  /** Where the folder with its files is made. */
+  /** Parent of chronyd's temporary folder. */
   parent?: string;
-  /** As faketime takes it: `+2s`. */
+  /** In faketime syntax, such as `+2s`. */
   fakeTime?: string;
 }
 
-/** Debian's chronyd on ports and files of its own. It sets no clock. */
+/** Debian's chronyd with private ports and files. It never sets the clock. */
 export class Chronyd {
   readonly #child: ChildProcess;
   readonly #folder: string;
@@ -73,7 +73,7 @@ export class Chronyd {
     return this.#child.pid as number;
   }
 
-  /** Comma-separated, as `chronyc -c` prints it. */
+  /** Runs `chronyc -c` and returns its CSV output. */
   async chronyc(...args: string[]): Promise<string> {
     const own = ['-h', '127.0.0.1', '-p', String(this.commandPort), '-n', '-c'];
     return (await promisify(execFile)('chronyc', [...own, ...args], { env })).stdout;
@@ -89,7 +89,7 @@ export class Chronyd {
   }
 }
 
-/** What faketime sets for a program. By itself it stays between the program and us, and the program outlives its end. */
+/** The environment that faketime would set. As a wrapper process, faketime would leave chronyd running when killed. */
 async function fakedBy(fakeTime: string): Promise<Record<string, string>> {
   const { stdout } = await promisify(execFile)('faketime', ['-f', fakeTime, 'printenv', 'LD_PRELOAD'], { env });
   return { LD_PRELOAD: stdout.trim(), FAKETIME: fakeTime };

@@ -4,19 +4,19 @@ import type { Clock } from '../../../../core/time/index.ts';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
-/** UTC minus monotonic, in truth: for tests in one process any number will do. */
+/** The true value of UTC minus monotonic time. Any value works within one process. */
 export const TRUE_OFFSET_MS = 1_790_000_000_000;
 
-/** What a server sends for a request; each of them at once. */
+/** Returns the replies to send for a request, all at once. */
 export type Answer = (request: NtpPacket, from: RemoteInfo) => (Partial<NtpPacket> | Buffer)[];
 
-/** An NTP server that is as wrong, and as rude, as it is told to be. */
+/** An NTP server with a configurable clock error and misbehaviour. */
 export class FakeServer {
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly requests: NtpPacket[] = [];
   answer: Answer = () => [{}];
-  /** Its clock minus UTC. */
+  /** The server's clock minus UTC. */
   aheadMs = 0;
 
   private constructor(socket: Socket, clock: Clock) {
@@ -38,7 +38,7 @@ export class FakeServer {
     return this.#socket.address().port;
   }
 
-  /** A reply as an honest server would give it now, but for what is changed. */
+  /** A correct reply for the current time, with `change` applied. */
   reply(request: NtpPacket, change: Partial<NtpPacket> = {}): Buffer {
     const now = stampOfMs(this.#clock.monotonicMs() + TRUE_OFFSET_MS + this.aheadMs);
     return encodePacket({

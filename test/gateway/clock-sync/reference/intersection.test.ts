@@ -33,7 +33,7 @@ describe('the intersection', () => {
 
   it('of two that meet is where they do', () => {
     const { offsetMs, uncertaintyMs, falsetickers } = agreed([interval('a', 0, 2), interval('b', 3, 2)]);
-    // They share 1 to 2.
+    // The intervals overlap from 1 to 2.
     expect(offsetMs - UTC_MINUS_MONOTONIC_MS).toBeCloseTo(1.5, 3);
     expect(uncertaintyMs).toBeCloseTo(0.5, 3);
     expect(falsetickers).toEqual([]);
@@ -70,7 +70,7 @@ describe('the intersection', () => {
       interval('off', -5, 10),
     ]);
     expect(Math.abs(offsetMs - UTC_MINUS_MONOTONIC_MS)).toBeLessThan(0.1);
-    // Should "near" lie, the truth is anywhere that both of the others hold possible.
+    // If "near" is wrong, the true time can be anywhere in the other two's overlap.
     expect(uncertaintyMs).toBeGreaterThanOrEqual(5);
   });
 
@@ -81,13 +81,13 @@ describe('the intersection', () => {
       interval('c', 1.9, 1),
       interval('liar', 50, 1),
     ]);
-    // Three of four share 0.9 to 1.
+    // Three of the four overlap from 0.9 to 1.
     expect(offsetMs - UTC_MINUS_MONOTONIC_MS).toBeCloseTo(0.9, 3);
     expect(uncertaintyMs).toBeCloseTo(0.1, 3);
   });
 
   it('is not moved off the truth by two liars of five that agree with the edge of two others', () => {
-    // RFC 5905's search stops with one liar allowed, at 9 to 10, where four meet.
+    // RFC 5905's algorithm would stop at one falseticker and pick 9 to 10, where four intervals overlap.
     const { offsetMs, uncertaintyMs } = agreed([
       interval('a', 0, 10),
       interval('b', 2, 10),
@@ -103,7 +103,7 @@ describe('whatever the liars do', () => {
   const ms = (max: number) => fc.double({ min: -max, max, noNaN: true });
   const width = fc.double({ min: 0.01, max: 50, noNaN: true });
   const honest = fc.record({ uncertaintyMs: width, wrong: fc.double({ min: -1, max: 1, noNaN: true }) });
-  /** Each on its own, all at one place, or at the edges of those who are honest. */
+  /** Falsetickers are scattered, clustered, or placed at the edge of the honest intervals. */
   const lies = fc.oneof(
     fc.record({ kind: fc.constant('alone' as const), places: fc.array(ms(100), { minLength: 7, maxLength: 7 }) }),
     fc.record({ kind: fc.constant('together' as const), place: ms(100) }),
@@ -115,7 +115,7 @@ describe('whatever the liars do', () => {
     lies,
   });
 
-  /** The truth is 0, and a majority tells it. */
+  /** The true offset is 0, and a majority of the sources is honest. */
   const scenes = scene.map(({ honest: all, liars, lies: how }) => {
     const told = all.map((it, k) => interval(`honest ${k}`, it.wrong * it.uncertaintyMs * 0.999, it.uncertaintyMs));
     const edge = Math.max(...told.map((it) => it.offsetMs + it.uncertaintyMs)) - UTC_MINUS_MONOTONIC_MS;
@@ -127,7 +127,7 @@ describe('whatever the liars do', () => {
     });
     return { told, lied };
   });
-  /** What a double of a present date cannot tell, with some to spare. */
+  /** The resolution of a double for current dates, plus a margin. */
   const ROUNDING_MS = 0.001;
 
   it('the truth lies within what is stated, and no honest source is called wrong', () => {

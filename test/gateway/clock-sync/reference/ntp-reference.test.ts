@@ -38,7 +38,7 @@ async function fakeServer(options: Parameters<typeof FakeServer.open>[1] = {}): 
 type Setting = Partial<NtpReferenceOptions['config']> &
   Pick<Partial<NtpReferenceOptions>, 'resolve' | 'clock'> & { host?: string };
 
-/** Follows those ports, and asks often. */
+/** Starts a reference that polls these ports frequently. */
 async function follow(
   ports: readonly number[],
   { resolve, clock = steppedClock, host = '127.0.0.1', ...config }: Setting = {},
@@ -291,7 +291,7 @@ describe('several NTP servers', () => {
     expect(reference.state()).not.toHaveProperty('stratum');
     for (const { port } of [one, other]) expect(server(port)?.status).toBe('undecided');
     expect(warnings.map(({ code }) => code)).toEqual(['TIME_REFERENCE_DISAGREEMENT']);
-    // Once the wrong one is mended, its old samples are contradicted and go.
+    // Once the wrong server is fixed, its old samples conflict with the new ones and are discarded.
     other.aheadMs = 0;
     await eventually(() => expect(samples.length).toBeGreaterThan(0));
     for (const sample of samples) expect(errorMs(sample)).toBeLessThanOrEqual(sample.uncertaintyMs);
@@ -330,7 +330,7 @@ describe('a reference that was stopped', () => {
     await sampled(2);
     await reference.stop();
     await reference.stop();
-    // A second one is asked as often as the first would be. What the first had sent has come once the second has its answer.
+    // A second reference with the same poll rate paces the test. By its first sample, the first one's requests have all arrived.
     const { sampled: sampledByOther } = await follow([(await fakeServer()).port]);
     await sampledByOther();
     const counts = [samples.length, fake.requests.length];

@@ -3,7 +3,7 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import type { CommandOutcome } from '../../../../gateway/clock-sync/reference/run-command.ts';
 import { askTimesyncd, parseTimesyncStatus } from '../../../../gateway/clock-sync/reference/timesyncd.ts';
 
-/** As systemd 252 prints it. */
+/** Output of systemd 252. */
 const STATUS = `       Server: 104.131.155.175 (0.north-america.pool.ntp.org)
 Poll interval: 1min 4s (min: 32s; max 34min 8s)
          Leap: normal

@@ -3,7 +3,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { type Clock, systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import { readWallClock } from '../../../../gateway/clock-sync/reference/wall-clock.ts';
 
-/** A clock that takes a moment to be read. */
+/** A clock that advances on every read. */
 function clockWith({
   utcMinusMonotonicMs,
   readMs,
@@ -29,7 +29,7 @@ describe('the wall clock against the monotonic one', () => {
   it.each(['a', 'b', 'c', 'd', 'e', 'f'])('is read to a few µs, wherever in a ms it ticks (seed %s)', (seed) => {
     const random = seededRandom(seed);
     const utcMinusMonotonicMs = 1_790_000_000_000 + random.next();
-    // Now and then the process is put aside between two readings.
+    // Occasionally the process is preempted between two reads.
     const readMs = (): number => (random.below(50) === 0 ? 0.3 * random.next() : 0.000_2 + 0.000_5 * random.next());
     const reading = readWallClock(clockWith({ utcMinusMonotonicMs, readMs }));
     const errorMs = Math.abs((reading?.utcMs ?? Number.NaN) - (reading?.atMonotonicMs ?? 0) - utcMinusMonotonicMs);

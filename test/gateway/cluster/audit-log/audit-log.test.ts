@@ -26,7 +26,7 @@ import {
 import type { Transaction } from '../../../../gateway/cluster/coordination/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 
-// The same few signatures are checked for every byte that is changed; each answer is computed once.
+// Memoize signature checks, which repeat for every mutated byte.
 vi.mock('../../../../core/auth/signing-key.ts', async (importOriginal) => {
   const real = await importOriginal<typeof import('../../../../core/auth/signing-key.ts')>();
   const answers = new Map<string, boolean>();
@@ -50,7 +50,7 @@ function site() {
   return { store, group, options, anna: { ...options, author: ANNA } };
 }
 
-/** A ledger by two authors. */
+/** An audit log with two authors. */
 async function written(count = 20) {
   const made = site();
   await beginAuditLog(made.options);
@@ -64,7 +64,7 @@ async function written(count = 20) {
   return { ...made, lines, entries: lines.map((line) => JSON.parse(line) as AuditEntry) };
 }
 
-/** What is asked of the group for an entry. */
+/** Captures the transaction that appends an entry. */
 async function appended(): Promise<Transaction> {
   const { options, group } = site();
   const asked: Transaction[] = [];

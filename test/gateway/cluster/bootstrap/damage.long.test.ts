@@ -42,7 +42,7 @@ const dataOf = async ({ coordinator }: Consensus): Promise<object> => {
   return Object.fromEntries(keyValues.map(({ key, value }) => [key.slice(4), value]));
 };
 
-/** Starts g1, g2 and so on, which all get the keys of ALL. Resolves with the last revision. */
+/** Starts g1, g2, … and writes the keys of ALL. Resolves with the last revision. */
 async function site(...roles: ('voter' | 'learner')[]): Promise<number> {
   const ports = await freePorts(roles.length);
   members = roles.map((role, at) => ({ name: `g${at + 1}`, address: `127.0.0.1:${ports[at]}`, role }));
@@ -79,7 +79,7 @@ describe('the only gateway', () => {
     const cases: [string, Damage][] = [
       [LOG, flipAt('value-b')],
       [LOG, cutAt('value-a')],
-      // Makes the version 3.
+      // Changes the format version to 3.
       ['snapshot', flipAt(3)],
       ['snapshot', cutAt(40)],
       ['member', flipAt(0)],

@@ -8,7 +8,7 @@ import { type Consensus, consensusSchema, openConsensus } from '../../../../gate
 
 export const SITE_KEY = 'the key of a site, for tests';
 
-/** One gateway's part in the agreement of its site, as its configuration says. */
+/** Opens one gateway's consensus member from its configuration. */
 export function open(
   name: string,
   config: object,

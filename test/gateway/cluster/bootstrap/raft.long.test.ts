@@ -35,7 +35,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** Again, when it was asked of the leader that has just been taken out. */
+/** Retries, because the request may reach a leader that was just removed. */
 const add = (name: Name): Promise<unknown> => {
   const change = { change: 'add', name, address: `127.0.0.1:${ports[name]}`, role: 'voter' } as const;
   return eventually(() => gateways.g1.changeMembers([change], 1_000));
@@ -67,7 +67,7 @@ it('one whose disk was emptied says so, and takes part again once it was taken o
     await add('g3');
     await eventually(async () => expect(['follower', 'leader']).toContain((await gateways.g3.status()).role));
   };
-  // The others know each disk once its gateway has made it known.
+  // Wait until every gateway has registered its disk id.
   await eventually(async () => {
     expect((await gateways.g1.coordinator.range({ prefix: 'lattice/disks/' })).keyValues).toHaveLength(3);
   });

@@ -1,4 +1,4 @@
-/** Blocks this thread for 50 to 200 ms, by turns. Returns how long, in ms. */
+/** Blocks this thread for 50 to 200 ms, depending on `turn`. Returns the duration in ms. */
 export function holdUp(turn: number): number {
   const heldMs = 50 + ((turn * 70) % 151);
   const endMs = performance.now() + heldMs;

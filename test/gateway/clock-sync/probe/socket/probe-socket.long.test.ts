@@ -14,7 +14,7 @@ import { KEY, probeOf } from '../packets.ts';
 import { holdUp } from './hold-up.ts';
 import { newSocket } from './sockets.ts';
 
-/** By how much the clocks of two threads may differ in their reading. */
+/** Maximum difference between two threads' clock readings. */
 const CLOCK_GRAIN_MS = 0.005;
 const open: ProbeSocket[] = [];
 const children: ChildProcess[] = [];
@@ -30,7 +30,7 @@ function openSocket(...args: Parameters<typeof newSocket>): ProbeSocket {
   return socket;
 }
 
-/** Two sockets that know each other. */
+/** Two sockets configured as each other's peers. */
 async function pair(
   limits: Partial<ProbeLimits> = {},
 ): Promise<{ a: ProbeSocket; b: ProbeSocket; portA: number; portB: number }> {
@@ -63,8 +63,8 @@ function expectNoOffset(exchanges: readonly Exchange[]): void {
 }
 
 /**
- * Probes in bursts, with this thread blocked half of the time. Returns the wanted number of exchanges or more, one of which began
- * and ended while the thread was blocked: the main thread cannot have timestamped that one.
+ * Probes in bursts while this thread is blocked half of the time. Returns at least `wanted` exchanges. One of them falls entirely
+ * within a block, which proves that the main thread did not timestamp it.
  */
 async function measureBlocked(socket: ProbeSocket, peer: string, wanted: number): Promise<Exchange[]> {
   const exchanges = collect(socket);
@@ -112,7 +112,7 @@ describe('a socket for clock probes', () => {
     a.onUnanswered((each) => unanswered.push(each));
     child.kill('SIGKILL');
     await once(child, 'exit');
-    // Of the burst before, 16 at most may be unanswered too.
+    // Up to 16 probes of the previous burst may be unanswered too.
     a.probe('b', 20, 1);
     await eventually(() => {
       const probes = unanswered.reduce((sum, each) => sum + each.probes, 0);
@@ -160,7 +160,7 @@ describe('a socket for clock probes', () => {
       message: expect.stringContaining(String(port)),
     });
     other.close();
-    // An address of the documentation (RFC 5737) is of no machine.
+    // A documentation address (RFC 5737) is never local.
     const elsewhere = { host: '192.0.2.1', port: 0 };
     await expect(openSocket('a', { listen: elsewhere }).start()).rejects.toMatchObject({
       code: 'PORT_UNUSABLE',
@@ -169,7 +169,7 @@ describe('a socket for clock probes', () => {
   });
 
   it('starts its thread again on the same port, and goes on with all that was counted', async () => {
-    // On a busy machine cold threads are late again and again; whether they are is not what is asked here.
+    // Cold threads often lag on a busy machine. This test is not about lag, so raise the limit.
     const { a, b, portB } = await pair({ lagMsMax: 1_000 });
     const exchanges = collect(a);
     await eventually(() => {
@@ -179,12 +179,12 @@ describe('a socket for clock probes', () => {
     const before = { exchanges: exchanges.length, answered: b.counters().answered };
     const peers = [{ name: 'b', host: '127.0.0.1', port: portB }];
     for (const socket of [a, b]) {
-      // No caller can send this; it is what a fault in the thread would look like.
+      // Invalid input simulates a crash in the worker thread.
       socket.setPeers([null as never]);
       socket.setPeers(socket === a ? peers : [{ name: 'a', host: '127.0.0.1', port: 1 }]);
       await eventually(() => expect(socket.restarts).toBe(1));
     }
-    // What was on its way when they were counted may still come: asked again until both have gone on.
+    // Packets in flight at the count may still arrive, so retry until both counters have advanced.
     await eventually(() => {
       a.probe('b', 1, 1);
       expect(exchanges.length).toBeGreaterThan(before.exchanges);

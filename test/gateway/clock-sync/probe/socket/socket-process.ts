@@ -1,4 +1,4 @@
-/** The gateway b in a process of its own, its main thread busy half of the time: node socket-process.ts PORT_OF_A */
+/** Runs gateway b in its own process, with the main thread busy half of the time: node socket-process.ts PORT_OF_A */
 import { setTimeout } from 'node:timers/promises';
 import { holdUp } from './hold-up.ts';
 import { newSocket } from './sockets.ts';

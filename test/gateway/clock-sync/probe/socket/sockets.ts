@@ -4,7 +4,7 @@ import { systemClock } from '../../../../../core/time/index.ts';
 import { ProbeSocket, type ProbeSocketOptions, randomToken } from '../../../../../gateway/clock-sync/probe/index.ts';
 import { SITE_KEY } from '../packets.ts';
 
-/** A socket of the site home on a free port of this machine; not started. */
+/** An unstarted probe socket for site `home` on a free loopback port. */
 export function newSocket(name: string, changes: Partial<ProbeSocketOptions> = {}): ProbeSocket {
   return new ProbeSocket({
     own: { site: 'home', name },

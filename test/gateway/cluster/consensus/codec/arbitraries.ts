@@ -9,7 +9,7 @@ import type {
 } from '../../../../../gateway/cluster/consensus/raft/types.ts';
 
 export const number = fc.oneof(fc.nat({ max: 300 }), fc.maxSafeNat());
-/** Buffers, since what is decoded is one: toEqual tells them from other arrays of bytes. */
+/** Decoding yields Buffers, which toEqual distinguishes from other byte arrays. */
 const bytes = fc.uint8Array({ maxLength: 300 }).map((array) => Buffer.from(array));
 const ids = fc.array(number, { maxLength: 7 });
 

@@ -102,7 +102,7 @@ describe('the codec of messages', () => {
   });
 
   it('takes no memory for what is claimed and not there', () => {
-    // The count of entries stands last in a heartbeat; then a length of 2^53 - 1.
+    // A heartbeat ends with its entry count. Claim 2^53 - 1 for both the count and an entry's length.
     const most = [255, 255, 255, 255, 255, 255, 255, 15];
     const claims = Buffer.concat([encodeMessage(HEARTBEAT).subarray(0, -1), Buffer.from([...most, 0, 1, 1, ...most])]);
     const before = process.memoryUsage().arrayBuffers;
@@ -114,7 +114,7 @@ describe('the codec of messages', () => {
     const nested = { ...HEARTBEAT, responses: [{ ...HEARTBEAT, responses: [HEARTBEAT] }] };
     expect(() => encodeMessage(nested)).toThrow('nested responses');
     const once = encodeMessage({ ...HEARTBEAT, responses: [{ ...HEARTBEAT, context: Buffer.of(0) }] });
-    // The response's flags stand 13 bytes in: a list of responses instead of a context.
+    // The response's flags are at offset 13. Change them to announce nested responses instead of a context.
     const twice = Buffer.from(once);
     twice[13] = 8;
     expect(faultOf(decodeMessage, twice)).toBe('PEER_FRAME_INVALID');

@@ -12,7 +12,7 @@ const batchOf = (index: number, snapshotIndex?: number): PersistBatch => ({
   entries: [entryAt(index, 1)],
 });
 
-/** A queue on a disk whose writes end when the test says so. */
+/** A queue on a fake disk whose writes complete under the test's control. */
 function open() {
   const clock = new VirtualClock();
   const writes: { indexes: number[]; snapshot: number | undefined; end: PromiseWithResolvers<void> }[] = [];

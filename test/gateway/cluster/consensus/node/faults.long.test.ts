@@ -50,7 +50,7 @@ test('gateways whose disks have failed for a moment, all at once, go on by thems
   const outside = site.all.map(({ group }) => new Promise((resolve) => group.once('outside', resolve)));
   for (const disk of disks) disk.failureOf = onWrite('EIO');
   expect(await leader.coordinator.put('a', '2', { timeoutMs: 1_000 }).catch(codeOf)).toBe('COORDINATION_TIMEOUT');
-  // Whoever was not written to yet is, by an election.
+  // An election forces a write on any member that has not failed yet.
   await Promise.all(outside);
   for (const disk of disks) disk.works();
   await eventually(() => leader.coordinator.put('a', '3'));
