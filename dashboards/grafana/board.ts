@@ -25,7 +25,7 @@ const SETS = {
 export interface BoardSpec {
   name: string;
   description: string;
-  /** Its tags fill the pickers. Dashboards of readings also get a metric picker. */
+  /** The measurement whose tags fill the pickers. Readings also get a metric picker. */
   measurement: string;
   scope: Scope;
   panels: Builder<Panel>[];
@@ -56,7 +56,7 @@ export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
   const dashboard = builder.build();
   const datasource = selectedDataSource(dialect.language);
   for (const [index, panel] of ((dashboard.panels ?? []) as Panel[]).entries()) {
-    // Grafana wants ids that are unique within a dashboard; the SDK sets none.
+    // Grafana needs panel ids that are unique per dashboard; the SDK sets none.
     panel.id = index + 1;
     for (const each of [panel, ...(panel.targets ?? [])]) Object.assign(each, { datasource });
   }

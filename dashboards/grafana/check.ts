@@ -3,7 +3,7 @@ import { messageOf } from '../../core/errors/index.ts';
 import { DASHBOARDS } from './dashboards.ts';
 import { choicesOf, interpolate } from './templates.ts';
 
-/** One series of an InfluxQL answer. */
+/** One series of an InfluxQL response. */
 export interface CheckSeries {
   columns: string[];
   values: unknown[][];
@@ -20,20 +20,19 @@ export interface PanelQuery {
 }
 
 export interface PanelResult extends PanelQuery {
-  /** Values that are not null, besides the time. */
+  /** The number of non-null values, excluding time. */
   values: number;
-  /** What the store said instead of an answer. */
+  /** The store's error. */
   fault?: string;
 }
 
 export interface CheckOptions {
-  /** The end of the time span; wall ms. */
+  /** End of the time range, as wall time. */
   nowMs: number;
-  /** Length of the time span, ms. */
   spanMs?: number;
-  /** What `$__interval` stands for. */
+  /** The value of `$__interval`. */
   interval?: string;
-  /** Choices of variables, by name; without one a variable takes its own default, or the first choice. */
+  /** Variable values by name. Default: the variable's own default, or its first choice. */
   choices?: Readonly<Record<string, string>>;
 }
 
@@ -41,7 +40,7 @@ const SPAN_MS = 3_600_000;
 const INTERVAL = '10s';
 const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
-/** The queries of a dashboard with its variables replaced as Grafana does. `values` gives the dashboard's own variables. */
+/** A dashboard's queries, interpolated as Grafana does. `values` holds the dashboard's own variables. */
 export function queriesOf(
   dashboard: Dashboard,
   values: Readonly<Record<string, string>>,
@@ -63,10 +62,7 @@ export function queriesOf(
   );
 }
 
-/**
- * Runs every query of every dashboard and tells what came back: first the variables, each with the first choice of those
- * before it, then the panels. "Grafana shows no data" is found here instead of by a user.
- */
+/** Runs every dashboard's variable and panel queries, to detect panels that would show no data. */
 export async function checkPanels(query: RunQuery, options: CheckOptions): Promise<PanelResult[]> {
   const results: PanelResult[] = [];
   for (const dashboard of DASHBOARDS) {
@@ -77,7 +73,7 @@ export async function checkPanels(query: RunQuery, options: CheckOptions): Promi
       const labels = { dashboard: dashboard.title ?? '', panel: `$${variable.name}`, refId: '', statement };
       const { result, series } = await run(query, labels);
       const choices = choicesOf(textsOf(series), variable.regex);
-      // A hidden variable may be empty: it tells the queries which data the store has.
+      // Hidden variables probe which data the store has, and may be empty.
       if (!variable.hide || result.fault !== undefined) results.push({ ...result, values: choices.length });
       const preferred = [options.choices?.[variable.name], String(variable.current?.value)];
       values[variable.name] = preferred.find((choice) => choices.includes(choice ?? '')) ?? choices[0] ?? '';

@@ -1,4 +1,4 @@
-/** How Grafana reads each query language. Dashboards and links refer to the uids, so they never change. */
+/** Grafana's data source for each query language. Dashboards and links refer to the uids, so never change them. */
 export const DATA_SOURCES = {
   influxql: { type: 'influxdb', uid: 'lattice-store', name: 'Lattice', folder: 'generated' },
   metricsql: {

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { generatedFiles } from './files.ts';
 
-/** Writes the generated files; with --check it only says which differ, and exits with 1 when one does. */
+/** Writes the generated files. With --check, only lists the stale ones and exits with 1 if there are any. */
 function generate(isCheck: boolean): number {
   const stale: string[] = [];
   for (const [name, content] of Object.entries(generatedFiles())) {

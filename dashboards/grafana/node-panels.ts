@@ -4,18 +4,18 @@ import type { GatewayHealth } from '../../core/protocol/index.ts';
 import type { Dialect, Selection } from './dialects/dialect.ts';
 import { type ChartSpec, chart, GAP_MS, type PanelSpec, type StateSpec, stat, timeline } from './panels.ts';
 
-/** What the store has of a gateway's health. */
+/** The stored fields of a gateway's health report. */
 export type GatewayField = Exclude<keyof GatewayHealth, 'kind' | 'node' | 'atMs'>;
 
-/** Panels about the health of nodes, one series each. */
+/** Node health panels, with a series per node. */
 export interface NodePanels<Field extends string> {
   /** The current value of each node that is online. */
   last(title: string, field: Field, width: number, unit?: string): Builder<Panel>;
-  /** Fields that go up and down. */
+  /** Gauges. */
   level(title: string, fields: Field[], options?: Partial<ChartSpec>): Builder<Panel>;
-  /** Counters, shown per second; a restart is no negative rate. */
+  /** Counters as per-second rates, ignoring resets. */
   rate(title: string, fields: Field[], options?: Partial<PanelSpec>): Builder<Panel>;
-  /** A field whose few values have names, as bars of a colour over time. */
+  /** An enumerated field, as a state timeline. */
   states(title: string, field: Field, states: readonly StateSpec[], options?: Partial<PanelSpec>): Builder<Panel>;
 }
 

@@ -27,10 +27,10 @@ import { metricOverrides } from './units.ts';
  */
 export const GAP_MS = { readings: 630_000, health: 30_000 } as const;
 
-/** Limits the size of responses, and makes the interval independent of the screen: an hour at 30 days. */
+/** Limits response size and makes the interval independent of screen width: one hour for 30 days. */
 const POINTS_MAX = 500;
 
-/** What a panel shows; the panel's size is in Grafana's grid of 24 columns. */
+/** Sizes are in units of Grafana's 24-column grid. */
 export interface PanelSpec {
   title: string;
   description?: string;
@@ -38,7 +38,7 @@ export interface PanelSpec {
   /** Grafana's unit id. Default: a plain number, never abbreviated. */
   unit?: string;
   decimals?: number;
-  /** The series' names end in a metric, and take its unit. */
+  /** Takes each series' unit from the metric that ends its name. */
   hasMetricUnits?: boolean;
   width: number;
   height?: number;
@@ -65,7 +65,7 @@ function described<T extends AnyPanel>(panel: T, spec: PanelSpec, height = CHART
 
 function queryOf(target: Target, index: number): Builder<Dataquery> {
   const refId = String.fromCharCode('A'.charCodeAt(0) + index);
-  // The SDK marks queries by a method that plain JSON cannot have.
+  // The SDK's query type needs a marker method that plain JSON lacks.
   return { build: () => ({ refId, ...target }) as unknown as Dataquery };
 }
 
@@ -76,11 +76,10 @@ const legend = (): VizLegendOptionsBuilder =>
 export interface ChartSpec extends PanelSpec {
   gapMs: number;
   stacked?: boolean;
-  /** Of the axis; undefined where values may be negative. */
+  /** The axis minimum; undefined if values may be negative. */
   min?: number | undefined;
 }
 
-/** Lines over time. */
 export function chart(spec: ChartSpec): TimeSeriesPanel {
   const panel = described(new TimeSeriesPanel(), spec)
     .lineWidth(1)
@@ -108,15 +107,14 @@ export function stat(spec: PanelSpec): StatPanel {
     .reduceOptions(new ReduceDataOptionsBuilder().calcs(['lastNotNull']).fields('').values(false));
 }
 
-/** What a value stands for. */
 export interface StateSpec {
   value: number;
   text: string;
-  /** One of Grafana's names. */
+  /** A Grafana color name. */
   colour: string;
 }
 
-/** A bar per series that changes its colour with the state, and is blank where there is no data. */
+/** A bar per series, colored by state and blank where there is no data. */
 export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): StateTimelinePanel {
   const options = spec.states.map(({ value, text, colour }, index) => [value, { text, color: colour, index }]);
   return described(new StateTimelinePanel(), spec)

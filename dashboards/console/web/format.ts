@@ -6,7 +6,7 @@ export function count(value: number): string {
   return whole.format(value);
 }
 
-/** 0.42, 4.2, 42 and 4,200: as many digits as say something. */
+/** Larger rates get fewer decimals: 0.42, 4.2, 42, 4,200. */
 export function rate(perS: number | null): string {
   if (perS === null) return '–';
   const decimals = perS >= 100 || Number.isInteger(perS) ? 0 : perS >= 1 ? 1 : 2;
@@ -24,7 +24,7 @@ export function duration(ms: number): string {
   return s < 172_800 ? `${Math.round(s / 3_600)} h` : `${Math.round(s / 86_400)} d`;
 }
 
-/** A setting, without rounding: 1 h 30 min. */
+/** A duration without rounding, for settings: 1 h 30 min. */
 export function exactDuration(ms: number): string {
   const parts = {
     d: ms / 86_400_000,
@@ -39,7 +39,7 @@ export function exactDuration(ms: number): string {
   return texts.join(' ') || '0 s';
 }
 
-/** A time of which microseconds matter: 12 µs, 1.25 ms, 34 ms, and as `duration` from there. */
+/** A duration with microsecond precision: 12 µs, 1.25 ms, 34 ms. */
 export function fine(ms: number): string {
   if (ms < 0.9995) return `${Math.round(ms * 1_000)} µs`;
   return ms < 10 ? `${ms.toFixed(2)} ms` : duration(ms);
@@ -68,7 +68,7 @@ export interface ShownValue {
   symbol: string;
 }
 
-/** A value as a person reads it, with the label and the unit of the metric table. */
+/** Formats a value with its label and unit from the metric table. */
 export function shown(metric: string, value: number | boolean | string | null, unit = ''): ShownValue {
   const row: Metric | undefined = metricOf(metric);
   const suffix = /_(\d+)$/.exec(metric)?.[1];
@@ -84,7 +84,7 @@ export function shown(metric: string, value: number | boolean | string | null, u
   const text = new Intl.NumberFormat('en', { minimumFractionDigits: decimals, maximumFractionDigits: decimals }).format(
     value,
   );
-  // A metric named `constructor` finds a function in a record of units.
+  // For a metric named `constructor`, the units lookup returns a function.
   return { label, text, symbol: row?.symbol ?? (typeof unit === 'string' ? unit : '') };
 }
 
@@ -94,7 +94,7 @@ export function withUnit(metric: string, value: number | boolean | string | null
   return `${text} ${symbol}`.trimEnd();
 }
 
-/** The time of day in 24 hours, as on the charts. */
+/** 24-hour time, as on the charts. */
 export function timeOfDay(wallMs: number): string {
   return new Date(wallMs).toLocaleTimeString('en-GB');
 }

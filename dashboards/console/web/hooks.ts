@@ -9,7 +9,7 @@ export interface Resource<Data> {
   reload(): void;
 }
 
-/** Loads data whenever `key` changes, and again every `refreshMs` while the tab is visible. No key loads nothing. */
+/** Loads data when `key` changes, and every `refreshMs` while the tab is visible. An undefined key loads nothing. */
 export function useResource<Data>(
   key: string | undefined,
   load: (signal: AbortSignal) => Promise<Data>,
@@ -53,13 +53,13 @@ export function useApi<Data>(path: string | undefined, refreshMs?: number): Reso
 }
 
 export interface Action {
-  /** Runs the work unless some is in flight. Never rejects: a failure becomes `error`. */
+  /** Ignored while other work is in flight. A failure is reported in `error`. */
   run(work: () => Promise<unknown>): void;
   isBusy: boolean;
   error: Error | undefined;
 }
 
-/** The progress and failure of a change that the user asked for. */
+/** Tracks the progress and error of a user action. */
 export function useAction(): Action {
   const [state, setState] = useState<{ isBusy: boolean; error?: Error }>({ isBusy: false });
   const isRunning = useRef(false);
@@ -78,7 +78,6 @@ export function useAction(): Action {
   return { run: (work) => void run(work), isBusy: state.isBusy, error: state.error };
 }
 
-/** The value, once it has stopped changing for `delayMs`. */
 export function useDebounced<Value>(value: Value, delayMs = 150): Value {
   const [settled, setSettled] = useState(value);
   useEffect(() => {

@@ -11,9 +11,9 @@ const NO_DEVICES = queryString({ limit: 1 });
 export interface LiveDevices {
   /** The requested page of the list. */
   rows: DeviceRow[];
-  /** Devices that match, on all pages. */
+  /** Total matches across all pages. */
   matched: number;
-  /** The row of the view's `device`; undefined while the console has not heard of it. */
+  /** The row of the view's `device`, if the console knows it. */
   device: DeviceRow | undefined;
   /** The rows still belong to the previous view, or there are none yet. */
   isLoading: boolean;
@@ -62,12 +62,12 @@ export function useDevices(view: Partial<DeviceView> & { device?: string }): Liv
   };
 }
 
-/** The server's wall clock, which the browser's may differ from. */
+/** The server's wall time, which may differ from the browser's. */
 export function nowMs(): number {
   return Date.now() + serverAheadMs;
 }
 
-/** `nowMs()`, rendering again every second. */
+/** `nowMs()`, re-rendering every second. */
 export function useNow(): number {
   const [, setTicks] = useState(0);
   useEffect(() => {
@@ -77,7 +77,7 @@ export function useNow(): number {
   return nowMs();
 }
 
-/** Waits for the render to finish, so that one page leaving and the next arriving cost one connection. */
+/** Deferred until after the render, so that a page change reconnects only once. */
 function connectSoon(): void {
   queueMicrotask(() => {
     if (stream?.search === wanted && !document.hidden) return;

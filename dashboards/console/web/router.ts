@@ -2,12 +2,11 @@ import { Store, useStore } from './store.ts';
 
 const current = new Store(new URL(location.href));
 
-/** The page's URL. */
 export function useUrl(): URL {
   return useStore(current);
 }
 
-/** Opens a URL of the console without loading the document again. */
+/** Navigates without reloading the document. */
 export function navigate(to: string, { replace = false } = {}): void {
   const url = new URL(to, location.href);
   history[replace || url.href === location.href ? 'replaceState' : 'pushState'](null, '', url);

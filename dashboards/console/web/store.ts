@@ -1,6 +1,6 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 
-/** A value shared by the whole page. Components that call `useStore` on it render again when it is set. */
+/** An observable value shared by the page; `useStore` re-renders on changes. */
 export class Store<Value> {
   #value: Value;
   readonly #listeners = new Set<() => void>();

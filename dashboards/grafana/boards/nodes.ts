@@ -4,7 +4,7 @@ import { board } from '../board.ts';
 import type { Dialect } from '../dialects/dialect.ts';
 import { type GatewayField, nodePanels } from '../node-panels.ts';
 
-/** The links, streams and bridges of a broker, summed by the gateway that stores its health. */
+/** Totals over a broker's links, streams and bridges, computed by the gateway that stores its health. */
 type LinkField =
   | 'linksUp'
   | 'linksDown'
@@ -22,7 +22,6 @@ type LinkField =
 type NoNumber = 'kind' | 'node' | 'atMs' | 'links' | 'streams' | 'bridges' | 'urls' | 'isDraining';
 type BrokerField = Exclude<keyof BrokerHealth, NoNumber> | LinkField;
 
-/** The gateways: whether readings get through, and how fast. */
 export function gateways(dialect: Dialect): Dashboard {
   const gatewayPanels = nodePanels<GatewayField>(dialect, MEASUREMENTS.gateway);
   return board(dialect, {
@@ -51,7 +50,6 @@ export function gateways(dialect: Dialect): Dashboard {
   });
 }
 
-/** The brokers and the links between them. */
 export function brokers(dialect: Dialect): Dashboard {
   const brokerPanels = nodePanels<BrokerField>(dialect, MEASUREMENTS.broker);
   return board(dialect, {

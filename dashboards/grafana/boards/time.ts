@@ -5,7 +5,6 @@ import type { Dialect } from '../dialects/dialect.ts';
 import { type GatewayField, nodePanels } from '../node-panels.ts';
 import { chart, GAP_MS } from '../panels.ts';
 
-/** The time of the mesh: how far the clocks of the gateways are apart, and how far they may be wrong. */
 export function time(dialect: Dialect): Dashboard {
   const { last, level, rate, states } = nodePanels<GatewayField>(dialect, MEASUREMENTS.gateway);
   const health = { measurement: MEASUREMENTS.gateway, scope: ['site'] } as const;

@@ -4,7 +4,7 @@ import type { Language } from '../data-source.ts';
 /** The dashboard variables that filter a query; each is named after its tag. */
 export type Scope = readonly ('site' | 'device')[];
 
-/** Stands for the field that the metric picker selects. */
+/** Placeholder for the field selected in the metric picker. */
 export const PICKED = '$metric';
 
 export interface Selection {
@@ -13,7 +13,7 @@ export interface Selection {
   scope: Scope;
   /** One series for each value of this tag. */
   by?: 'device' | 'node';
-  /** The series' name; it follows the value of `by`. */
+  /** The series' name, shown after the value of `by`. */
   name?: string;
 }
 
@@ -28,7 +28,7 @@ export interface TableQuery {
 
 export type QueryVariable = Pick<VariableModel, 'regex'> & { query: string };
 
-/** What dashboards ask of a store. The boards are written against this, and each query language implements it. */
+/** The queries that dashboards need; each query language implements them. */
 export interface Dialect {
   language: Language;
   /** One value per interval, and none for an interval without data. `rate` is a counter's increase per second. */
@@ -37,9 +37,9 @@ export interface Dialect {
   total(aggregate: 'last' | 'min' | 'max' | 'count', selection: Selection): Target;
   /** The mean of each device's last value. */
   meanOfDevices(selection: Selection): Target;
-  /** Readings per minute in each interval, 0 without any: all readings, or those that have the picked metric. */
+  /** Readings per minute in each interval (0 if none), counting all readings or those with the picked metric. */
   readingRate(counted: 'all' | 'picked', selection: Omit<Selection, 'measurement' | 'field'>): Target;
-  /** The number of readings in the minute before now. */
+  /** The number of readings in the last minute. */
   recentReadings(scope: Scope): Target;
   /** The columns device, lowest, mean and highest. */
   rangeByDevice(selection: Selection): TableQuery;
@@ -48,7 +48,7 @@ export interface Dialect {
   texts(selection: Selection): Target | undefined;
   tagValues(measurement: string, tag: string, scope: Scope): QueryVariable;
   numericMetrics(scope: Scope): QueryVariable;
-  /** Hidden variables that the queries of readings depend on, with their usual values. */
+  /** Hidden variables that reading queries depend on, with their default values. */
   readingVariables(scope: Scope): (QueryVariable & { name: string; usual: string })[];
   alerts(state: 'firing' | 'resolved', scope: Scope): Partial<AnnotationQuery> & Target;
 }

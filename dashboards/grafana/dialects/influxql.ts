@@ -13,12 +13,11 @@ import {
 } from './dialect.ts';
 
 /*
- * Raw readings expire before their rollups do, and rollups lag behind the readings. A query of readings therefore aggregates each
- * interval twice, in subqueries over the raw readings and over the rollups that fit the interval, and merges the results with a
- * function for which duplicates do not matter. InfluxDB runs this as the embedded store does.
+ * Raw readings expire before their rollups, and rollups lag behind the readings. So each query aggregates both in subqueries, and
+ * merges them with a function that ignores duplicates. This works on InfluxDB and the embedded store.
  *
- * `$minutes` and `$hours` are the rollups' retention policies. They are empty if the policy does not exist, which selects the default
- * policy instead of failing the query. `$raw` is empty if the range has no raw readings.
+ * `$minutes` and `$hours` are the rollups' retention policies, or empty if missing, which selects the default policy instead of
+ * failing. `$raw` is empty if the range has no raw readings.
  */
 const READING = `"${MEASUREMENTS.reading}"`;
 const LEVELS = [
@@ -51,7 +50,7 @@ function ofRollups(aggregate: Aggregate, field: string): string {
   return `${aggregate === 'count' ? 'sum' : aggregate}(${part(aggregate)})`;
 }
 
-/** Subqueries over raw readings and rollups, with a column for each aggregate that is named after it. */
+/** Subqueries over raw readings and rollups, with a column named after each aggregate. */
 function sources(aggregates: Aggregate[], selection: Selection, grouping: string, rawField = selection.field): string {
   const { field, scope } = selection;
   const columns = (call: (aggregate: Aggregate) => string): string =>
@@ -64,7 +63,7 @@ function sources(aggregates: Aggregate[], selection: Selection, grouping: string
   return [raw, ...rollups].map((select) => `(${select}${grouping})`).join(', ');
 }
 
-/** Merges the sources. Of two counts of an interval, the larger is the complete one. */
+/** Merges the sources. For counts, the larger one is the complete one. */
 const merged = (aggregate: Aggregate): string => `${aggregate === 'count' ? 'max' : aggregate}("${aggregate}")`;
 
 /** A subquery with one row per interval that has readings. */
@@ -145,8 +144,8 @@ export const influxql: Dialect = {
     const condition = scope.length === 0 ? '' : ` WHERE ${matching(scope).join(' AND ')}`;
     return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}"${condition}` };
   },
-  // Expired fields are known only by their rollups. A metric such as `error_count` looks like a rollup field, and is also listed
-  // through its own `_last`.
+  // Expired fields survive only in rollups. A metric such as `error_count` looks like a rollup field, but is still listed through
+  // its `_last` field.
   numericMetrics: () => ({
     query: `SHOW FIELD KEYS FROM ${[READING, ...LEVELS.map(({ from }) => from)].join(', ')}`,
     regex: `/^${ONLY_METRICS}(?!.*_(?:sum|count|min|max)$)(.+?)(?:_last)?$/`,
@@ -157,7 +156,7 @@ export const influxql: Dialect = {
     { name: 'raw', query: `SELECT "tq" FROM ${READING} ${where(scope)} LIMIT 1`, usual: 'sync' },
   ],
   alerts(state, scope) {
-    // Tags alone select nothing, hence `active`.
+    // Selecting only tags returns no rows, hence `active`.
     const from = `FROM "${ALERT_MEASUREMENT}" ${where(scope, `"state" = '${state}'`)}`;
     const query = `SELECT "rule", "device", "state", "active" ${from} ORDER BY time DESC LIMIT 1000`;
     const columns = { titleColumn: 'rule', textColumn: 'device', tagsColumn: 'state' };

@@ -28,7 +28,7 @@ const selector = ({ measurement, field, scope }: Selection, ...more: string[]): 
 const anyField = (measurement: string, scope: Scope): string =>
   `{${[`__name__=~"${measurement}_.+"`, ...labels(scope)].join(', ')}}`;
 
-/** The function over time, and the one across series. */
+/** The aggregation over time, and the aggregation across series. */
 const FUNCTIONS = {
   mean: ['avg_over_time', 'avg'],
   min: ['min_over_time', 'min'],

@@ -8,7 +8,7 @@ import { COLORS, plotOptions } from './options.ts';
 
 export interface Line {
   label: string;
-  /** In order of time. */
+  /** In time order. */
   points: readonly Point[];
   /** Index into the palette. Default: the line's position. */
   color?: number;
@@ -20,11 +20,11 @@ interface ChartProps {
   lines: readonly Line[];
   fromMs: number;
   toMs: number;
-  /** The time that one point stands for. */
+  /** The time span of one point. */
   bucketMs: number;
-  /** Each point is the mean of its bucket, so the legend's extremes are not those of the readings. */
+  /** Points are bucket means, so the legend's extremes are not the readings' extremes. */
   isMeans?: boolean;
-  /** A value with its unit. */
+  /** Formats a value with its unit. */
   format: (value: number) => string;
   height?: number;
   /** Replaces the message of an empty chart. */
@@ -33,7 +33,7 @@ interface ChartProps {
   onZoom?: (fromMs: number, toMs: number) => void;
 }
 
-/** uPlot's join mode that widens a null over the timestamps of other lines beside it. */
+/** uPlot's join mode that extends a null over the adjacent timestamps of other lines. */
 const NULL_EXPAND = 2;
 
 const darkQuery = matchMedia('(prefers-color-scheme: dark)');

@@ -1,13 +1,13 @@
 export type Point = readonly [timeMs: number, value: number];
 
-/** A pause of more than this many usual intervals is a gap. */
+/** A pause longer than this many typical intervals is a gap. */
 const GAP_INTERVALS = 3.5;
-/** Intervals on each side of a pause that say what is usual there. */
+/** Intervals on each side of a pause that define the typical interval. */
 const NEIGHBOURS = 4;
 
 /**
- * Splits points into times and values, with a null in every gap so that the line breaks there. The usual interval is a
- * local median: a sensor that reports hourly keeps its line at any zoom, as does one that changes its rate.
+ * Splits points into times and values, with a null in each gap to break the line. The typical interval is a local median, so slow
+ * sensors and rate changes cause no false gaps.
  */
 export function withGaps(points: readonly Point[], bucketMs: number): [number[], (number | null)[]] {
   const intervals = points.slice(1).map(([timeMs], index) => timeMs - points[index]![0]);

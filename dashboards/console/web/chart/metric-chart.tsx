@@ -11,15 +11,14 @@ interface MetricChartProps {
   spanMs: number;
   /** Where the span ends. Default: now. */
   endMs?: number | undefined;
-  /** For a metric outside the metric table. */
   unit?: string | undefined;
   /** The newest value. */
   value?: number | undefined;
-  /** Its timestamp, if known; it is then drawn before the store has it. */
+  /** The newest value's timestamp, which lets it be drawn before the store has it. */
   atMs?: number | undefined;
 }
 
-/** One metric of one device over the last `spanMs`, kept current. */
+/** A live chart of one device's metric over the last `spanMs`. */
 export function MetricChart({ device, metric, spanMs, endMs, unit, value, atMs }: MetricChartProps) {
   const range = endMs === undefined ? { spanMs } : { fromMs: Math.max(0, endMs - spanMs), toMs: endMs + 1 };
   const { data, error } = useHistories([{ device, metric }], range, 300);

@@ -14,7 +14,7 @@ interface PlotSettings {
   onZoom: ((fromMs: number, toMs: number) => void) | undefined;
 }
 
-/** uPlot's options, in the colours of the current scheme. */
+/** uPlot's options, in the current color scheme. */
 export function plotOptions({ width, height, colors, range, onCursor, onZoom }: PlotSettings): uPlot.Options {
   const style = getComputedStyle(document.documentElement);
   const css = (name: string): string => style.getPropertyValue(name).trim();
@@ -66,7 +66,7 @@ export function plotOptions({ width, height, colors, range, onCursor, onZoom }: 
   };
 }
 
-/** A constant value lies in the middle. */
+/** Pads the y range, centering a constant value. */
 function padded(low: number | null, high: number | null): [number, number] {
   if (low === null || high === null) return [0, 1];
   const margin = high === low ? Math.max(Math.abs(high) * 0.05, 0.5) : (high - low) * 0.12;

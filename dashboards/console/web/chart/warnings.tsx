@@ -1,6 +1,6 @@
 import type { Histories } from './history.ts';
 
-/** What the store has said about the data of a chart, such as that some of it is damaged. */
+/** The store's warnings about a chart's data, such as damage. */
 export function HistoryWarnings({ data }: { data: Histories | undefined }) {
   const warnings = new Set(data?.histories.flatMap((history) => history.warnings ?? []));
   if (warnings.size === 0) return null;

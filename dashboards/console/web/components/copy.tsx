@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 
 const FEEDBACK_MS = 2_000;
 
-/** `label` names what is copied, for screen readers. */
+/** `label` names the copied content for screen readers. */
 export function CopyButton({ text, label }: { text: string; label: string }) {
   const [result, setResult] = useState<string>();
   useEffect(() => {

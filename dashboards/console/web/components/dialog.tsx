@@ -5,7 +5,7 @@ import { ErrorMessage } from './layout.tsx';
 
 interface DialogProps {
   title: string;
-  /** Called on Escape. The dialog is open for as long as it is rendered. */
+  /** Called on Escape. The dialog is open while it is rendered. */
   onClose: () => void;
   children?: ComponentChildren;
 }
@@ -16,7 +16,7 @@ export function Dialog({ title, onClose, children }: DialogProps) {
   useLayoutEffect(() => {
     const dialog = ref.current!;
     dialog.showModal();
-    // Closing it before it is removed returns the focus to the button that opened it.
+    // Closing before removal returns focus to the button that opened the dialog.
     return () => dialog.close();
   }, []);
   return (

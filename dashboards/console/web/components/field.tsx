@@ -15,7 +15,7 @@ interface ControlProps {
 
 type Options<Value> = readonly (readonly [value: Value, label: ComponentChildren])[];
 
-/** A label, hint and error around any control, which must take the props that it is given. */
+/** Wraps a control with a label, hint and error. The control must accept the given props. */
 export function Field({
   label,
   hint,
@@ -43,7 +43,7 @@ interface TextFieldProps extends FieldProps {
   placeholder?: string;
   required?: boolean;
   maxLength?: number;
-  /** Makes it a text area. */
+  /** Renders a text area instead. */
   rows?: number;
 }
 
@@ -83,7 +83,7 @@ export function SelectField<Value extends string>(
   );
 }
 
-/** A row of buttons of which one is pressed. */
+/** A single-choice row of toggle buttons. */
 export function Segmented<Value extends string | number>(props: {
   label: string;
   value: Value | undefined;

@@ -13,7 +13,7 @@ interface SectionProps {
   children?: ComponentChildren;
 }
 
-/** The root of every page: its heading, and the title of the tab. */
+/** The root of every page; sets the heading and the tab's title. */
 export function Page({ title, hint, actions, children }: SectionProps & { title: string }) {
   return (
     <>
@@ -53,7 +53,7 @@ export function Card({ title, hint, actions, children, id }: SectionProps & { ti
   );
 }
 
-/** Says why there is nothing to show; the children give the next step. */
+/** An empty state; the children suggest the next step. */
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
   return (
     <div class="empty">
@@ -63,7 +63,6 @@ export function Empty({ title, children }: { title: string; children?: Component
   );
 }
 
-/** Shows nothing without an error. */
 export function ErrorMessage({ error }: { error: Error | undefined }) {
   if (error === undefined) return null;
   return (
@@ -81,7 +80,7 @@ export function ErrorMessage({ error }: { error: Error | undefined }) {
   );
 }
 
-/** Renders a resource's data once there is some, and its error. */
+/** Renders a resource's loading state, data and error. */
 export function Loaded<Data>(props: { resource: Resource<Data>; children: (data: Data) => ComponentChildren }) {
   const { data, error } = props.resource;
   return (

@@ -32,7 +32,7 @@ interface TableProps<Row> {
   class?: string;
 }
 
-/** On a phone each row becomes a block, with the headings beside the values. */
+/** On a phone each row becomes a block, with headings beside the values. */
 export function Table<Row>({ rows, sort, onSort, pageSize, ...props }: TableProps<Row>) {
   const [wantedOffset, setOffset] = useState(0);
   if (rows.length === 0 && props.empty !== undefined) return <>{props.empty}</>;
@@ -83,7 +83,7 @@ export function Table<Row>({ rows, sort, onSort, pageSize, ...props }: TableProp
 export function Pager(props: { offset: number; limit: number; total: number; onChange: (offset: number) => void }) {
   const { offset, limit, total, onChange } = props;
   if (offset === 0 && total <= limit) return null;
-  // aria-disabled, because a disabled button would lose the keyboard's focus.
+  // aria-disabled, because a disabled button would lose keyboard focus.
   const step = (label: string, isEnabled: boolean, to: number) => (
     <button type="button" class="quiet" aria-disabled={!isEnabled} onClick={() => isEnabled && onChange(to)}>
       {label}

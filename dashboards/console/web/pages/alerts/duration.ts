@@ -9,7 +9,7 @@ const UNIT_MS: Record<string, number> = {
 };
 const PART = /(\d+(?:\.\d+)?)\s*(ms|min|[smhdw])\s*/g;
 
-/** Reads `30s`, `5 min` or `1h30m`. Throws for anything else, naming the field. A bare number other than 0 has no unit to guess. */
+/** Parses `30s`, `5 min` or `1h30m`; only 0 may omit the unit. The error names `field`. */
 export function durationMsOf(field: string, input: string): number {
   const text = input.trim();
   if (text === '0') return 0;

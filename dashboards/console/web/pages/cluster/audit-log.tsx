@@ -6,7 +6,7 @@ import { useResource } from '../../hooks.ts';
 const REFRESH_MS = 5_000;
 const PAGE_SIZE = 25;
 const DETAIL_LENGTH_MAX = 200;
-/** The log's keys in the KV store; its own route only exports it whole, oldest first. */
+/** Read from the KV store, because the audit route only exports the whole log, oldest first. */
 const HEAD_KEY = 'lattice/ledger/head';
 const entryKey = (sequence: number): string => `lattice/ledger/entries/${String(sequence).padStart(16, '0')}`;
 

@@ -7,7 +7,7 @@ export interface Responses<Result> {
   error: Error | undefined;
 }
 
-/** Calls a route on every gateway, for state that each keeps by itself. */
+/** Calls a route on every gateway, for per-gateway state. */
 export async function eachGateway<Result>(
   gateways: readonly Pick<Overview['gateways'][number], 'id'>[],
   route: string,

@@ -12,7 +12,7 @@ interface ActionProps {
   kind: Kind;
 }
 
-/** An operator's buttons on a device's page, and their dialogs. */
+/** The operator's buttons and dialogs on a device's page. */
 export function DeviceActions(props: ActionProps) {
   const { route, name } = props;
   const [open, setOpen] = useState<'label' | 'rotate' | 'remove'>();
@@ -57,7 +57,7 @@ export function DeviceActions(props: ActionProps) {
 }
 
 function LabelDialog({ route, name, row, onClose }: ActionProps & { onClose: () => void }) {
-  // Only edited fields are sent, so that the other one keeps a change that this page has not seen yet.
+  // Only edited fields are sent, so that concurrent changes to the other field survive.
   const [edits, setEdits] = useState<{ label?: string; location?: string }>({});
   const bind = (key: keyof typeof edits) => ({
     maxLength: 100,

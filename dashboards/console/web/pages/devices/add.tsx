@@ -79,7 +79,7 @@ function Added({ site, credentials }: { site: string; credentials: Credentials }
     .flat()
     .filter(({ readings }) => readings > 0);
   const settings = useRef<HTMLDivElement>(null);
-  // The form that had the focus is gone.
+  // Moves focus, since the form that had it is gone.
   useEffect(() => settings.current?.focus({ preventScroll: true }), []);
   return (
     <>

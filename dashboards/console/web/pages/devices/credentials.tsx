@@ -12,7 +12,7 @@ export interface Credentials {
   topic: string;
   ca?: string;
   kind?: Convention;
-  /** Where the settings are entered. */
+  /** Where to enter the settings. */
   place: string;
   settings: string;
   notes: string[];
@@ -23,7 +23,7 @@ export interface Credentials {
 declare const DECODER_TITLES: Record<Convention, string>;
 const KINDS: Record<Kind, string> = { '': 'Any MQTT client (Lattice topics)', ...DECODER_TITLES };
 
-/** The firmware that a decoder's name stands for. */
+/** Maps a decoder name to a firmware. */
 export function kindOf(input = ''): Kind {
   return Object.hasOwn(KINDS, input) ? (input as Kind) : '';
 }

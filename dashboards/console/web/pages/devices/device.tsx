@@ -17,7 +17,7 @@ import { StateBadge, unitOf, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
 import { deviceRoute } from './urls.ts';
 
-/** What the gateways remember, which outlasts a restart of the console. */
+/** The gateways' record of a device, which survives a console restart. */
 interface Entry extends Pick<DeviceRow, 'units'> {
   metrics: DeviceRow['values'];
   lastSeenMs?: number;

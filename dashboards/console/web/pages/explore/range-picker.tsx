@@ -15,7 +15,7 @@ const PRESETS = [
   ['365d', '1 year'],
 ] as const;
 
-/** How far each end of the range moves, in spans. */
+/** How far each end of the range moves, as a fraction of its length. */
 const MOVES = [
   ['Earlier', -0.5, -0.5],
   ['Later', 0.5, 0.5],

@@ -8,14 +8,14 @@ const TIME_MS_MAX = 9e12;
 const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
 const DEFAULT_RANGE = '1h';
 
-/** What the page shows. All of it is in the URL. */
+/** The page's state, all of which is in the URL. */
 export interface View {
   devices: string[];
   metrics: string[];
   range: TimeRange;
   /** The `range` parameter, such as `24h`; undefined for a fixed range. */
   preset: string | undefined;
-  /** What of the URL was not used, and why. */
+  /** Messages about ignored URL parameters. */
   faults: string[];
 }
 

@@ -1,4 +1,4 @@
-/** Where the parts of a mesh stand on the map; pure geometry, in CSS pixels. */
+/** Layout of the mesh map, in CSS pixels. */
 
 export interface Box {
   x: number;
@@ -24,7 +24,7 @@ const NODE_HEIGHT = 70;
 const NODE_WIDTH_MAX = 250;
 const COLUMN_GAP_MIN = 70;
 const ROW_GAP = 12;
-/** Between brokers stands the label of their link. */
+/** Room for the link label between brokers. */
 const LINK_GAP = 40;
 const PHONE_ROW_GAP = 34;
 const PHONE_LINK_GAP = 60;
@@ -101,7 +101,7 @@ interface Spot {
   y: number;
 }
 
-/** Where lines leave a box and where they arrive. */
+/** The anchor points of outgoing and incoming lines. */
 export function exitOf(box: Box, isWide: boolean): Spot {
   return isWide
     ? { x: box.x + box.width, y: box.y + box.height / 2 }
@@ -112,7 +112,7 @@ export function entryOf(box: Box, isWide: boolean): Spot {
   return isWide ? { x: box.x, y: box.y + box.height / 2 } : { x: box.x + box.width / 2, y: box.y };
 }
 
-/** A soft curve that leaves and arrives along the map's direction. */
+/** A Bézier curve that starts and ends along the map's direction. */
 export function curve(from: Spot, to: Spot, isWide: boolean): string {
   const bendX = isWide ? (to.x - from.x) / 2 : 0;
   const bendY = isWide ? 0 : (to.y - from.y) / 2;
@@ -120,10 +120,10 @@ export function curve(from: Spot, to: Spot, isWide: boolean): string {
 }
 
 const LABEL_LINE_HEIGHT = 14;
-/** On a phone the second line stands below the link, the first above it. */
+/** On a phone, the label's two lines straddle the link. */
 const PHONE_LABEL_LINE_HEIGHT = 23;
 
-/** The line between two brokers, and where the two lines of its label stand; those that are no neighbours are joined by a bow. */
+/** The path between two brokers and its label's position. Non-adjacent brokers are joined by an arc. */
 export function linkPath(
   a: Box,
   b: Box,

@@ -1,7 +1,7 @@
 import type { BrokerRow, GatewayRow, LinkRow, Overview, PartState } from '../../../model/types.ts';
 import { bytes, count, duration, rate } from '../../format.ts';
 
-/** The text of a node on the map: in full, and for a narrow card. */
+/** A map node's text, in full and narrow forms. */
 export interface NodeText {
   name: string;
   state: PartState;
@@ -17,12 +17,12 @@ interface Link {
   b: string;
   state: PartState;
   label: string;
-  /** Empty when nothing waits. */
+  /** The backlog; empty if there is none. */
   waiting: string;
-  /** What of it has room on a phone. */
+  /** Shorter forms for phones. */
   narrowLabel: string;
   narrowWaiting: string;
-  /** For a pointer that rests on it. */
+  /** The tooltip. */
   title: string;
 }
 
@@ -93,7 +93,7 @@ export function gatewayEdge({ state, status }: GatewayRow, what: 'brokerUp' | 's
   return status[what] ? 'up' : 'down';
 }
 
-/** Each pair of brokers once: up when either of the two knows it to be, with what waits at both ends. */
+/** One link per broker pair: up if either end reports so, with both backlogs summed. */
 export function linksOf(brokers: readonly BrokerRow[]): Link[] {
   const stateOf = new Map(brokers.map(({ id, state }) => [id, state]));
   const pairs = new Map<string, { a: string; b: string; ends: LinkRow[] }>();

@@ -18,7 +18,6 @@ const NARROW_WIDTH = 190;
 const TEXT_PX_PER_CHAR = 6.1;
 const PADDING_PX = 14;
 
-/** Devices, brokers with their links, gateways and store. */
 export function MeshMap({ overview }: { overview: Overview }) {
   const [box, width] = useWidth();
   return (

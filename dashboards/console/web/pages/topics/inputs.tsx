@@ -10,7 +10,7 @@ import { Explained } from './message.tsx';
 
 const REFRESH_MS = 5_000;
 
-/** The topics that nothing reads, of one account or of all, and with `hasRules` the added rules. Empty cards are left out. */
+/** Topics that no input reads, optionally for one account, and with `hasRules` the added rules. Empty cards are omitted. */
 export function Inputs({ account, hasRules }: { account?: string; hasRules?: boolean }) {
   const { data, reload } = useApi<InputsView>('/api/gateway/inputs', REFRESH_MS);
   const isOperator = useIsOperator();

@@ -1,7 +1,7 @@
 export interface Branch<Row> {
   /** The topic up to this level. */
   path: string;
-  /** One level, or several where nothing branches off between them. */
+  /** One topic level, or several collapsed if there is no branching. */
   name: string;
   /** The topic that ends here. */
   row?: Row;
