@@ -145,7 +145,7 @@ describe('the members', () => {
     await leader.coordinator.put('a', '1');
     const [asked] = others(leader) as [SiteMember];
     await asked.group.changeMembers([{ change: 'remove', name: leader.name }], 5_000);
-    // Its own disk may be the last to have it.
+    // The old leader may be the last to persist its own removal.
     await eventually(() => expect(leader.group.status?.role).not.toBe('StateLeader'));
     const successor = await eventually(() => {
       const found = others(leader).find(({ group }) => group.status?.role === 'StateLeader');
@@ -188,12 +188,12 @@ describe('the members', () => {
       transport.sendStream = () => Promise.reject(new Error('It broke off.'));
     await add(leader, removed.name);
     await eventually(() => expect(removed.group.status).toMatchObject({ id: 4, members: [] }));
-    // The other one leads by its vote.
+    // `other` can now win only with the re-added member's vote.
     await leader.kill();
     await eventually(() => expect(other.group.status?.role).toBe('StateLeader'));
     await removed.kill();
     const back = await site.startMember(removed.name);
-    // At once, and not when the leader has said so again: until then it could vote for somebody else in the same term.
+    // The id must be restored from disk at once. Until the leader resent it, the member could vote twice in one term.
     expect(back.group.status?.id).toBe(4);
     other.transport.sendStream = sendStream;
     await other.coordinator.put('a', '1');
@@ -208,7 +208,7 @@ describe('the members', () => {
     for (const member of cutOff) for (const other of [leader, late]) site.cut(member.name, other.name);
     await leader.coordinator.put('acknowledged', 'yes');
     await eventually(() => expect(late.group.status?.applied).toBe(leader.group.status?.applied));
-    // It has the removal in its log, and never hears that it was agreed on.
+    // `late` has the removal in its log but never learns that it was committed.
     const commit = leader.group.status?.commit ?? 0;
     const send = leader.transport.send.bind(leader.transport);
     leader.transport.send = (peer, channel, bytes) => {
@@ -220,7 +220,7 @@ describe('the members', () => {
     const seen: unknown[] = [];
     removed.group.on('members', () => seen.push(removed.group.status?.id));
     await leader.kill();
-    // The other three know it as who it was, which would be enough for it to begin.
+    // The other three still know the removed member by its old id, which would be enough for it to bootstrap.
     site.mend();
     expect(await eventually(() => valueAt(cutOff[0] as SiteMember, 'acknowledged'))).toBe('yes');
     expect([seen, removed.group.status]).toEqual([[], undefined]);
@@ -248,7 +248,7 @@ describe('the members', () => {
     await rm(join(site.folder, follower.name), { recursive: true });
     const back = await site.startMember(follower.name);
     const address = site.addressOf(follower.name);
-    // It must not begin as the member that the configuration names.
+    // It must not bootstrap under its original id from the configuration.
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     expect(back.group.status).toBeUndefined();
     await leader.group.changeMembers([{ change: 'add', name: back.name, address, role: 'voter' }], 5_000);
@@ -267,7 +267,7 @@ describe('the members', () => {
     expect(codeOf(await outside(back))).toBe('RAFT_STORAGE_DAMAGED');
     await leader.coordinator.put('a', '1');
     expect(back.group.status).toBeUndefined();
-    // It need not be started again to be taken in as another.
+    // It can rejoin as a new member without a restart.
     await leader.group.changeMembers([{ change: 'remove', name: back.name }], 5_000);
     await add(leader, back.name);
     expect(await eventually(() => valueAt(back, 'a'))).toBe('1');
@@ -296,7 +296,7 @@ describe('the members', () => {
     await Promise.all([leader.kill(), lost.kill()]);
     await rm(join(site.folder, lost.name), { recursive: true });
     const [stale, empty] = await Promise.all([site.startMember(away.name), site.startMember(lost.name)]);
-    // Long enough for both to begin without the third.
+    // Long enough for the two to bootstrap wrongly without the third.
     await new Promise((resolve) => setTimeout(resolve, 1_500));
     expect([empty.group.status, stale.group.status?.leader]).toEqual([undefined, undefined]);
     const failure = outside(empty);

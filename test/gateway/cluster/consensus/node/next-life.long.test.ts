@@ -26,7 +26,7 @@ async function start(members: number, checkpointEntries = 10): Promise<SiteMembe
 const diskOf = ({ name }: SiteMember): FailingDisk => disks.get(name) as FailingDisk;
 const othersThan = (member: SiteMember): SiteMember[] => site.all.filter((each) => each !== member);
 
-/** The values of `w` from a revision on, as a watch tells them. */
+/** Collects the values of `w` from a watch that starts at a revision. */
 function follow({ coordinator }: SiteMember, fromRevision: number): string[] {
   const seen: string[] = [];
   const { signal } = new AbortController();
@@ -47,7 +47,7 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     await eventually(async () => {
       expect((await follower.coordinator.get('a', { consistency: 'serializable' }))?.value).toBe('old');
     });
-    // The network is slow with the leader's answers to reads, and later with what was agreed on.
+    // Delay the leader's read responses, and later drop its appends.
     const late: (() => void)[] = [];
     let isLogLate = false;
     const send = leader.transport.send.bind(leader.transport);
@@ -81,7 +81,7 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     for (const other of [leader, third]) site.cut(away.name, other.name);
     await leader.coordinator.put('w', 'meanwhile');
     for (let n = 0; n < 30; n++) await leader.coordinator.put('k', String(n));
-    // Whoever starts anew has the log behind its snapshot alone.
+    // After a restart, a member's log starts at its snapshot.
     for (const { name } of [leader, third]) {
       await site.member(name).kill();
       await site.startMember(name);

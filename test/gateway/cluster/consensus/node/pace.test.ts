@@ -6,7 +6,7 @@ const TICK_MS = 15;
 const ELECTION_TICKS = 10;
 const HEARTBEAT_MS = 30;
 
-/** A follower whose ticks end in time, from 0 ms on. */
+/** A follower with punctual ticks, starting at 0 ms. */
 class Follower {
   readonly pace = new Pace(TICK_MS, ELECTION_TICKS);
   #tickMs: number;
@@ -22,13 +22,13 @@ class Follower {
     return this.#nowMs;
   }
 
-  /** The shortest that it waits for its leader before it stands. */
+  /** The current minimum election timeout. */
   get electionMs(): number {
     this.#wait(this.#tickEndMs - this.#nowMs);
     return this.#tickMs * ELECTION_TICKS;
   }
 
-  /** Hears of its leader after this much of silence. */
+  /** Receives a heartbeat after this much silence. */
   hears(silenceMs: number, { term = 2, from = 1, isReplaced = false } = {}): this {
     this.#wait(silenceMs);
     this.pace.heard({ type: 'MsgHeartbeat', term, from }, term + Number(isReplaced), this.#nowMs);
@@ -40,7 +40,7 @@ class Follower {
     return this;
   }
 
-  /** Its event loop is blocked. */
+  /** Blocks the event loop. */
   stalls(forMs: number): this {
     this.#nowMs += forMs;
     return this;
@@ -120,7 +120,7 @@ describe('the pace of a follower', () => {
 });
 
 describe('the pace of a leader', () => {
-  /** Two followers answer it in turn, each after a silence of its own that is so long. */
+  /** A leader whose two followers respond alternately, each every `silenceMs`. */
   function leaderAnsweredEvery(silenceMs: number): { pace: Pace; nowMs: number } {
     const pace = new Pace(TICK_MS, ELECTION_TICKS);
     let nowMs = 0;

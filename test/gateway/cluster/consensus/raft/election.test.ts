@@ -51,7 +51,7 @@ describe('pre-votes (thesis, section 9.6)', () => {
     member.node.campaign();
     member.flush();
     for (const from of [2, 3]) member.receive(message('MsgPreVoteResp', from, 1, { term: 1, reject: true }));
-    // A refusal carries the term of who refused, which was ahead.
+    // A rejection carries the rejecting member's higher term.
     expect([member.role, member.term]).toEqual(['StateFollower', 1]);
   });
 
@@ -152,7 +152,7 @@ describe('CheckQuorum', () => {
   });
 
   it('the partial partition of five that leaves one member with links to all: a leader after two terms at most', () => {
-    // 1 leads and loses all links but the one to 5; 5 still reaches everybody, 2, 3 and 4 reach each other.
+    // Leader 1 loses every link except to 5. Members 2 to 5 stay fully connected.
     const network = Network.of(5, BOTH).campaign(1);
     for (const id of [2, 3, 4]) network.cut(1, id);
     const before = network.at(1).term;

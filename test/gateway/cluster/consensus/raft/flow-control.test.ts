@@ -3,7 +3,7 @@ import { entryBytes, RaftError } from '../../../../../gateway/cluster/consensus/
 import { entry, Member, message } from './member.ts';
 import { Network } from './network.ts';
 
-/** A leader of two, the other of which it streams to. */
+/** A leader of two whose follower is in StateReplicate. */
 function streaming(options = {}): Member {
   const leader = new Member(1, { voters: [1, 2], ...options }).lead();
   leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 1 }));
@@ -29,7 +29,7 @@ describe('flow control', () => {
     for (let at = 0; at < 3; at++) expect(sentTo2(leader.propose('x'))).toEqual([1]);
     expect(leader.progressOf(2).isPaused).toBe(true);
     for (let at = 0; at < 5; at++) expect(sentTo2(leader.propose('x'))).toEqual([]);
-    // Index 2 was the first of the three; what has gathered goes in one message.
+    // Index 2 was the first of the three in flight. The queued entries go out in one message.
     expect(sentTo2(leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 2 }))).reduce((a, b) => a + b)).toBe(5);
     expect(leader.progressOf(2).isPaused).toBe(true);
   });

@@ -24,12 +24,11 @@ export type MemberOptions = Partial<Omit<RaftConfig, 'id' | 'storage'>> & {
   voters?: NodeId[];
   learners?: NodeId[];
   hardState?: HardState;
-  /** Terms of the entries that the log begins with, the first at index 1. */
+  /** Terms of the initial log entries, from index 1. */
   terms?: number[];
   storage?: MemoryStorage;
 };
 
-/** A message by what matters in it. */
 export function message(type: MessageType, from: NodeId, to: NodeId, fields: Partial<Message> = {}): Message {
   return Object.assign(newMessage(type, to), { from, ...fields });
 }
@@ -38,7 +37,7 @@ export function entry(term: number, index: number, text = ''): Entry {
   return { term, index, type: 'EntryNormal', data: new TextEncoder().encode(text) };
 }
 
-/** Entries of these terms from an index on. */
+/** Consecutive entries with these terms, starting at index `first`. */
 export function entriesOf(terms: readonly number[], first = 1): Entry[] {
   return terms.map((term, at) => entry(term, first + at));
 }
@@ -51,7 +50,7 @@ export function confState(voters: NodeId[], learners: NodeId[] = []): ConfState 
   return { voters, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
 }
 
-/** A storage that knows its members before its first entry. */
+/** A storage with an initial membership and an empty log. */
 class SeededStorage extends MemoryStorage {
   readonly #members: ConfState;
 
@@ -66,7 +65,7 @@ class SeededStorage extends MemoryStorage {
   }
 }
 
-/** A member with its disk and its application, which obeys every ready() at once. */
+/** A member with storage and a state machine that handles every ready() synchronously. */
 export class Member {
   readonly id: NodeId;
   readonly node: RawNode;
@@ -93,7 +92,7 @@ export class Member {
     });
   }
 
-  /** Does all that is ready, and gives what is to be sent. */
+  /** Handles all Ready batches and returns the outgoing messages. */
   flush(): Message[] {
     const sent: Message[] = [];
     while (this.node.hasReady()) {
@@ -115,7 +114,7 @@ export class Member {
     if (committed.type !== 'EntryNormal') this.node.applyConfChange(decodeConfChange(committed));
   }
 
-  /** Takes in a message, and gives what it sends for it. */
+  /** Steps a message and returns the outgoing messages. */
   receive(incoming: Message): Message[] {
     this.node.step(incoming);
     return this.flush();
@@ -131,7 +130,7 @@ export class Member {
     return this.flush();
   }
 
-  /** Stands for election and is voted for by all. */
+  /** Campaigns and wins the election. */
   lead(): this {
     this.node.campaign();
     for (const request of this.flush()) {
@@ -164,7 +163,7 @@ export class Member {
     return this.node.basicStatus().hardState.commit;
   }
 
-  /** "term/index" of what is on disk. */
+  /** The stored entries as "term/index". */
   get log(): string[] {
     const { storage } = this;
     if (storage.lastIndex() < storage.firstIndex()) return [];

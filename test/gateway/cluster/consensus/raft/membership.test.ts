@@ -30,12 +30,12 @@ function changeOf(
 
 const LEAVE = changeOf([]);
 
-/** Members of the group as one of them knows them, for example (1 2 3)&&(1 2). */
+/** One member's view of the voters, such as (1 2 3)&&(1 2). */
 function members(member: Member): string {
   return member.node.status().config.voters.toString();
 }
 
-/** A group in which 1 leads two, and 3 and 4 are there, but no members. */
+/** A group of 1 and 2, led by 1. Nodes 3 and 4 are running but are not members. */
 function group(options = {}): Network {
   const known = [1, 2].map((id) => new Member(id, { voters: [1, 2], ...options }));
   const strangers = [3, 4].map((id) => new Member(id, { voters: [1, 2], ...options }));
@@ -170,7 +170,7 @@ describe('joint consensus (thesis, section 4.3)', () => {
     network.isolate(2).propose(1, 'without the old half');
     expect(network.at(1).commit).toBe(before);
     network.recover().isolate(3).isolate(4).tick(1).propose(1, 'without the new half');
-    // Only the first, which the new half has acknowledged already.
+    // Only the first proposal commits, because the new half has already acknowledged it.
     expect(network.at(1).commit).toBe(before + 1);
     network.recover().tick(1, 2);
     expect(network.at(1).commit).toBe(before + 2);
@@ -187,7 +187,7 @@ describe('joint consensus (thesis, section 4.3)', () => {
   it('a leader that takes over in the middle leaves it', () => {
     const network = group();
     const leader = network.at(1);
-    // 1 applies the change and dies before it can leave.
+    // 1 applies the change and fails before it can leave the joint configuration.
     leader.node.proposeConfChange(changeOf([add(3), add(4)]));
     network.ignore('MsgProp').cut(1, 3).cut(1, 4).settle();
     expect(members(network.at(2))).toBe('(1 2 3 4)&&(1 2)');

@@ -7,7 +7,7 @@ import {
 } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { Member, type MemberOptions } from './member.ts';
 
-/** Members and what is on its way between them, delivered in order. */
+/** Members on a network that delivers in order. */
 export class Network {
   readonly members = new Map<NodeId, Member>();
   readonly #cut = new Set<string>();
@@ -27,7 +27,7 @@ export class Network {
     return this.members.get(id)!;
   }
 
-  /** Delivers until nothing is on its way any more. */
+  /** Delivers until no message is in flight. */
   settle(): this {
     for (let isBusy = true; isBusy; ) {
       isBusy = false;
@@ -47,7 +47,7 @@ export class Network {
     try {
       receiver.node.step(sent);
     } catch (error) {
-      // Dropped proposals and answers of strangers are a network's everyday life.
+      // Dropped proposals and responses from non-members are expected.
       if (!(error instanceof RaftError)) throw error;
     }
   }

@@ -5,13 +5,13 @@ import { ELECTION_TICK, entriesOf, entry, Member, message } from './member.ts';
 import { Network } from './network.ts';
 
 /*
- * The rules of the Raft paper (Ongaro & Ousterhout 2014, extended version), section by section, after the cases of
- * etcd-io/raft's raft_paper_test.go.
+ * Tests the rules of the Raft paper (Ongaro & Ousterhout 2014, extended version) section by section, following etcd-io/raft's
+ * raft_paper_test.go.
  */
 
 const ROLES: Role[] = ['StateFollower', 'StateCandidate', 'StateLeader'];
 
-/** A member of three at term 1 in that role. */
+/** One of three members, at term 1 and in the given role. */
 function inRole(role: Role): Member {
   const member = new Member(1, { hardState: { term: 0, vote: 0, commit: 0 } });
   if (role === 'StateLeader') return member.lead();
@@ -199,14 +199,14 @@ describe('section 5.3: log replication', () => {
   });
 
   it.each([
-    // Committed: matches, whatever the leader says of it.
+    // A committed entry always matches.
     [0, 0, { index: 1, reject: false, rejectHint: 0, logTerm: 0 }],
     [1, 1, { index: 1, reject: false, rejectHint: 0, logTerm: 0 }],
-    // Matches an entry that is not committed.
+    // Matches an uncommitted entry.
     [2, 2, { index: 2, reject: false, rejectHint: 0, logTerm: 0 }],
-    // Another term at that index.
+    // The term at that index differs.
     [1, 2, { index: 2, reject: true, rejectHint: 1, logTerm: 1 }],
-    // Beyond the end.
+    // Past the end of the log.
     [3, 3, { index: 3, reject: true, rejectHint: 2, logTerm: 2 }],
   ])('a follower whose log is 1 2 answers an append after %i/%i', (logTerm, index, answer) => {
     const follower = new Member(1, { terms: [1, 2], hardState: { term: 1, vote: 0, commit: 1 } });
@@ -229,7 +229,7 @@ describe('section 5.3: log replication', () => {
     expect(again.log).toEqual(log);
   });
 
-  /** Figure 7: logs that a leader at term 8 may find. */
+  /** Figure 7: the log of a leader at term 8, and its followers' possible logs. */
   const LEADER = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   it.each([
     ['a', [1, 1, 1, 4, 4, 5, 5, 6, 6]],
@@ -244,7 +244,7 @@ describe('section 5.3: log replication', () => {
       new Member(1, { terms: LEADER, hardState: { ...hardState, commit: 3 } }),
       new Member(2, { terms, hardState }),
     );
-    // The third one votes, and has nothing to say otherwise.
+    // Member 3 only supplies a vote.
     network.at(1).node.campaign();
     network.settle();
     network.at(1).node.step(message('MsgVoteResp', 3, 1, { term: 8 }));

@@ -32,7 +32,7 @@ describe('ready and advance', () => {
     expect(leader.propose('x').length).toBe(0);
     expect(leader.lastReady).toMatchObject({ mustSync: true, entries: [{ index: 2 }] });
     leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 2 }));
-    // The commit index alone is found again.
+    // A change to the commit index alone needs no sync, because it can be recovered.
     expect(leader.lastReady).toMatchObject({ mustSync: false });
   });
 
@@ -123,7 +123,7 @@ describe('asynchronous storage', () => {
     const first = appendOf(1, 2);
     const second = appendOf(2, 3);
     for (const response of first.responses!) if (response.to === 1) follower.node.step(response);
-    // The storage has not got the second one yet, so the log still gives it from memory.
+    // The second entry is not in storage yet, so the log must still serve it from memory.
     expect(follower.node.basicStatus().hardState.term).toBe(2);
     follower.node.step(message('MsgApp', 3, 1, { term: 2, index: 1, logTerm: 2, commit: 1 }));
     expect(follower.node.ready().committedEntries).toEqual([]);

@@ -9,8 +9,8 @@ const IDS = [1, 2, 3];
 const STEPS = 400;
 
 /**
- * A group under a network that loses, repeats and reorders, and members that lose what is not on disk. After every step
- * the rules of figure 3 of the Raft paper are looked at.
+ * Runs a group on a network that loses, duplicates and reorders, with crashes that lose unpersisted state. Checks the properties
+ * in figure 3 of the Raft paper after every step.
  */
 function run(seed: number, options: MemberOptions): number {
   const random = seededRandom(seed);
@@ -75,6 +75,6 @@ it.each<[string, MemberOptions]>([
     }),
     { numRuns: 150 },
   );
-  // A group that does nothing is safe, too.
+  // Check progress, since an idle group is trivially safe.
   expect(committed).toBeGreaterThan(150);
 });

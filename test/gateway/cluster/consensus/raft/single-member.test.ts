@@ -9,7 +9,7 @@ import {
 
 describe('a group of one', () => {
   it('reads nothing older than what it had committed before it was restarted', () => {
-    // A commit index need not be synced, so after a power cut it may be behind what was acknowledged: here 1 of 3.
+    // The commit index need not be synced, so after a power cut it may lag the acknowledged entries: here 1 instead of 3.
     const storage = new MemoryStorage();
     const confState = { voters: [1], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
     storage.applySnapshot({ metadata: { index: 1, term: 1, confState }, data: new Uint8Array() });

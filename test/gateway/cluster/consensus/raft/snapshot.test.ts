@@ -7,7 +7,7 @@ function snapshotAt(index: number, term: number, voters = [1, 2]): Snapshot {
   return { metadata: { index, term, confState: confState(voters) }, data: new Uint8Array([1]) };
 }
 
-/** A leader of two whose log begins at 12, so that the other needs the snapshot of 11. */
+/** A leader of two whose log starts at 12, so that the follower needs the snapshot at 11. */
 function compactedLeader(storage = new MemoryStorage()): Member {
   storage.applySnapshot(snapshotAt(11, 1));
   storage.setHardState({ term: 1, vote: 0, commit: 11 });
@@ -52,7 +52,7 @@ describe('a leader', () => {
   it('waits on when the member answers from before the log that is left', () => {
     const leader = compactedLeader();
     leader.receive(message('MsgAppResp', 2, 1, { term: 2, index: 11, reject: true, rejectHint: 0 }));
-    // A second snapshot would be sent in vain: the first is on its way.
+    // No second snapshot is sent while the first is in flight.
     expect(leader.receive(message('MsgAppResp', 2, 1, { term: 2, index: 5 }))).toEqual([]);
     expect(leader.progressOf(2)).toMatchObject({ state: 'StateSnapshot', match: 5, pendingSnapshot: 11 });
   });

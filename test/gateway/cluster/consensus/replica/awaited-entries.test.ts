@@ -10,7 +10,7 @@ test('entries that a member is to be sent next are kept, also when it has not an
   bench.step(1, { type: 'unreachable', peer: 3 });
   for (let nth = 0; nth < 30; nth++) bench.propose(1, `r${nth}`, `${nth}`);
   bench.tick(10);
-  // The leader checks its quorum every ten ticks, and the next answers are under way.
+  // The leader checks its quorum every ten ticks, while the next responses are still in flight.
   for (let nth = 0; nth < 10; nth++) bench.step(1, { type: 'tick' });
   bench.confirmCheckpoints(bench.member(1));
   bench.isLost = ({ type }) => {

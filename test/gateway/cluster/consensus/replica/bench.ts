@@ -16,10 +16,10 @@ import {
 
 export const TICK_MS = 15;
 
-/** "id=text": the texts in the order in which they were applied, each id once. */
+/** Applies "id=text" commands: records the texts in order, deduplicated by id. */
 export class TextMachine implements StateMachine {
   texts: string[] = [];
-  /** Of a snapshot. */
+  /** Number of pieces per snapshot. */
   pieces = 1;
   #ids = new Set<string>();
 
@@ -49,7 +49,7 @@ export class TextMachine implements StateMachine {
   }
 }
 
-/** What a group of these members begins with on disk. */
+/** The initial disk state of a group with these members. */
 export function beginning(ids: readonly NodeId[]): Recovered {
   const members = ids.map((id): Member => ({ id, name: `g${id}`, address: `host-${id}:1`, role: 'voter' }));
   const confState = { voters: [...ids], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
@@ -63,7 +63,7 @@ export function beginning(ids: readonly NodeId[]): Recovered {
 
 export const NOTHING: Recovered = { snapshot: undefined, hardState: { term: 0, vote: 0, commit: 0 }, entries: [] };
 
-/** What a disk holds after these batches and checkpoints. */
+/** A fake disk that applies batches and checkpoints. */
 export class Disk {
   found: Recovered;
   readonly batches: Recovered[] = [];
@@ -88,7 +88,7 @@ export class Disk {
     this.#hold({ ...this.found, snapshot, entries });
   }
 
-  /** What a snapshot covers was agreed on, as RaftStorage says when it is opened. */
+  /** Everything in a snapshot is committed. RaftStorage makes the same adjustment on open. */
   #hold({ snapshot, hardState, entries }: Recovered): void {
     const commit = Math.max(hardState.commit, snapshot?.metadata.index ?? 0);
     this.found = { snapshot, hardState: { ...hardState, commit }, entries };
@@ -96,17 +96,17 @@ export class Disk {
   }
 }
 
-/** One member with its disk, and what it has told its clients. */
+/** One member with its disk and its recorded client responses. */
 export class BenchMember {
   readonly replica: Replica;
   readonly machine = new TextMachine();
   readonly disk: Disk;
   readonly told: ReplicaEffect[] = [];
   readonly dutyCalls: string[] = [];
-  /** While true nothing that is asked to be written is confirmed. */
+  /** While true, writes are held back. */
   isDiskStuck = false;
   stuck: PersistBatch[] = [];
-  /** Batches that are on disk, and the replica was not told of yet. */
+  /** Batches persisted but not yet confirmed to the replica. */
   written = 0;
   checkpointing: Snapshot[] = [];
 
@@ -130,20 +130,19 @@ export class BenchMember {
     return this.told.filter((effect) => (effect.type === 'answer' || effect.type === 'refuse') && effect.id === id);
   }
 
-  /** The code by which a request was refused. */
+  /** The error code with which a request was rejected. */
   refusalOf(id: string): string | undefined {
     const refused = this.told.find((effect) => effect.type === 'refuse' && effect.id === id);
     return refused?.type === 'refuse' ? refused.code : undefined;
   }
 }
 
-/** A group in one thread and in steps of a tick; messages arrive within the tick, unless they are lost. */
+/** A single-threaded group that advances by ticks. Messages arrive within the tick unless they are lost. */
 export class Bench {
   readonly members = new Map<NodeId, BenchMember>();
   readonly #options: Partial<ReplicaOptions>;
   readonly #seed: string;
   nowMs = 0;
-  /** Whether a message is lost. */
   isLost: (message: Message) => boolean = () => false;
   #inTransit: Message[] = [];
 
@@ -183,7 +182,7 @@ export class Bench {
     }
   }
 
-  /** Delivers until nobody has anything to say. */
+  /** Delivers until no message is in transit. */
   settle(): void {
     for (let message = this.#inTransit.shift(); message !== undefined; message = this.#inTransit.shift()) {
       if (this.members.has(message.to) && !this.isLost(message)) this.step(message.to, { type: 'message', message });
@@ -201,7 +200,6 @@ export class Bench {
     }
   }
 
-  /** Makes a member the leader. */
   elect(id: NodeId): BenchMember {
     this.step(id, { type: 'stand' });
     this.settle();
@@ -212,7 +210,7 @@ export class Bench {
     this.proposeAll(id, [[request, text]], timeoutMs);
   }
 
-  /** In one event. */
+  /** Proposes all requests in one event. */
   proposeAll(id: NodeId, requests: readonly [request: string, text: string][], timeoutMs = 60_000): void {
     const deadlineMs = this.nowMs + timeoutMs;
     const proposed = requests.map(([request, text]) => {
@@ -238,7 +236,7 @@ export class Bench {
     this.step(id, { type: 'changeMembers', id: request, changes, deadlineMs: this.nowMs + 60_000 });
   }
 
-  /** What was held back is on disk now. */
+  /** Completes the held-back writes. */
   unstick(member: BenchMember): void {
     member.isDiskStuck = false;
     for (const batch of member.stuck.splice(0)) {

@@ -7,7 +7,7 @@ const REQUEST_BYTES = 32_768;
 const ID_BYTES = 12;
 const SECONDS = 15;
 
-/** Remembers nothing, so that a long run is a quick one. */
+/** A stateless machine keeps the long run fast. */
 const machine = (): StateMachine => ({
   apply: (command) => ({ id: Buffer.from(command.subarray(0, ID_BYTES)).toString(), answer: true }),
   query: () => undefined,
@@ -16,7 +16,7 @@ const machine = (): StateMachine => ({
 });
 
 test('disks that take longer for what is asked than a proposal waits before it is made again go on answering', () => {
-  // 2 MiB under way, and 5 MB a second: 160 a second are what the disks can do.
+  // 2 MiB in flight at 5 MB/s: the disks can handle 160 requests per second.
   const group = new TimedGroup({ syncMs: 10, diskBytesPerMs: 5_243, machine });
   group.step(1, { type: 'stand' });
   group.clock.advance(200);

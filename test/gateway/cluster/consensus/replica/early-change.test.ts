@@ -7,7 +7,7 @@ test.each([2, 3])(
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
     bench.tick(5);
-    // The others have the last entry, and do not know yet that it is agreed on.
+    // The followers have the last entry but do not know that it is committed.
     bench.isLost = ({ type, entries }) => type === 'MsgHeartbeat' || (type === 'MsgApp' && entries.length === 0);
     bench.propose(1, 'r', 'text');
     bench.settle();

@@ -9,7 +9,7 @@ test('a member that has answered a leader keeps to its lease, though a late answ
   bench.propose(1, 'r1', 'old');
   bench.tick(20);
 
-  // 1 is cut off for a moment, and the others stand: 3 gets to a higher term. What it tells 2 from then on is under way for long.
+  // 1 is briefly cut off, the others campaign, and 3 reaches a higher term. Its later messages to 2 are delayed.
   const late: Message[] = [];
   const isCut = ({ from, to }: Message): boolean => from === 1 || to === 1;
   bench.isLost = (message) => {
@@ -22,12 +22,12 @@ test('a member that has answered a leader keeps to its lease, though a late answ
   bench.elect(2);
   expect(late.map(({ type }) => type)).toEqual(['MsgVote', 'MsgPreVoteResp']);
 
-  // 1 is back for a moment, and 2 follows it again: it has a lease.
+  // 1 returns briefly and 2 follows it again, so 1 holds a lease.
   bench.isLost = ({ from, to }) => from === 3 || to === 3;
   bench.tick(4);
   expect(bench.member(2).replica.status.lead).toBe(1);
 
-  // It is cut off again, what was late arrives, in order, and 3 stands again after its time-out.
+  // 1 is cut off again, the delayed messages arrive in order, and 3 campaigns after its timeout.
   bench.isLost = isCut;
   for (const message of late) bench.step(2, { type: 'message', message });
   bench.tick(6);

@@ -1,11 +1,14 @@
 import { expect, test } from 'vitest';
 import { TimedGroup } from './timed-group.ts';
 
-/** Writes come all the time, so that there is a checkpoint every 500 ms. */
+/** Continuous writes cause a checkpoint every 500 ms. */
 const WRITE_EVERY_MS = 5;
 const CHECKPOINT_ENTRIES = 100;
 
-/** How many snapshots a member is sent that was away, and by how many entries it is behind in the end, when one takes so long to arrive. */
+/**
+ * Brings an offline member back, with snapshots that take `snapshotMs` to arrive. Returns the number of snapshots sent and the
+ * member's final lag in entries.
+ */
 function comesBack(snapshotMs: number, seconds: number, { trailingEntries = 10, textBytes = 0 } = {}) {
   let isAway = true;
   let snapshots = 0;

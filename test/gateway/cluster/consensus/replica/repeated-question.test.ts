@@ -17,7 +17,7 @@ test('what was answered to an earlier heartbeat confirms no read, though the que
   bench.read(2, 'first', 'linearizable', 5_000);
   bench.settle();
   expect(late).toHaveLength(2);
-  // Nobody hears the leader any more, and others may lead.
+  // The leader is now isolated, so another member may have taken over.
   bench.isLost = () => true;
   bench.read(1, 'stale', 'linearizable', 5_000);
   for (const message of [question!, ...late]) bench.step(1, { type: 'message', message });

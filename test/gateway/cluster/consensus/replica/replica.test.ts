@@ -3,7 +3,7 @@ import type { Snapshot } from '../../../../../gateway/cluster/consensus/raft/ind
 import { splitSnapshot } from '../../../../../gateway/cluster/consensus/replica/index.ts';
 import { Bench, NOTHING, TextMachine, TICK_MS } from './bench.ts';
 
-/** Past the time in which a member that has just begun gives no vote. */
+/** A lease-read group, advanced past the startup period in which members refuse to vote. */
 function withLeases(): Bench {
   const bench = new Bench([1, 2, 3], { leaseReads: true });
   bench.tick(10);
@@ -43,7 +43,7 @@ describe('proposals', () => {
       { answer: 1 },
       { answer: 2 },
     ]);
-    // Nobody leads: each waits, and is proposed again for itself.
+    // The leader is unreachable, so each request waits and is retried individually.
     bench.isLost = ({ to }) => to === 1;
     bench.proposeAll(2, [
       ['r3', 'c'],
@@ -70,7 +70,7 @@ describe('proposals', () => {
   test('that are lost are proposed again, and take effect once though both arrive', () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
-    // The leader takes it in, and the follower does not hear of it in time.
+    // The leader appends the entry, but the follower does not receive it in time.
     bench.isLost = ({ type, to }) => type === 'MsgApp' && to === 2;
     bench.propose(2, 'r1', 'a');
     bench.settle();
@@ -221,7 +221,7 @@ describe('lease reads', () => {
     const bench = withLeases();
     bench.elect(1);
     bench.tick(5);
-    // The request to stand may arrive at any time, and the votes for it are given whatever the lease.
+    // MsgTimeoutNow may still arrive at any time, and its election ignores the lease.
     bench.isLost = ({ type }) => type === 'MsgTimeoutNow';
     bench.step(1, { type: 'transfer', to: 2 });
     expect(isAnsweredAtOnce(bench, 1, 'q1')).toBe(false);
@@ -391,7 +391,7 @@ describe('the members', () => {
     bench.elect(1);
     bench.start(4, NOTHING);
     bench.changeMembers(1, 'c1', [voter, { change: 'remove', name: 'g3' }]);
-    // While it is joint no other change is taken.
+    // No other change is accepted during the joint configuration.
     bench.isLost = ({ to, from }) => to === 2 || from === 2 || to === 3 || from === 3;
     bench.settle();
     bench.isLost = () => false;
@@ -406,7 +406,7 @@ describe('the members', () => {
   test('that are planned at two gateways at once do not get one id: the second is refused', () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
-    // Member 3 has not heard of the first change when it plans the second.
+    // Member 3 has not seen the first change when it plans the second.
     bench.isLost = ({ type, to }) => type === 'MsgApp' && to === 3;
     bench.changeMembers(2, 'c1', [learner]);
     bench.settle();

@@ -3,7 +3,7 @@ import { TimedGroup, type TimedGroupOptions } from './timed-group.ts';
 
 const SEEDS = ['a', 'b', 'c'];
 
-/** Until somebody leads, in ms. */
+/** Time until a leader is elected, in ms. */
 function untilLeader(options: TimedGroupOptions): number {
   const group = new TimedGroup(options);
   while (group.leader === undefined && group.clock.monotonicMs() < 60_000) group.clock.advance(1);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Succession } from '../../../../../gateway/cluster/consensus/replica/succession.ts';
 
-/** The ticks, of the next twenty, at which it is the turn of the member. */
+/** The ticks, out of the next twenty, at which the member is due to campaign. */
 function turnsOf(id: number, leader: number, voters: number[]): number[] {
   const succession = new Succession(id);
   succession.leaderDied(leader, voters, 100);

@@ -18,11 +18,11 @@ const CHECKPOINT_MS = 1;
 const TIMEOUT_MS = 5_000;
 
 export interface TimedGroupOptions {
-  /** Of the three members. */
+  /** Which of the three members are running. */
   alive?: readonly NodeId[];
-  /** How long a message takes; undefined when it is lost. */
+  /** A message's latency, or undefined to drop it. */
   tripMsOf?: (message: Message) => number | undefined;
-  /** How long a sync takes, of all disks or of each. */
+  /** Sync duration, for all disks or per member. */
   syncMs?: number | Readonly<Record<NodeId, number>>;
   diskBytesPerMs?: number;
   policy?: Partial<ReplicaOptions>;
@@ -37,12 +37,12 @@ interface Member {
   isWriting: boolean;
 }
 
-/** Three members in virtual time, on a network and on disks that take their time. */
+/** Three members in virtual time, with network and disk latency. */
 export class TimedGroup {
   readonly clock = new VirtualClock();
   readonly #options: TimedGroupOptions;
   readonly #members = new Map<NodeId, Member>();
-  /** Told of what became of a request. */
+  /** Called with each request's outcome. */
   onDone: (effect: Extract<ReplicaEffect, { type: 'answer' | 'refuse' }>) => void = () => {};
 
   constructor(options: TimedGroupOptions = {}) {
@@ -71,7 +71,7 @@ export class TimedGroup {
     this.step(id, { type: 'propose', requests: [{ id: request, command, deadlineMs }] });
   }
 
-  /** A request at the member every so many ms, from now on. */
+  /** Proposes a request at the member every `everyMs`. */
   keepWriting(id: NodeId, everyMs: number, textBytes = 0, nth = 1): void {
     this.propose(id, `${nth}`, Buffer.concat([Buffer.from(`${nth}=${nth}=`), Buffer.alloc(textBytes, 'x')]));
     this.clock.setTimer(everyMs, () => this.keepWriting(id, everyMs, textBytes, nth + 1));
@@ -114,7 +114,7 @@ export class TimedGroup {
     });
   }
 
-  /** What waits goes together. */
+  /** Writes all waiting batches with one sync. */
   #write(id: NodeId, member: Member): void {
     const { syncMs = 1, diskBytesPerMs = Number.POSITIVE_INFINITY } = this.#options;
     const batches = member.waiting.splice(0);

@@ -8,7 +8,6 @@ test('large commands do not stay in memory behind a checkpoint by the thousand',
   const bench = new Bench([1]);
   const { replica } = bench.elect(1);
   for (let nth = 0; nth < 400; nth++) {
-    // One object for all texts of the machine: what counts here is the log.
     bench.step(1, {
       type: 'propose',
       requests: [{ id: `r${nth}`, command: Buffer.alloc(MIB / 4, `r${nth}=`), deadlineMs: 60_000 }],

@@ -10,9 +10,9 @@ import { type Confirmed, lostOf, openOn, ScriptedMember } from './script.ts';
 const KNOWN_CODES = ['RAFT_STORAGE_DAMAGED', 'DISK_FAILED'];
 
 /*
- * What a member with one disk cannot know: whether the end of its log was torn by a crash before it was confirmed, or damaged
- * afterwards. So damage in the last records may cost those of them that were not known to be agreed on, and a damaged name of
- * the last boot or of the last end takes away what told of it. Damage before that is always found.
+ * A member with one disk cannot distinguish a torn write at the end of its log from later damage. Damage in the last records may
+ * therefore lose those not known to be committed, and a damaged boot or shutdown marker loses that marker. Earlier damage is
+ * always detected.
  */
 describe('a disk that was damaged', () => {
   let disk: PowerCutFs;

@@ -47,7 +47,7 @@ test('what a killed process has left in memory alone is not counted on while the
   fs.gate = new Promise(() => {});
   void storage.persist(entryBatch(3));
   while (fs.journal.length === steps) await new Promise(setImmediate);
-  // The process is killed between its write and its sync, and starts again.
+  // The process is killed between write and sync, and restarts.
   fs.gate = Promise.resolve();
   fs.lock = async () => async () => {};
   fs.failing.syncs = 1;

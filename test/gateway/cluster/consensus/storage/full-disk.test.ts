@@ -8,12 +8,12 @@ import { confirmedBy, entryAt, lostOf, nothingConfirmed, openOn, ScriptedMember,
 const SEEDS = Number(process.env['TEST_SEEDS'] ?? 24);
 const LIVES = 20;
 const ROUNDS_MAX = 8;
-/** How much room a disk has that is about to be full. */
+/** Maximum free space on a nearly full disk. */
 const ROOM_BYTES_MAX = 250;
 
 class LifeIsOver extends Error {}
 
-/** What is refused for lack of room is written once there is some, as DiskQueue does; or the power fails while it waits. */
+/** Retries writes that fail with DISK_FULL, as DiskQueue does. The power may fail in between. */
 function patient(storage: RaftStorage, fs: PowerCutFs, random: Random): Pick<RaftStorage, 'persist' | 'checkpoint'> {
   const untilDone = async (write: () => Promise<void>): Promise<void> => {
     for (;;) {

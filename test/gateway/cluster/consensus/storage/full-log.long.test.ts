@@ -6,7 +6,7 @@ import { openRaftStorage } from '../../../../../gateway/cluster/consensus/storag
 import { PowerCutFs, SEGMENT_PATH } from '../../../../support/power-cut-fs.ts';
 import { DIRECTORY, entryAt, snapshotAt } from './script.ts';
 
-/** Segments that know their size alone: half a GiB would take a while otherwise. */
+/** Discards segment writes, since storing half a GiB would be slow. */
 function hollow(disk: PowerCutFs): LogFs {
   const open = async (path: string, mode: 'create' | 'existing'): Promise<LogFile> => {
     const file = await disk.open(path, mode);
@@ -28,7 +28,7 @@ function hollow(disk: PowerCutFs): LogFs {
   });
 }
 
-/** So small that what is left of the log at last has no room for a record without entries. */
+/** Small enough that the full log has no room even for a record without entries. */
 const SIZE = 60;
 
 test('a log that has grown to its bound, since no checkpoint could be written, takes entries again after one', async () => {
@@ -49,7 +49,7 @@ test('a log that has grown to its bound, since no checkpoint could be written, t
   }
   expect(code).toBe('LOG_FULL');
 
-  // As the member does it: each is tried again and again.
+  // A member would keep retrying both writes.
   expect(await storage.checkpoint(snapshotAt(index - 2, 1)).catch(codeOf)).toBeUndefined();
   expect(await storage.persist(batchAt(index - 1, SIZE)).catch(codeOf)).toBeUndefined();
 });

@@ -16,7 +16,7 @@ test("what was confirmed after a power cut between a leader's snapshot and its r
   const fs = new PowerCutFs();
   const storage = await openOn(fs);
   await storage.persist({ snapshot: snapshotAt(1, 1), hardState: inTerm(1, 1), entries: [] });
-  // An old leader's entries, that nobody else has.
+  // Entries from an old leader that were never replicated.
   await storage.persist({
     snapshot: undefined,
     hardState: inTerm(2, 1),
@@ -76,7 +76,7 @@ test('a block that cannot be read for a moment does not cost what was confirmed'
     });
   }
   await storage.persist({ snapshot: undefined, hardState: { term: 7, vote: 3, commit: 4 }, entries: [] });
-  // The process is killed, and starts again.
+  // The process is killed and restarts.
   const bad = fs.clone();
   let badFiles: RegExp | undefined;
   const flaky: LogFs = {
@@ -84,7 +84,7 @@ test('a block that cannot be read for a moment does not cost what was confirmed'
     readDirectory: (path) => bad.readDirectory(path),
     rename: (from, to) => bad.rename(from, to),
     unlink: (path) => {
-      // A new file gets other blocks.
+      // A recreated file gets new disk blocks.
       if (badFiles?.test(path)) badFiles = undefined;
       return bad.unlink(path);
     },
@@ -125,7 +125,7 @@ test('a checkpoint beside a batch is not in one write with it, of which a power 
     const fs = new PowerCutFs();
     const storage = await openOn(fs);
     await storage.persist({ snapshot: snapshotAt(1, 1), hardState: inTerm(1, 1), entries: [] });
-    // The next record begins a new segment.
+    // Fill the segment, so that the next record starts a new one.
     for (const index of [2, 3, 4, 5]) {
       await storage.persist({ snapshot: undefined, hardState: inTerm(2, index), entries: [entryAt(index, 2, large)] });
     }
@@ -143,7 +143,7 @@ test('a checkpoint beside a batch is not in one write with it, of which a power 
     );
     const write = fs.journal[at];
     if (write?.kind !== 'write') continue;
-    // Of what was being written the disk has all but the first page.
+    // A torn write: all but the first page reached the disk.
     const disk = fs.cutAfter(at, 'lost', seededRandom(1));
     const path = disk.pathsLike(SEGMENT_PATH).at(-1) as string;
     const torn = Buffer.alloc(write.offset + write.bytes.length);

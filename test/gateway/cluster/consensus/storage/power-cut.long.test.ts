@@ -97,7 +97,7 @@ describe('entries of many MiB go as several records, and none claims more or les
 
   test.each([
     ['in one go', inTerm(2, 2, 3, 4, 5), 5, { '2/2': 2, '3/2': 3, '4/2': 4, '5/2': 5 }],
-    // Those of term 2 behind the second entry are none that were agreed on.
+    // The term 2 entries after index 2 were never committed.
     [
       'with some that take the place of others',
       [...inTerm(2, 2, 3, 4), ...inTerm(3, 3, 4)],

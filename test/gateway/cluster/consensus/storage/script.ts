@@ -27,11 +27,11 @@ export function snapshotAt(index: number, term: number): Snapshot {
   return { metadata: { confState: CONF_STATE, index, term }, data: Buffer.from(`state ${term}/${index}`) };
 }
 
-/** What a member has asked its storage for, and the storage has confirmed. */
+/** The state that the storage has confirmed as durable. */
 export interface Confirmed {
   hardState: HardState;
   snapshot: { index: number; term: number };
-  /** Term by index, of the entries above the snapshot. */
+  /** Terms of the entries after the snapshot, by index. */
   terms: Map<number, number>;
 }
 
@@ -39,13 +39,13 @@ export function nothingConfirmed(): Confirmed {
   return { hardState: { term: 0, vote: 0, commit: 0 }, snapshot: { index: 0, term: 0 }, terms: new Map() };
 }
 
-/** What a member counts on that has found this on its disk. */
+/** The confirmed state implied by a recovery. */
 export function confirmedBy({ hardState, snapshot, entries }: Recovered): Confirmed {
   const { index, term } = snapshot?.metadata ?? { index: 0, term: 0 };
   return { hardState, snapshot: { index, term }, terms: new Map(entries.map((entry) => [entry.index, entry.term])) };
 }
 
-/** A member that does what Raft would: it appends, overwrites what is not committed, votes, commits, checkpoints, is restored. */
+/** Drives a storage as Raft would: appends, overwrites uncommitted entries, votes, commits, checkpoints and restores snapshots. */
 export class ScriptedMember {
   readonly #random: Random;
   readonly #storage: Pick<RaftStorage, 'persist' | 'checkpoint'>;
@@ -125,7 +125,7 @@ export class ScriptedMember {
     this.#checkpointed(snapshot);
   }
 
-  /** The gateway writes a checkpoint while votes and entries go on. */
+  /** The gateway writes checkpoints concurrently with votes and entries. */
   async #checkpointBesideVote(): Promise<void> {
     const snapshot = this.#stateNow();
     if (snapshot === undefined) return;
@@ -150,7 +150,7 @@ export class ScriptedMember {
   }
 }
 
-/** What is missing or wrong in what was found, though it was confirmed. Empty when nothing is. */
+/** Lists confirmed state that is missing or wrong after recovery. */
 export function lostOf(confirmed: Confirmed, { snapshot, hardState, entries }: Recovered): string[] {
   const lost: string[] = [];
   const base = snapshot?.metadata.index ?? 0;
@@ -164,7 +164,7 @@ export function lostOf(confirmed: Confirmed, { snapshot, hardState, entries }: R
   for (const [index, term] of confirmed.terms) {
     if (index <= base) continue;
     const foundTerm = found.get(index);
-    // One of a later term may have taken its place: that was asked for as well.
+    // An entry from a later term may legitimately have replaced this one.
     if (foundTerm === undefined ? !hasNewerBefore(entries, index, term) : foundTerm < term)
       lost.push(`entry ${term}/${index}`);
   }

@@ -47,7 +47,7 @@ async function protect(url: string): Promise<void> {
   admin.close();
 }
 
-/** Every kind of call that a gateway makes. */
+/** Makes every kind of call that a gateway makes. */
 async function exercise(store: Coordinator): Promise<void> {
   const lease = await store.grantLease(10_000);
   const { revision } = await store.put('a', '1', { leaseId: lease.id });

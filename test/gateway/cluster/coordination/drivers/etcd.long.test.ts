@@ -22,7 +22,7 @@ const code = (call: Promise<unknown>) => call.then(() => 'resolved', codeOf);
 
 const USER = { username: 'root', password: 'secret' };
 
-/** From then on etcd answers users alone. */
+/** Enables etcd authentication. */
 async function protect(url: string): Promise<void> {
   const { Etcd3 } = await import('etcd3');
   const admin = new Etcd3({ hosts: url });
@@ -94,7 +94,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
     withEtcd(async ({ url }) => {
       const store = await open(['http://127.0.0.1:9', 'http://127.0.0.1:10', url]);
       for (let n = 0; n < 20; n++) await store.put('a', String(n));
-      // Each put was carried out once: those that met another member had not been sent.
+      // Each put ran once: attempts at the unreachable endpoints were never sent.
       expect((await store.get('a'))?.version).toBe(20);
       await store.close();
     }));
@@ -173,7 +173,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       expect((await batches.next()).value.revision).toBe(revision);
       const next = batches.next();
       next.catch(() => {});
-      // Else the token is in the part of the log that etcd carries out again.
+      // Otherwise the auth token would be in the part of the log that etcd replays.
       await writer.put('b', '1');
       await new Promise((resolve) => setTimeout(resolve, 500));
       await server.kill();

@@ -6,7 +6,7 @@ import { RequestWindow } from '../../../../../gateway/cluster/coordination/drive
 const SIZE_MAX = 4;
 const TIMES = { timeoutMs: 500 };
 
-/** Requests under way, each until it is answered. */
+/** Tracks in-flight requests, which the test answers by hand. */
 class Asked {
   readonly clock = new VirtualClock();
   readonly window = new RequestWindow(SIZE_MAX, this.clock);
@@ -27,7 +27,7 @@ class Asked {
   }
 }
 
-/** Whatever waits for a promise that is resolved has gone on. */
+/** Lets pending promise callbacks run. */
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('the window of requests', () => {
@@ -35,7 +35,7 @@ describe('the window of requests', () => {
     const asked = new Asked();
     const answers = Array.from({ length: 10 }, () => asked.ask());
     expect([...asked.underWay.keys()]).toEqual([1, 2, 3, 4]);
-    // The oldest holds the others up, not their number.
+    // The window is limited by the oldest open request, not by the count.
     await asked.answer(3);
     expect([...asked.underWay.keys()]).toEqual([1, 2, 4]);
     await asked.answer(1);

@@ -11,7 +11,7 @@ import type { ConfChangeSingle, ConfChangeType } from '../../../../../../gateway
 
 const LAST_INDEX = 4;
 
-/** Member 1 stays a voter, so that no change is refused for leaving none. */
+/** Member 1 stays a voter, so that no change is rejected for removing all voters. */
 const change = fc.record<ConfChangeSingle>({
   type: fc.constantFrom<ConfChangeType>(
     'ConfChangeAddNode',

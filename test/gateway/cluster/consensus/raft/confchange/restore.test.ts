@@ -28,7 +28,7 @@ describe('restore', () => {
         (first, then, autoLeave) => {
           const tracker = new ProgressTracker(10, 0);
           tracker.setMembers(new Changer(tracker, 4).simple(parseConfChanges('v1')));
-          // Changes that would leave no voters are refused, and then there is no such state.
+          // Changes that would remove all voters are rejected, and leave the state unchanged.
           attempt(() => tracker.setMembers(new Changer(tracker, 4).enterJoint(false, first)));
           attempt(() => tracker.setMembers(new Changer(tracker, 4).leaveJoint()));
           expectRestored(tracker.confState());

@@ -26,7 +26,7 @@ describeRecorded("etcd's recorded changes of the members", 'etcd-raft/confchange
   });
 });
 
-/** The end of the log moves on by one with each case, as in the recording. */
+/** The last index advances by one with each case, as in etcd's test data. */
 function run(tracker: ProgressTracker, recorded: DataDrivenCase, lastIndex: number): string {
   try {
     const members = change(new Changer(tracker, lastIndex), recorded);

@@ -29,7 +29,7 @@ function run({ command, args }: DataDrivenCase): string {
   const joint = new JointConfig(incoming, outgoing);
   const swapped = new JointConfig(outgoing, incoming);
 
-  /** The values stand in the order in which the voters are first named; "_" is nothing heard. */
+  /** Values are listed in the order in which the voters first appear. "_" means no response. */
   const byVoter = <T>(texts: string[], parse: (text: string) => T): Map<NodeId, T> => {
     const voters = [...new Set([...incoming, ...outgoing])];
     expect(texts).toHaveLength(voters.length);

@@ -3,7 +3,7 @@ import { entryBytes, NO_LIMIT } from '../../../../../../gateway/cluster/consensu
 import { MemoryStorage } from '../../../../../../gateway/cluster/consensus/raft/log/index.ts';
 import { confState, entriesOf, entry } from '../member.ts';
 
-/** Entries 4 and 5 of those terms after a compaction to 3, of term 3. */
+/** A log compacted to index 3 (term 3), with entries 4 and 5 at terms 4 and 5. */
 function compacted(): MemoryStorage {
   const storage = new MemoryStorage();
   storage.append(entriesOf([1, 2, 3, 4, 5]));

@@ -8,7 +8,7 @@ import {
 import { MemoryStorage, RaftLog } from '../../../../../../gateway/cluster/consensus/raft/log/index.ts';
 import { confState, entriesOf, entry } from '../member.ts';
 
-/** The first `stable` of the entries are in the storage, the rest is not. */
+/** The first `stable` entries are in storage, and the rest are unstable. */
 function logOf(terms: readonly number[], { stable = 0, committed = 0, applyingBytesMax = NO_LIMIT } = {}): RaftLog {
   const storage = new MemoryStorage();
   storage.append(entriesOf(terms.slice(0, stable)));

@@ -61,7 +61,7 @@ describe('JointConfig', () => {
   });
 });
 
-/** The definition, tried index by index. */
+/** Brute-force reference for the committed index. */
 function highestByCounting(voters: NodeId[], acked: ReadonlyMap<NodeId, number>): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY;
   const indexes = [0, 1, 2, 3, 4, 5, 6];
@@ -75,7 +75,7 @@ function hasMajority(voters: NodeId[], votes: ReadonlyMap<NodeId, boolean>): boo
   return voters.length === 0 || voters.filter((id) => votes.get(id) === true).length > voters.length / 2;
 }
 
-/** Every way in which the voters that have not voted yet might. */
+/** All combinations of the outstanding votes. */
 function completions(voters: NodeId[], cast: ReadonlyMap<NodeId, boolean>): Map<NodeId, boolean>[] {
   const missing = voters.filter((id) => !cast.has(id));
   return Array.from({ length: 2 ** missing.length }, (_, bits) => {

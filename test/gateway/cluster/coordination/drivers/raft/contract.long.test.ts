@@ -6,7 +6,7 @@ import { type RecipeCluster, recipesContract } from '../../../../../contract/rec
 import { eventually } from '../../../../../support/eventually.ts';
 import { RaftSite } from '../../../../../support/raft-site.ts';
 
-/** Clients at two of three gateways, over real sockets and disks; the third one is there to be killed. */
+/** Clients at two of three gateways, with real sockets and disks. The third gateway is the one to kill. */
 async function raftCluster(): Promise<RecipeCluster> {
   const site = await RaftSite.start(3);
   await site.leader();
@@ -22,12 +22,12 @@ async function raftCluster(): Promise<RecipeCluster> {
     coordinators: await Promise.all([connect(), connect(), connect()]),
     connect,
     stop: () => site.stop(),
-    /** Nobody hears of anybody. */
+    /** Cuts all links. */
     async hang() {
       for (const one of names) for (const another of names) site.cut(one, another);
       return async () => site.mend();
     },
-    /** The gateway that leads ends without warning, and starts again. */
+    /** Kills the leader and restarts it. */
     async restart() {
       await eventually(async () => {
         const leader = await site.leader();

@@ -23,7 +23,7 @@ function applyBytes(bytes: Uint8Array): CommandResult {
   return machine.apply(bytes, ++index).answer as CommandResult;
 }
 
-/** A command of a holder comes through the log. */
+/** Applies a lease holder's command. */
 function apply(command: Command): CommandResult {
   return applyBytes(encodeRequest({ id: { client: 'holder', sequence: ++sequence }, command }));
 }
@@ -48,7 +48,7 @@ describe('leases in the hands of the leader', () => {
     apply(LEASE);
     machine.due(0);
     const [revocation] = machine.due(1_000);
-    // The renewal was proposed first, and was not applied yet when the leader decided.
+    // The renewal was proposed first, but was not yet applied when the leader decided to revoke.
     expect(apply(RENEWAL)).toMatchObject({ type: 'lease-renew' });
     expect(applyBytes(revocation!)).toMatchObject({ type: 'noop' });
     expect(machine.state.lease('l')).toBeDefined();
@@ -103,7 +103,7 @@ describe('a leader with large values', () => {
   const MIB = 1024 * 1024;
   const LARGE = 'x'.repeat(256 * 1024);
 
-  /** Applies what the leader finds due, until nothing is. */
+  /** Applies the leader's due commands until none is left. */
   function lead(): void {
     for (let due = machine.due(0); due.length > 0; due = machine.due(0)) for (const command of due) applyBytes(command);
   }

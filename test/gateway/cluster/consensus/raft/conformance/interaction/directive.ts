@@ -15,7 +15,7 @@ const TRANSITIONS: Record<string, ConfChangeTransition> = {
   explicit: 'ConfChangeTransitionJointExplicit',
 };
 
-/** The arguments of a directive, as what they mean. */
+/** Typed access to a directive's arguments. */
 export class Directive {
   readonly command: string;
   readonly #args: DataDrivenArg[];
@@ -27,12 +27,12 @@ export class Directive {
     this.#input = input;
   }
 
-  /** What stands without a key. */
+  /** Positional arguments. */
   get words(): string[] {
     return this.#args.filter((arg) => arg.values.length === 0).map((arg) => arg.key);
   }
 
-  /** The members that it is about; numbers that are something else among them, where the directive says so. */
+  /** Positional arguments as numbers: member ids for most directives. */
   get ids(): NodeId[] {
     return this.words.map(Number);
   }
@@ -50,7 +50,7 @@ export class Directive {
     return [...this.ids.map((id) => ({ id, isDropped: false })), ...dropped];
   }
 
-  /** Of add-nodes; throws on a key that it does not know, so that none is passed over. */
+  /** The configuration given to add-nodes. Throws on an unknown key, so that none is ignored. */
   config(): Partial<RaftConfig> {
     const config: Partial<RaftConfig> = {};
     for (const { key, values } of this.#args.slice(1)) {
@@ -73,7 +73,7 @@ export class Directive {
     return config;
   }
 
-  /** What the new members start from; index 0 is nothing. */
+  /** The initial snapshot of new members. Index 0 means none. */
   snapshot(): Snapshot {
     const index = Number(this.one('index') ?? 0);
     const [voters, learners] = [this.#all('voters').map(Number), this.#all('learners').map(Number)];

@@ -24,8 +24,8 @@ export interface Recipient {
 }
 
 /**
- * A group of members and the messages on their way between them, driven step by step; every step prints what happens.
- * After etcd-io/raft, rafttest/interaction_env.go.
+ * A Raft group and its in-flight messages, driven step by step. Each step prints its effects. Modelled on etcd-io/raft,
+ * rafttest/interaction_env.go.
  */
 export class Group {
   readonly output: Output;
@@ -33,7 +33,7 @@ export class Group {
   readonly #members: Member[] = [];
   #messages: Message[] = [];
 
-  /** electionTimeouts in ticks: what a member draws each time; one that is not there draws at random. */
+  /** `electionTimeouts` fixes a member's election timeout, in ticks. Other members get random ones. */
   constructor(output: Output, electionTimeouts: ReadonlyMap<NodeId, number>) {
     this.output = output;
     this.#electionTimeouts = electionTimeouts;
@@ -45,7 +45,7 @@ export class Group {
     return member;
   }
 
-  /** Of the given members, or of all when none is given. */
+  /** The given ids, or all ids if none is given. */
   ids(given: readonly NodeId[] = []): readonly NodeId[] {
     return given.length > 0 ? given : this.#members.map((_, i) => i + 1);
   }
@@ -111,11 +111,11 @@ export class Group {
     this.#messages.push(...responses);
   }
 
-  /** How many were delivered or dropped. */
+  /** Returns the number of messages delivered or dropped. */
   deliver(recipients: readonly Recipient[], type?: MessageType): number {
     let count = 0;
     for (const { id, isDropped } of recipients) {
-      // What a member tells itself and its storage cannot be lost.
+      // Local messages, to the member itself or its storage, are never dropped.
       const isMeant = (message: Message) =>
         message.to === id && !(isDropped && isLocal(message)) && (type === undefined || message.type === type);
       const delivered = this.#messages.filter(isMeant);
@@ -137,7 +137,7 @@ export class Group {
     }
   }
 
-  /** Handles what is ready and delivers what is sent among these members, until nothing happens any more. */
+  /** Processes Ready batches and delivers messages among these members until all are idle. */
   stabilize(given: readonly NodeId[]): void {
     const ids = this.ids(given);
     const round = (title: string, isDue: (id: NodeId) => boolean, act: (id: NodeId) => void): boolean => {
@@ -218,7 +218,7 @@ export class Group {
     this.output.write(describeProgressMap(this.member(id).node.status().progress));
   }
 
-  /** Every member's role, as it sees itself. */
+  /** Prints each member's own view of its role. */
   printRaftState(): void {
     for (const member of this.#members) {
       const { id, softState, hardState, config } = member.node.status();

@@ -4,17 +4,17 @@ import { Directive } from './directive.ts';
 import { Group } from './group.ts';
 import { Output, wordsOf } from './output.ts';
 
-/** Runs the directives of one file, one after the other, on a group of its own. */
+/** Runs one file's directives in order on a fresh group. */
 export class Interaction {
   readonly #output = new Output();
   readonly #group: Group;
 
-  /** All directives of the file, since some of them are about what members draw from the beginning. */
+  /** Takes all of the file's directives, because election timeouts must be known in advance. */
   constructor(cases: readonly DataDrivenCase[]) {
     this.#group = new Group(this.#output, electionTimeouts(cases));
   }
 
-  /** What the directive prints. */
+  /** Returns the directive's output. */
   run(recorded: DataDrivenCase): string {
     let refusal = '';
     try {
@@ -80,7 +80,7 @@ export class Interaction {
         group.sendSnapshot(first!, second!);
         break;
       case 'set-randomized-election-timeout':
-        // Its member has drawn that time-out each time: see electionTimeouts.
+        // Already applied by electionTimeouts().
         break;
       case 'stabilize':
         this.#stabilize(directive);
@@ -110,7 +110,7 @@ export class Interaction {
     this.#output.isQuiet = before;
   }
 
-  /** With a title for each when there are several. */
+  /** Prints a heading per member when there are several. */
   #each(ids: readonly NodeId[], title: string, act: (id: NodeId) => void): void {
     for (const id of ids) {
       if (ids.length === 1) {
@@ -124,8 +124,8 @@ export class Interaction {
 }
 
 /**
- * The recording changes a time-out that was drawn already. A member cannot be told to; instead it draws that time-out
- * from the start, which shows nowhere else since all other recorded steps hold for any time-out.
+ * etcd's test data overrides an election timeout after it was drawn. Our members have no such setter, so they use that timeout
+ * from the start. No other recorded step depends on the timeout.
  */
 function electionTimeouts(cases: readonly DataDrivenCase[]): Map<NodeId, number> {
   const directives = cases.map((recorded) => new Directive(recorded));

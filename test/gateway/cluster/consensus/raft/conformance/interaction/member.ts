@@ -10,7 +10,7 @@ import {
   type Snapshot,
 } from '../../../../../../../gateway/cluster/consensus/raft/index.ts';
 
-/** A storage whose snapshot is always of the newest state of the application. */
+/** A storage whose snapshot always holds the latest application state. */
 class HistoryStorage extends MemoryStorage {
   readonly history: Snapshot[];
 
@@ -24,16 +24,16 @@ class HistoryStorage extends MemoryStorage {
   }
 }
 
-/** A member of the group, with its storage, its application, and what waits for either. */
+/** A group member with its storage, state machine and their work queues. */
 export class Member {
   readonly config: RaftConfig;
   readonly node: RawNode;
   readonly storage: HistoryStorage;
-  /** MsgStorageAppend and MsgStorageApply that are not carried out yet. */
+  /** Pending MsgStorageAppend and MsgStorageApply messages. */
   readonly appendWork: Message[] = [];
   readonly applyWork: Message[] = [];
 
-  /** Starts from the snapshot; one of index 0 is none. */
+  /** Starts from the snapshot. Index 0 means none. */
   constructor(config: Omit<RaftConfig, 'storage'>, first: Snapshot) {
     this.storage = new HistoryStorage(first);
     if (first.metadata.index > 0) this.storage.applySnapshot(first);
@@ -47,7 +47,7 @@ export class Member {
     else this.storage.append(entries);
   }
 
-  /** The application puts together all data that it is given; a snapshot is taken after each entry. */
+  /** The state machine concatenates all entry data, and takes a snapshot after each entry. */
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const before = this.storage.snapshot();

@@ -1,6 +1,6 @@
 import { RaftError } from '../../../../../../../gateway/cluster/consensus/raft/index.ts';
 
-/** What a directive prints. `quiet` is the log level none: nothing but errors. */
+/** Collects a directive's output. `isQuiet` is log level none, which prints only errors. */
 export class Output {
   isQuiet = false;
   #text = '';
@@ -13,7 +13,7 @@ export class Output {
     this.write(`${line}\n`);
   }
 
-  /** Runs what prints, two blanks further in, and ends its last line. */
+  /** Runs `print`, indents its output by two spaces, and ends it with a newline. */
   indented(print: () => void): void {
     const before = this.#text;
     this.#text = '';
@@ -25,7 +25,7 @@ export class Output {
     }
   }
 
-  /** All since the last time. */
+  /** Returns and clears the output. */
   take(): string {
     const text = this.#text;
     this.#text = '';
@@ -33,15 +33,15 @@ export class Output {
   }
 }
 
-/** Without the lines of the log, since the words of a log are no part of what is replayed. */
+/** Strips log lines, whose wording is not part of the conformance check. */
 export function withoutLog(text: string): string {
   const lines = text.trimEnd().split('\n');
   const kept = lines.filter((line) => !/^ *(DEBUG|INFO|WARN|ERROR|FATAL) /.test(line));
-  // A directive that printed nothing else says "ok".
+  // A directive with no other output prints "ok".
   return kept.join('\n') || 'ok';
 }
 
-/** A refusal as etcd words it. Throws the error again when it is none that the recordings know. */
+/** Returns etcd's wording of an error. Rethrows errors that the test data does not cover. */
 export function wordsOf(error: unknown): string {
   if (error instanceof RaftError && error.fault === 'proposalDropped') return 'raft proposal dropped';
   if (error instanceof RaftError && error.fault === 'stepPeerNotFound') {
