@@ -21,7 +21,7 @@ function status(time?: GatewayStatus['time']): GatewayStatus {
   };
 }
 
-/** Over the wire, and into the store. */
+/** The time fields of a health message after serialization and conversion to a point. */
 function fieldsOf(time?: GatewayStatus['time']): Record<string, unknown> {
   const health = gatewayHealthSchema.parse(JSON.parse(JSON.stringify(gatewayHealth(status(time), NEW_YEAR_MS))));
   const { fields } = recordPoint({ type: 'health', site: 'home', health });

@@ -51,8 +51,8 @@ timeSeriesStoreContract(
 );
 
 /*
- * influxd 1.6.7 makes the memory of a new shard with its first write (tsdb/engine/tsm1/cache.go, init). One that comes beside it, before that is done,
- * is answered with 204 and goes nowhere but into the log: no query finds it until influxd is started again.
+ * influxd 1.6.7 initializes a new shard's cache on its first write (tsdb/engine/tsm1/cache.go, init). A concurrent write gets 204
+ * but reaches only the WAL, so queries miss it until influxd restarts.
  */
 const INFLUXD = { needsShardFirst: true };
 

@@ -19,7 +19,7 @@ export interface Received {
 }
 export type Engine = (request: Received) => Reply;
 
-/** A driver connected to a mock on loopback; both end with the test. */
+/** A driver connected to a mock on loopback. Both stop when the test ends. */
 export async function storeOn(
   engine: Engine,
   { path = '', ...settings }: Record<string, string>,
@@ -51,8 +51,8 @@ export const pointOf = (v: number | string, timeNs = 2_000n): Point => ({
 export const V2_SETTINGS = { driver: 'influx', org: 'home & garden', bucket: 'sensors', token: 'secret' };
 
 /**
- * InfluxDB 2, after http/write_handler.go in influxdata/influxdb and https://docs.influxdata.com/influxdb/v2/write-data/troubleshoot/.
- * Its retention begins at timestamp 1000.
+ * Mock of InfluxDB 2, based on http/write_handler.go in influxdata/influxdb and
+ * https://docs.influxdata.com/influxdb/v2/write-data/troubleshoot/. Its retention starts at timestamp 1000.
  */
 export function influx2(stored: Set<string>): Engine {
   const headers = { 'x-influxdb-version': 'v2.7.12' };
@@ -75,8 +75,8 @@ export function influx2(stored: Set<string>): Engine {
 }
 
 /**
- * InfluxDB 3, after influxdb3_server/src/http.rs in influxdata/influxdb: no version header, and one error format for each API.
- * It takes 100 bytes at once, and no text in the field `v`.
+ * Mock of InfluxDB 3, based on influxdb3_server/src/http.rs in influxdata/influxdb: no version header, and a different error
+ * format per API. It limits requests to 100 bytes and rejects text in the field `v`.
  */
 export function influx3(stored: Set<string>): Engine {
   return ({ url, lines }) => {

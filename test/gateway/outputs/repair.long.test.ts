@@ -20,12 +20,12 @@ import {
 import { describeWithPeers } from '../../support/peers.ts';
 
 const DAY_S = 86_400;
-/** More than are compared at once. */
+/** More days than one comparison covers. */
 const DAYS = 9;
 const START_S = Math.floor(Date.now() / 1_000 / DAY_S) * DAY_S - DAYS * DAY_S;
 const END_MS = (START_S + DAYS * DAY_S) * 1_000;
 
-/** Ten devices with a reading a quarter of an hour on the first, the fifth and the ninth day, with every type of field and numbers of 63 bits. */
+/** Ten devices report every 15 minutes on days 1, 5 and 9, with every field type and integers above 2^53. */
 function linesOf(seed: string): string[] {
   const random = seededRandom(seed);
   const lines: string[] = [];
@@ -88,12 +88,12 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       const isGone = (at: number): boolean => at === 17 || (at >= 1_000 && at < 1_003);
       await ask(to.url, { q: 'CREATE DATABASE lattice' });
       await sendLines(to.url, 'lattice', lines.filter((_, at) => !isGone(at)).join('\n'));
-      // A value that was written anew while the other was away.
+      // A value that was overwritten while the other store was down.
       const line = lines[2_000] as string;
       const again = `${line.slice(0, line.indexOf(' t='))} t=99.5${line.slice(line.lastIndexOf(' '))}`;
       await sendLines(from.url, 'lattice', again);
       const counts = await run();
-      // Four readings of each device in an hour.
+      // Each device has four readings per hour.
       expect(counts).toMatchObject({ differed: 5, copied: 20 });
       expect(await everything(to)).toBe(await everything(from));
     });

@@ -7,19 +7,19 @@ import { eventually } from '../../../support/eventually.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { freeze } from '../../../support/freeze.ts';
 
-/** Debian's etcd, one member, its files in a folder of its own. */
+/** A single-member Debian etcd with its own data folder. */
 export interface EtcdServer {
   url: string;
-  /** SIGSTOP, so that it neither answers nor closes its connections. */
+  /** Sends SIGSTOP, so that etcd neither responds nor closes its connections. */
   pause(): Promise<void>;
   resume(): void;
   kill(): Promise<void>;
-  /** On the same port, with the same files. */
+  /** Restarts on the same port and files. */
   start(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** `url` is always plain HTTP; `flags` may add to the client URLs that it is given. */
+/** `url` is always plain HTTP. `flags` may add further client URLs. */
 export async function startEtcd(flags: (url: string) => string[] = () => []): Promise<EtcdServer> {
   const folder = mkdtempSync(join(tmpdir(), 'lattice-etcd-'));
   const [url, peerUrl] = [await freeUrl(), await freeUrl()];
@@ -55,7 +55,7 @@ function etcdArguments(folder: string, url: string, peerUrl: string): string[] {
     ...['--name', 'one', '--data-dir', folder, '--log-level', 'error'],
     ...['--listen-client-urls', url, '--advertise-client-urls', url],
     ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl, '--initial-cluster', `one=${peerUrl}`],
-    // Leases of one second are possible when an election takes half of that.
+    // A 500 ms election timeout allows one-second leases.
     ...['--heartbeat-interval', '50', '--election-timeout', '500'],
   ];
 }

@@ -16,7 +16,7 @@ export const SITE_KEY = 'the key of a site, for tests';
 export const OPERATOR = { username: 'operator', password: 'the word of the operator' };
 export const READER = { username: 'reader', password: 'the word of the reader' };
 
-/** Gateways of a site that agree by their own group, each with its HTTP API, in this process. */
+/** A site's gateways in this process, with built-in Raft and an HTTP API each. */
 export class HttpSite {
   readonly raft: RaftSite;
   readonly #authenticator: Authenticator;
@@ -38,10 +38,7 @@ export class HttpSite {
     this.#timeOf = timeOf;
   }
 
-  /**
-   * `timeOf` gives the gateway of a name a clock; without it none takes part in the time of the mesh. `moreOf` gives what else a gateway
-   * serves.
-   */
+  /** `timeOf` supplies each gateway's time service, if any. `moreOf` supplies extra API options. */
   static async start(
     count = 3,
     timeOf: (name: string) => TimeService | undefined = () => undefined,
@@ -58,7 +55,7 @@ export class HttpSite {
     return site;
   }
 
-  /** The account and the gateways, that one first. */
+  /** The account and the gateway URLs, starting at index `first`. */
   target(account = OPERATOR, first = 0): HttpTarget {
     const urls = [...this.#ports.values()].map((port) => `http://127.0.0.1:${port}`);
     return { gateways: [...urls.slice(first), ...urls.slice(0, first)], ...account };
@@ -86,7 +83,7 @@ export class HttpSite {
     await this.#serve(await this.raft.startMember(name));
   }
 
-  /** The requests that come from now on are not answered before the function is called. */
+  /** Holds all new requests until the returned function is called. */
   hang(): () => void {
     const gate = Promise.withResolvers<void>();
     this.#gate = gate;

@@ -1,7 +1,7 @@
 import { type CoordinatorCluster, coordinatorContract } from '../../../contract/coordinator.ts';
 import { HttpSite } from './http-cluster.ts';
 
-/** Three clients of three gateways, each of which prefers another. */
+/** Three clients, each of which prefers a different one of three gateways. */
 async function httpCluster(): Promise<CoordinatorCluster> {
   const site = await HttpSite.start();
   const coordinators = [0, 1, 2].map((first) => site.coordinator(first));

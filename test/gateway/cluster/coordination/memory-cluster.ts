@@ -2,7 +2,7 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import type { RecipeCluster } from '../../../contract/recipes.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 
-/** Three clients of a store in memory, in virtual time. */
+/** Three clients of an in-memory KV store, in virtual time. */
 export async function memoryCluster(): Promise<RecipeCluster> {
   const clock = new VirtualClock();
   const store = new MemoryStore(clock);
@@ -23,7 +23,7 @@ export async function memoryCluster(): Promise<RecipeCluster> {
 
 const STEP_MS = 10;
 
-/** Lets whatever waits for promises go on between the steps, as it would in real time. */
+/** Advances the clock in steps, letting promises settle in between as they would in real time. */
 export async function advance(clock: VirtualClock, durationMs: number): Promise<void> {
   await settle();
   for (let leftMs = durationMs; leftMs > 0; leftMs -= STEP_MS) {

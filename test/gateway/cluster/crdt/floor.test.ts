@@ -4,7 +4,7 @@ import { at, bytesOf, copyOf, replicaNamed, valuesAt } from './replicas.ts';
 
 const clock = { ms: 1_000 };
 
-/** Two that know of a removal whose stamp is far ahead; the first has dropped it, the second has not. */
+/** Two replicas that saw a removal timestamped far in the future. The first has pruned its tombstone; the second has not. */
 function oneHasDropped(): [dropped: State, kept: State] {
   const dropped = replicaNamed('a', clock, 10_000);
   dropped.write(at('=x'), 1);
@@ -17,7 +17,7 @@ function oneHasDropped(): [dropped: State, kept: State] {
 
 test('a write stands with all, also where a removal with a later stamp is not dropped yet', () => {
   const [a, b] = oneHasDropped();
-  // As after a start, when the clock was put back meanwhile: nothing that stands tells of the stamp.
+  // Simulates a restart after the clock was set back: no remaining entry carries that timestamp.
   const again = replicaNamed('a', clock);
   again.restore({ vector: a.vector(), floor: a.floor, entries: a.since(new Map()).entries });
   again.write(at('=x'), 7);

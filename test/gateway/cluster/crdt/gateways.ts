@@ -13,7 +13,7 @@ export async function folder(): Promise<string> {
   return directory;
 }
 
-/** Those that can reach each other, by name. */
+/** The gateways that can reach each other, by name. */
 export const open = new Map<string, SharedState>();
 
 /** A gateway's shared state on a real disk. */

@@ -5,7 +5,7 @@ import { DIGEST_FANOUT, type State, SUM_BYTES } from '../../../../gateway/cluste
 import { AwMap, DocRef } from '../../../../gateway/cluster/crdt/types/index.ts';
 import { bytesOf, copyOf, joined, replicaNamed } from './replicas.ts';
 
-/** What somebody may do with each type; the numbers choose among few names, so that replicas meet at the same places. */
+/** Operations on each CRDT type. They use few names, so that replicas conflict. */
 const DOINGS: Record<string, (map: AwMap, name: string, number: number) => void> = {
   lwwRegister: (map, name, number) => (number % 4 === 0 ? map.register(name).clear() : map.register(name).set(number)),
   mvRegister: (map, name, number) =>
@@ -39,7 +39,7 @@ const steps = fc.array(step, { maxLength: 40 });
 
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-/** Three replicas after a history of writes and of joins between them. */
+/** Three replicas after a history of writes and joins. */
 function play(history: readonly Step[], types: readonly string[]): [State, State, State] {
   const clock = { ms: 1_000 };
   const replicas = ['a', 'b', 'c'].map((name, nth) => replicaNamed(name, clock, (nth - 1) * 7)) as [
@@ -59,7 +59,7 @@ function play(history: readonly Step[], types: readonly string[]): [State, State
   return replicas;
 }
 
-/** Brings over the buckets whose sums differ. */
+/** Copies the buckets whose checksums differ. */
 function repair(state: State, by: State): void {
   const wanted = new Set<number>();
   for (let group = 0; group < DIGEST_FANOUT; group++) {

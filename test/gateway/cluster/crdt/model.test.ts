@@ -4,8 +4,8 @@ import { covers, keepsSiblings, type State, type VersionVector } from '../../../
 import { at, replicaNamed, valuesAt } from './replicas.ts';
 
 /*
- * The state against its specification: every write is kept with what its writer knew, and what stands at a leaf is worked out from the
- * writes that a replica knows, without any of the state's own means.
+ * Checks the state against an independent model, which records every write with its writer's version vector and derives each
+ * leaf's value from the writes that a replica has seen.
  */
 
 interface Write {
@@ -46,7 +46,7 @@ test('what stands at a leaf is what the writes that are known come to', () => {
         if (kind === 'join') {
           state.join(source.since(state.vector()));
         } else if (kind === 'part') {
-          // The writes of one replica alone, with what has to be known before.
+          // A partial delta: one replica's writes and their causal dependencies.
           const delta = source.since(state.vector(), new Set([source.replica]));
           if (state.canJoin(delta)) state.join(delta);
         } else {

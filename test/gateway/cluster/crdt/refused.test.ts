@@ -6,7 +6,7 @@ import { at, bytesOf, replicaNamed } from './replicas.ts';
 
 const DAY_MS = 86_400_000;
 
-/** A write that is fine, and one that is not, in one delta. */
+/** A delta of two writes, which the options can make invalid. */
 function delta({ replica = 'a', aheadMs = 0 }: { replica?: string; aheadMs?: number } = {}): Delta {
   const state = replicaNamed(replica, { ms: Date.now() });
   state.write(at('=fine'), 1);
@@ -33,7 +33,7 @@ test.each<[string, string, string, SyncMessage]>([
   shared.receive(from, message);
   expect(shared.counters.refused).toEqual({ ...NONE, [reason]: 1 });
   expect(bytesOf(shared.state)).toEqual(before);
-  // The same without what is wrong with it.
+  // The same delta without the defect is accepted.
   shared.receive('b', { type: 'delta', delta: delta() });
   expect(shared.state.leaf(at('=fine'))?.value).toBe(1);
 });

@@ -1,7 +1,7 @@
 import { encodeDelta } from '../../../../gateway/cluster/crdt/codec/index.ts';
 import { NO_FLOOR, type Place, State, type StateValue } from '../../../../gateway/cluster/crdt/core/index.ts';
 
-/** A replica of made-up time: stamps grow by 1 ms with each write, wherever it is made, unless a skew is given. */
+/** A replica on a fake clock. Each write at any replica advances the clock by 1 ms; `skewMs` offsets this replica. */
 export function replicaNamed(name: string, clock: { ms: number } = { ms: 1_000 }, skewMs = 0): State {
   let lastMs = 0;
   return new State({
@@ -14,19 +14,18 @@ export function replicaNamed(name: string, clock: { ms: number } = { ms: 1_000 }
   });
 }
 
-/** All that a state is. Two replicas that know the same have the same bytes; which removals they have dropped may differ. */
+/** The encoded state. Converged replicas have equal bytes, even if they have pruned different tombstones. */
 export function bytesOf(state: State): Buffer {
   return encodeDelta({ ...state.since(new Map()), floor: NO_FLOOR });
 }
 
-/** Another replica with the same contents. */
 export function copyOf(state: State, name = 'copy'): State {
   const copy = replicaNamed(name);
   copy.join(state.since(new Map()));
   return copy;
 }
 
-/** A copy of the first that has joined the second. */
+/** A copy of `one` joined with `other`. */
 export function joined(one: State, other: State): State {
   const copy = copyOf(one);
   copy.join(other.since(new Map()));

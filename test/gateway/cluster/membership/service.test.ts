@@ -5,7 +5,7 @@ import { SITE_KEY } from '../transport/gateways.ts';
 import { MembershipSite, throwAt } from './site.ts';
 
 const GATEWAYS = ['a', 'b', 'c'];
-/** What is not to hang on how fast this machine is: then nobody is suspected for want of an answer. */
+/** Effectively disables probes, so that a slow machine causes no suspicion. */
 const NO_PROBES = { probePeriodMs: 60_000 };
 const sites: MembershipSite[] = [];
 
@@ -80,7 +80,7 @@ describe('gateways that watch each other', () => {
   });
 
   it('watch each other over their connections where no datagram passes', async () => {
-    // Nothing takes datagrams there.
+    // Nothing listens on this UDP port.
     const peers = GATEWAYS.map((name) => ({ name, host: '127.0.0.1', port: 9 }));
     const it = await site({ peers });
     await it.until(() => GATEWAYS.every((name) => (it.of(name).status().counters['probesIndirect'] ?? 0) >= 3));

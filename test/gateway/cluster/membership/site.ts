@@ -15,7 +15,7 @@ interface Gateway {
   transport: TcpTransport;
 }
 
-/** Gateways on this machine, each with its connections and its socket. */
+/** Gateways on loopback, each with a transport and a UDP socket. */
 export class MembershipSite {
   readonly #transports = new Gateways();
   readonly #gateways = new Map<string, Gateway>();
@@ -48,7 +48,7 @@ export class MembershipSite {
     return membership;
   }
 
-  /** All hear who all are, as from what they agree on. */
+  /** Gives every gateway the member list, as consensus would. */
   agree(names: readonly string[] = [...this.#gateways.keys()]): void {
     for (const [own, { membership, transport }] of this.#gateways) {
       for (const name of names) {
@@ -65,7 +65,7 @@ export class MembershipSite {
     return this.#gateways.get(name)!.membership;
   }
 
-  /** As a process that ends: it says nothing, and its ports refuse. */
+  /** Simulates a crash: no leave message is sent, and the ports refuse connections. */
   async kill(name: string): Promise<void> {
     const { membership, transport } = this.#gateways.get(name)!;
     this.#gateways.delete(name);
@@ -80,7 +80,7 @@ export class MembershipSite {
     await transport.stop();
   }
 
-  /** Resolves when that holds; it is looked at all the time. */
+  /** Polls until the condition holds. */
   async until(holds: () => boolean): Promise<void> {
     while (!holds()) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
   }
@@ -91,7 +91,7 @@ export class MembershipSite {
   }
 }
 
-/** Sends raw datagrams, as anybody may. */
+/** Sends raw datagrams. */
 export async function throwAt(port: number, packets: readonly Uint8Array[]): Promise<void> {
   const socket = createSocket('udp4');
   for (const packet of packets) {

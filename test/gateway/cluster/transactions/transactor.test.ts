@@ -32,7 +32,7 @@ function mesh(decision: 'two-phase' | 'paxos') {
   const onTrouble = (trouble: unknown): unknown => troubles.push(trouble);
   const recoveries = SITES.map((site) => new Recovery({ site, sites, clock, random, onTrouble }));
   const transactor = new Transactor({ sites, clock, random, decision });
-  /** Lets virtual time pass while the promise is under way. */
+  /** Advances virtual time until the promise settles. */
   const settle = async <T>(promise: Promise<T>): Promise<T> => {
     let over = false;
     const end = (): boolean => (over = true);
@@ -157,7 +157,7 @@ describe('recovery', () => {
       store.transact({ compare: [], success: [put], failure: [] });
     }
     const random = seededRandom(1);
-    // Each wait before a request draws one. It has to end, or nothing else would ever run again, this test among it.
+    // Each retry delay draws a random number. Abort an endless retry loop, which would starve the event loop and hang the test.
     const draws = vi.spyOn(random, 'next').mockImplementation(() => {
       if (draws.mock.calls.length > 100) throw new Error('It asks again and again.');
       return 0.5;

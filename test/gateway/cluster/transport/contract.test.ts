@@ -32,7 +32,7 @@ transportContract('TCP', async () => {
       proxies.set(transport, await FaultProxy.open(transport.address.port));
       return transport;
     },
-    // Directly when it need not be cut: a proxy would go on to listen when the peer behind it is dead.
+    // Use the proxy only when the link must be cut, because it keeps listening after its peer dies.
     introduce: (one, other, isCuttable = false) => {
       const { host, port } = (other as TcpTransport).address;
       const proxy = proxies.get(other) as FaultProxy;

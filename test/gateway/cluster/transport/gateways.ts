@@ -9,7 +9,7 @@ import {
 
 export const SITE_KEY = 'the key of the site home, for tests';
 
-/** TCP transports on free ports of this machine, stopped together. */
+/** TCP transports on free loopback ports, stopped together. */
 export class Gateways {
   readonly #open: TcpTransport[] = [];
 

@@ -29,7 +29,7 @@ it('keeps a chunk that somebody asks for while it is about to be let go', async 
     fetch: async () => undefined,
     catalogue: {
       list: async ({ isFresh = false } = {}) => {
-        // An upload begins while the others are asked: it is told that the chunk is here.
+        // An upload starts while the other gateways are queried, and is told that the chunk exists.
         if (isFresh) reconciler.noteAsked([chunkHash(asked)]);
         return [];
       },

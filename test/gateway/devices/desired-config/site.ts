@@ -13,7 +13,7 @@ import { Fleet } from '../../../../gateway/devices/desired-config/index.ts';
 export const ROOT = { name: 'root', key: createSigningKey() };
 export const SCOPE = 'home/leader';
 
-/** The ledger of a site, begun by ROOT, and what is written through it. */
+/** A site's audit log, initialized by ROOT, and a Fleet that writes to it. */
 export async function openSite(name: string, group: Coordinator) {
   await beginAuditLog({ group, clock: systemClock, author: ROOT });
   return {

@@ -53,7 +53,7 @@ test('what another has sealed, or was turned around or changed, is refused and c
   changed[20] = (changed[20] as number) ^ 1;
   south.deliver('north', changed);
   south.deliver('north', Buffer.from('garbage'));
-  // Its own words, sent back to it.
+  // A site's own message, reflected back to it.
   north.deliver('south', payload);
   const stranger = new SiteLink({
     site: 'north',

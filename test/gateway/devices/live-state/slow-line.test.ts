@@ -12,7 +12,7 @@ import { SlowLine, type SlowLineOptions } from './slow-line.ts';
 
 const linkKey = 'what the two sites share';
 const MIB = 1024 * 1024;
-/** 1 Mbit/s, and what a broker lets wait for a link. */
+/** 1 Mbit/s, with a broker's link queue limit. */
 const SLOW = { bytesPerSecond: 125_000, delayMs: 50, queueBytesMax: MIB };
 
 function twoSites(options: Omit<SlowLineOptions, 'clock'> = SLOW) {
@@ -33,14 +33,14 @@ function twoSites(options: Omit<SlowLineOptions, 'clock'> = SLOW) {
   return { clock, north, south, toNorth, toSouth };
 }
 
-/** Their types alone: a test that failed would spell out all bytes. */
+/** Records only the message types, because a failed assertion would print every byte. */
 function heard(link: SiteLink): string[] {
   const messages: string[] = [];
   link.onMessage((_from, { type }) => messages.push(type));
   return messages;
 }
 
-/** Nothing of what it writes can be deflated. */
+/** Writes incompressible data. */
 function write(state: State, bytes: number): void {
   const valueBytes = Math.min(bytes, 50_000);
   for (let n = 0; n < bytes; n += valueBytes) {
@@ -106,7 +106,7 @@ test('while a large message is on its way a small one passes it, another large o
   clock.advance(10_000);
   expect(messages).toHaveLength(2);
   expect([north.counters.deferred, questions.length]).toEqual([1, 0]);
-  // What comes next might hang on what the other site lacks.
+  // The next delta is deferred too, since it may depend on the one that the other site lacks.
   north.send('site/south', delta(MIB));
   south.send('site/north', QUESTION);
   clock.advance(10_000);
@@ -153,7 +153,7 @@ test('only who speaks for the site acknowledges; when that is another gateway th
   const answered = toNorth.bytes;
   clock.advance(2_000);
   expect(toNorth.bytes).toBe(answered);
-  // It remembers nothing, as another gateway would.
+  // The new listener has no state, like a gateway that takes over.
   heard(south);
   clock.advance(10_000);
   expect(north.counters.givenUp).toBe(1);

@@ -5,13 +5,13 @@ export interface SlowLineOptions {
   clock: Clock;
   bytesPerSecond: number;
   delayMs: number;
-  /** What waits beyond is dropped, as brokers do with QoS 0. */
+  /** Messages beyond this backlog are dropped, as brokers do with QoS 0. */
   queueBytesMax: number;
-  /** Shares that are lost and come twice, and what is added to the delay at most, drawn anew for each. */
+  /** Loss and duplication probabilities, and the maximum random extra delay per message. */
   faults?: { random: Random; lost: number; doubled: number; jitterMs: number };
 }
 
-/** One direction of the line between the brokers of two sites. */
+/** One direction of the link between two sites' brokers. */
 export class SlowLine {
   dropped = 0;
   bytes = 0;

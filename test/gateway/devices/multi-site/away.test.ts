@@ -31,7 +31,7 @@ async function twoSites() {
     goAway: () => {
       isAway = true;
     },
-    /** Resolves with how it ended. */
+    /** Resolves with 'made' or an error code. */
     async rollOut(): Promise<string> {
       const changes = [...sites.keys()].map((site) => ({ site, device: 'pump', settings: { release: 'shim@1' } }));
       let end: string | undefined;
@@ -60,7 +60,7 @@ async function twoSites() {
 test('a roll-out that is tried again and again while a site is away does not fill the ledger', async () => {
   const { goAway, rollOut, entries } = await twoSites();
   goAway();
-  // As the runner of roll-outs does it, every few seconds for as long as the site is away.
+  // The rollout runner retries like this every few seconds while the site is down.
   for (let attempt = 0; attempt < 5; attempt++) expect(await rollOut()).toBe('TRANSACTION_ABORTED');
   expect(await entries()).toBe(1);
 });

@@ -28,7 +28,7 @@ test('a roll-out to another site can be halted though that site goes away in the
   let isGone = false;
   const group = memoryCoordinator(own);
   const remote = memoryCoordinator(other, () => {
-    // Both have voted, and nothing is decided yet.
+    // The site goes down after both have voted, before the decision.
     isGone ||= hasPrepared(own) && hasPrepared(other);
     if (isGone) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The site is away.');
   });
@@ -51,6 +51,6 @@ test('a roll-out to another site can be halted though that site goes away in the
     await recovery.sweep();
     await delay(clock, 400);
   }
-  // Halting writes the progress, which it may not while a change over several sites holds it.
+  // Halting writes the progress key, so no multi-site transaction may still lock it.
   expect(await readCommitted(group, [PROGRESS]).then(() => 'free', codeOf)).toBe('free');
 });

@@ -14,13 +14,13 @@ const LIMITS = {
   sweepEveryMs: 200,
 };
 
-/** Of the ledger of each site. */
+/** The author of every site's audit log. */
 export const AUTHOR = { name: 'root', key: createSigningKey() };
 
-/** The secret of two sites, in whatever order they are named. */
+/** The shared secret of two sites, independent of argument order. */
 export const linkKeyOf = (one: string, other: string): string => `the link of ${[one, other].toSorted().join(' and ')}`;
 
-/** Sites of real gateways with keys of their own, whose groups take part in changes over all of them. */
+/** Sites of real gateways, each with its own key, that take part in multi-site transactions. */
 export class MeshOfSites {
   readonly names: readonly string[];
   readonly decision: 'two-phase' | 'paxos';
@@ -55,12 +55,12 @@ export class MeshOfSites {
     return this.groups.get(site) as RaftSite;
   }
 
-  /** The part of one gateway. */
+  /** One gateway's Sites service. */
   sitesOf(site: string, gateway = 'gateway-1'): Sites {
     return this.#sites.get(`${site}/${gateway}`) as Sites;
   }
 
-  /** Gives a gateway that has been started its part. */
+  /** Opens the Sites service of a started gateway. */
   open(site: string, member: SiteMember): Sites {
     const others = this.names.filter((name) => name !== site);
     const sites = new Sites({
@@ -89,7 +89,7 @@ export class MeshOfSites {
     return sites;
   }
 
-  /** As SIGKILL: from one moment to the next nothing of it is heard or written any more. */
+  /** Simulates SIGKILL: the gateway stops sending and writing at once. */
   async kill(site: string, gateway: string): Promise<void> {
     const sites = this.sitesOf(site, gateway);
     this.#sites.delete(`${site}/${gateway}`);
@@ -107,7 +107,7 @@ export class MeshOfSites {
     for (const member of members) this.open(site, member);
   }
 
-  /** Calls back once, when a key with that prefix is written at the site, as one of its gateways sees it. */
+  /** Calls back once, when the gateway sees a write to a key with this prefix. */
   onWrite(site: string, gateway: string, prefix: string, react: () => void): void {
     let isOver = false;
     this.group(site)

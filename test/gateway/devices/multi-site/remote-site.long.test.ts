@@ -24,7 +24,7 @@ const start = async (gateways: number): Promise<MeshOfSites> => {
   return mesh;
 };
 
-/** The way of a gateway of a to the group of b. */
+/** A client for site b, running at a gateway of site a. */
 function callerOf(at: MeshOfSites, linkKey = linkKeyOf('a', 'b')): RemoteSite {
   const { transport } = at.group('a').member('gateway-1');
   const random = seededRandom(`caller ${process.hrtime.bigint()}`);
@@ -38,7 +38,7 @@ function callerOf(at: MeshOfSites, linkKey = linkKeyOf('a', 'b')): RemoteSite {
   return new RemoteSite({ site: 'b', gateways, transport, rpc, clock: systemClock, random });
 }
 
-/** Its answers to other sites do not leave it any more; what its group says does. */
+/** Drops the gateway's RPC responses but keeps its Raft traffic. */
 function keepAnswers({ transport }: SiteMember): void {
   const send = transport.send.bind(transport);
   transport.send = (peer, channel, bytes) => channel === 'rpc' || send(peer, channel, bytes);

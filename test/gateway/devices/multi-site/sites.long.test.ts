@@ -24,7 +24,7 @@ const changes = (sites: readonly string[], settings: Settings) =>
 
 const one = (at: MeshOfSites, site: string): SiteMember => at.group(site).all[0] as SiteMember;
 
-/** What each site holds for its pump, once nothing is locked or prepared at any of them. */
+/** Each site's desired settings for its pump, once no site has locks or prepared transactions. */
 async function settled(at: MeshOfSites, sites: readonly string[] = at.names): Promise<(string | undefined)[]> {
   return eventually(async () => {
     for (const site of sites) {
@@ -137,7 +137,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     expect(new Set(values).size, `${outcome}: ${values.join(' and ')}`).toBe(1);
     if (outcome === 'done') expect(values[0]).toBeDefined();
     if (outcome === 'TRANSACTION_ABORTED') expect(values[0]).toBeUndefined();
-    // The other gateways go on.
+    // The remaining gateways still work.
     await at.sitesOf('a', 'gateway-2').rollOut(changes(at.names, { mode: 'full' }));
     expect((await at.sitesOf('b').desired('a', 'pump'))?.settings).toEqual({ mode: 'full' });
   });
@@ -178,7 +178,7 @@ describe("when the coordinator's whole site is gone", () => {
     const { coordinator } = at.group('a').member('gateway-1');
     const transaction = coordinator.transaction.bind(coordinator);
     const isDecision = (asked: Transaction): boolean => JSON.stringify(asked.success).includes('lattice/txn/decision/');
-    // It dies on the way to its decision.
+    // The coordinator dies before it writes its decision.
     coordinator.transaction = async (asked, options) =>
       isDecision(asked) ? new Promise<never>(() => {}) : transaction(asked, options);
     const dead = Promise.withResolvers<string[]>();

@@ -10,7 +10,7 @@ export interface NoteOptions {
   texts?: Record<string, string> | undefined;
 }
 
-/** A registry, and a way to give it one reading as the decoder does. */
+/** A registry, and a function that feeds it one reading as the decoder does. */
 export function liveRegistry(listener?: RegistryListener) {
   const table = new SeriesTable();
   const registry = new DeviceRegistry(table, listener);

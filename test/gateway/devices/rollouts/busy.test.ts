@@ -35,7 +35,7 @@ it('resumes no roll-out while another one of the same program is under way', asy
   await expect(rollouts.resume(old.id)).rejects.toMatchObject({ code: 'ROLLOUT_BUSY' });
 
   await end(next.id, 'halted');
-  // Of two at once one sees the other.
+  // Only one of several concurrent attempts succeeds.
   const both = await Promise.allSettled([rollouts.resume(old.id), rollouts.resume(next.id), begin(9)]);
   expect(both.map(({ status }) => status).toSorted()).toEqual(['fulfilled', 'rejected', 'rejected']);
 });

@@ -9,7 +9,7 @@ import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 test('halting waits for a change over several sites, and does not ask the group all the time', async () => {
   const site = new MemorySite();
   let calls = 0;
-  // As slow as a good disk.
+  // Adds the latency of a fast disk.
   const group = memoryCoordinator(site, async () => {
     calls += 1;
     await new Promise((resolve) => setTimeout(resolve, 1));

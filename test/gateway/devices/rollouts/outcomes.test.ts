@@ -25,7 +25,7 @@ it('takes no device for updated that runs another program, whatever its version'
   const outcomeOf = (name: string, version: number) =>
     outcomeIn(mergePatch({}, camera.reported()), { name, version }, { attempt: 1 }).is;
   expect([outcomeOf('camera', 9), outcomeOf('shim', 3)]).toEqual(['updated', 'waiting']);
-  // Devices of before do not say what they run.
+  // Older devices do not report which release they run.
   expect(outcomeIn({ update: { version: 9, state: 'done' } }, { name: 'shim', version: 9 }, { attempt: 1 }).is).toBe(
     'updated',
   );

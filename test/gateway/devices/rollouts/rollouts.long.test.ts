@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { eventually } from '../../../support/eventually.ts';
 import { UpdatingSite } from './updating-site.ts';
 
-/** How long a new release of these devices has to do well. */
+/** The health gate that a new release must pass. */
 const GATE = { stayMs: 500, withinMs: 30_000 };
 
 it('brings a release to 200 devices in waves, although the leader is lost, and halts the next one at the canary', async () => {

@@ -21,9 +21,9 @@ import { freePorts } from '../../../support/free-port.ts';
 const OPERATOR = { username: 'ann', password: 'right' };
 const HEADERS = { authorization: basicAuthHeader(OPERATOR.username, OPERATOR.password) };
 
-/** A broker, real gateways that agree, and simulated devices that take releases, all in this process; it ends with the test. */
+/** A broker, a cluster of real gateways and simulated updatable devices, all in this process. Stops when the test ends. */
 export class UpdatingSite {
-  /** By which the command line finds it. */
+  /** The data folder for CLI commands. */
   data = '';
   readonly #gateways = new Map<string, { service: Service; url: string }>();
   #brokerPort = 0;
@@ -62,7 +62,7 @@ export class UpdatingSite {
     return site;
   }
 
-  /** Resolves when the gateways know them all. */
+  /** Starts a fleet, and resolves once the gateways know all its devices. */
   async fleet(devices: number, updates: object): Promise<Fleet> {
     const fleet = await createFleet(
       parseScenario({
@@ -90,7 +90,7 @@ export class UpdatingSite {
     return `mqtt://127.0.0.1:${this.#brokerPort}`;
   }
 
-  /** A release; one of two chunks when it does not matter what is in it. */
+  /** Uploads a release, by default two chunks of random data. */
   async put(version: number, contents: Buffer = randomBytes(CHUNK_BYTES + 1_000)): Promise<void> {
     const count = Math.ceil(contents.length / CHUNK_BYTES);
     const chunks = Array.from({ length: count }, (_, at) =>
@@ -132,7 +132,7 @@ export class UpdatingSite {
     this.data = data;
   }
 
-  /** Resolves when it is over, as it is then. */
+  /** Resolves with the rollout once it is done or halted. */
   async ended(id: string): Promise<RolloutView> {
     return eventually(
       async () => {
@@ -145,7 +145,7 @@ export class UpdatingSite {
     );
   }
 
-  /** The name of a gateway that leads, as the others see it. */
+  /** The leader's name, as reported in the status. */
   async leader(): Promise<string> {
     return eventually(async () => {
       const { agreement } = (await this.ask('/status')) as { agreement?: { leader?: string } };
@@ -159,7 +159,7 @@ export class UpdatingSite {
     await stopped?.service.stop();
   }
 
-  /** Asks the first gateway that is there. */
+  /** Sends a request to the first running gateway. */
   async ask(path: string, body?: object, method = body === undefined ? 'GET' : 'POST'): Promise<unknown> {
     const url = [...this.#gateways.values()][0]?.url;
     const isBytes = Buffer.isBuffer(body);

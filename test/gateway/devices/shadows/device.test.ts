@@ -15,7 +15,7 @@ import { freePorts } from '../../../support/free-port.ts';
 
 const OPERATOR = { username: 'ann', password: 'right' };
 
-/** A gateway that is alone in its group, at that broker. Gives the address of its API. */
+/** Starts a single-member gateway on this broker and returns its API address. */
 async function gatewayAt(brokerPort: number): Promise<string> {
   const dataDir = await mkdtemp(join(tmpdir(), 'lattice-shadow-'));
   cleanup(() => rm(dataDir, { recursive: true, force: true }));
@@ -73,7 +73,7 @@ test('a device at a real broker hears its delta from a real gateway, and its rep
   );
   expect(await read()).toMatchObject({ state: { reported: { on: true, level: 2 }, delta: { level: 3 } } });
 
-  // What is desired of it is not for a device to say.
+  // A device may not set its own desired state.
   const closed = new Promise<void>((resolve) => device.once('close', () => resolve()));
   device.publish(`${own}/shadow/set`, '{"state":{"desired":{"level":2}}}', { qos: 0 });
   await closed;

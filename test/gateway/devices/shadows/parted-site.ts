@@ -23,7 +23,7 @@ interface Gateway {
   service: ShadowService;
 }
 
-/** Three gateways with a real group, real shared states and their shadows; the network between them can be cut. The first owns all devices. */
+/** Three gateways with real Raft, shared state and shadows, on a network that can be partitioned. The first owns all devices. */
 export class PartedSite {
   readonly told: Told[] = [];
   readonly #gateways = new Map<string, Gateway>();
@@ -55,7 +55,7 @@ export class PartedSite {
     return this.#gateways.get(gateway) as Gateway;
   }
 
-  /** From now on the others cannot be reached from this one, nor it from them. */
+  /** Isolates this gateway from the others. */
   part(gateway: string): void {
     this.#away = gateway;
     for (const name of this.#gateways.keys()) if (name !== gateway) this.#site.cut(gateway, name);

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../../../support/eventually.ts';
 import { PartedSite } from './parted-site.ts';
 
-/* One site for all tests: each has a device of its own. */
+/* All tests share one site, and each uses its own device. */
 let site: PartedSite;
 beforeAll(async () => {
   site = await PartedSite.start();
@@ -137,7 +137,7 @@ test('what is written without a majority holds there, and is agreed on or a conf
   const written = await desire('gateway-1', 'heater', { level: 5, mode: 'full', plan: { night: null } });
   expect(written).toMatchObject({ version: 1, waiting: ['level', 'mode', 'plan'] });
   expect(written.state.desired).toEqual({ level: 5, mode: 'full', plan: { day: 20 } });
-  // The device hears it all the same: it is on this side.
+  // The device still gets the delta, because it is on this side of the partition.
   await eventually(() =>
     expect(answers('heater', 'shadow/update/delta').at(-1)).toMatchObject({ state: { level: 5 } }),
   );

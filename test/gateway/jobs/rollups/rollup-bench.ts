@@ -23,7 +23,7 @@ export const HOUR = 60 * MINUTE;
 const SCOPE = 'home/leader';
 type Fields = Record<string, number>;
 
-/** A real store, the agreement of a site in memory, and an account of what was measured. */
+/** A real store, an in-memory coordinator, and a record of all readings written. */
 export class RollupBench {
   readonly clock = new VirtualClock(Math.floor(Date.now() / HOUR) * HOUR);
   readonly coordinator: MemoryCoordinator;
@@ -53,7 +53,7 @@ export class RollupBench {
     await this.#stopServer();
   }
 
-  /** Stores readings as a gateway does, and tells of their minutes unless it is not to. */
+  /** Stores readings as a gateway does, and marks their minutes as touched unless `isTold` is false. */
   async measure(readings: [device: string, atMs: number, metrics: Fields][], { isTold = true } = {}): Promise<void> {
     const points = readings.map(([device, atMs, metrics]): Point => {
       this.#measured.set(`${device}/${atMs}`, { device, atMs, metrics });
@@ -73,7 +73,7 @@ export class RollupBench {
     return this.upkeep({ store }).rollupJob('* * * * *');
   }
 
-  /** Unless `members` are given, for a store that does not compute rollups itself. */
+  /** Store maintenance, by default for a store that does not compute rollups itself. */
   upkeep(options: Partial<StoreMaintenanceOptions> & { readingsDays?: number } = {}): StoreMaintenance {
     const { coordinator, clock, store } = this;
     return new StoreMaintenance({
@@ -89,14 +89,14 @@ export class RollupBench {
     });
   }
 
-  /** One run by the leader of that term. */
+  /** Runs the job once, as the leader of term `token`. */
   async run(token: number, job = this.job(), signal = new AbortController().signal): Promise<string | undefined> {
     const fence = { scope: SCOPE, token };
     await claimFence(this.coordinator, fence);
     return job.run({ fence, signal, log: pino({ level: 'silent' }), isAskedFor: false });
   }
 
-  /** What the store has of a level: by device and time, the fields. */
+  /** The stored rollups of a level, keyed by device and time. */
   async stored(level: '1m' | '1h'): Promise<Map<string, Fields>> {
     const series = await this.store.query(`SELECT * FROM "${level}"."reading" GROUP BY "device"`);
     return new Map(
@@ -109,7 +109,7 @@ export class RollupBench {
     );
   }
 
-  /** What it should have, from every reading that was measured before a time. */
+  /** The expected rollups, for buckets that end by `beforeMs`. */
   expected(bucketMs: number, beforeMs = Number.POSITIVE_INFINITY): Map<string, Fields> {
     const buckets = new Map<string, Fields>();
     for (const { device, atMs, metrics } of [...this.#measured.values()].sort((a, b) => a.atMs - b.atMs)) {

@@ -11,7 +11,7 @@ beforeEach(async () => {
 });
 afterEach(() => bench.stop());
 
-/** Readings of two devices, ten seconds apart unless it says otherwise; quarters, whose sums are exact in any order. */
+/** Readings of two devices, 10 s apart by default. Values are multiples of 0.25, so their sums are exact in any order. */
 function course(fromMs: number, toMs: number, everyMs = 10_000): [string, number, Record<string, number>][] {
   const readings: [string, number, Record<string, number>][] = [];
   for (let atMs = fromMs; atMs < toMs; atMs += everyMs) {
@@ -22,7 +22,7 @@ function course(fromMs: number, toMs: number, everyMs = 10_000): [string, number
   return readings;
 }
 
-/** The levels are as the readings are, as far as buckets have ended. */
+/** Asserts that both rollup levels match the readings for all finished buckets. */
 async function expectWhole(): Promise<void> {
   const nowMs = bench.clock.wallMs();
   expect(await bench.stored('1m')).toEqual(bench.expected(MINUTE, nowMs));
@@ -104,7 +104,7 @@ describe('rollups', () => {
       const { store } = bench;
       const job = bench.job({
         query: (statement, signal) => store.query(statement, signal),
-        // The store has it, and the leader does not come to say so.
+        // The write succeeds, but the leader is deposed before it records the progress.
         writeFenced: (...write) => store.writeFenced(...write).finally(() => ++runs <= 6 && lead.abort()),
       });
       isOver = await bench.run(runs + 1, job, lead.signal).then(
@@ -146,7 +146,7 @@ describe('rollups', () => {
     await bench.run(1);
     const before = await bench.stored('1m');
     const lateMs = now - 4 * HOUR;
-    // It would show if the minute were computed again.
+    // This reading would show up if the minute were recomputed.
     await bench.measure([['pump', lateMs + 1, { temperature: 1_000 }]], { isTold: false });
     await bench.store.query('ALTER RETENTION POLICY "autogen" ON "lattice" DURATION 2h');
     await addTouched(bench.coordinator, 'gateway-1', [[lateMs, lateMs + MINUTE]], {});

@@ -34,7 +34,7 @@ async function change(q: string): Promise<void> {
   expect(await response.json()).toEqual({ results: [{ statement_id: 0 }] });
 }
 
-/** Through the gateway's API, which is quicker than a command. A scheduled run may be in the way. */
+/** Runs a job through the gateway's API, which is faster than the CLI. Retries while a scheduled run is active. */
 async function runJob(name: string): Promise<{ outcome: string; detail: string }> {
   const { http } = node.endpoints.gateways[0]!;
   const startedAtMs = await eventually(

@@ -23,7 +23,7 @@ const keptDays = async (store = bench.members[0]!): Promise<number> =>
 const setByHand = (days: number) => bench.store.query(`ALTER RETENTION POLICY autogen ON lattice DURATION ${days}d`);
 const rawCount = async () => (await bench.store.query('SELECT count(t) FROM reading'))[0]?.values[0]?.[1] ?? 0;
 
-/** Two readings of each of ten devices, of which no gateway knows. */
+/** Imports two readings for each of ten devices, bypassing the gateways. */
 function importAt(agoMs: number): Promise<void> {
   const atMs = bench.clock.wallMs() - agoMs;
   return bench.measure(
@@ -103,7 +103,7 @@ describeWithPeers('on InfluxDB', ['influxd'], () => {
     await bench.store.ensureDatabase();
     const settings = { retention: { readingsDays: 3, minutesDays: 5 } };
     await rollups(settings);
-    // The first are older than any minute rollup may be.
+    // The first import is older than the retention of minute rollups.
     for (const days of [6, 4]) await importAt(days * DAY);
     await retention(settings);
     expect(await keptDays()).toBe(3);

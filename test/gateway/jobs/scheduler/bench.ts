@@ -13,14 +13,14 @@ import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordina
 export const SCOPE = 'home/leader';
 export const MINUTE_MS = 60_000;
 
-/** A run that a test ends by hand. */
+/** A job run that the test completes by hand. */
 export interface OpenRun extends JobContext {
   gateway: string;
   succeed(detail?: string): void;
   fail(error: Error): void;
 }
 
-/** Gateways of a site in virtual time, with one job that is due each minute, and whose runs a test ends. */
+/** A site's gateways in virtual time, with one job that is due every minute. The test completes its runs. */
 export class JobBench {
   readonly clock = new VirtualClock(Math.ceil(1_700_000_000_000 / MINUTE_MS) * MINUTE_MS);
   readonly store = new MemoryStore(this.clock);
@@ -68,12 +68,12 @@ export class JobBench {
     return {
       runner,
       counters: runner.counters.get('tidy')!,
-      /** The lead is won, or lost, and what follows from it done. */
+      /** Gains or loses leadership, and lets the effects settle. */
       async lead(token: number | undefined): Promise<void> {
         tell(token);
         await settled();
       },
-      /** The time has come, as this gateway's schedule has it. */
+      /** Fires this gateway's schedule. */
       async fire(): Promise<void> {
         for (const onDue of due) onDue();
         await settled();
@@ -92,7 +92,7 @@ export class JobBench {
   }
 }
 
-/** Lets whatever waits for promises alone go on. */
+/** Lets pending promise chains finish. */
 export async function settled(): Promise<void> {
   for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
 }

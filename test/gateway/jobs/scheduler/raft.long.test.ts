@@ -13,7 +13,7 @@ import { TestSuspicions } from '../../pipeline/shards/support.ts';
 
 const log = pino({ level: 'silent' });
 
-/** The term while the member leads, as the agreement of a gateway tells it. */
+/** Reports the term while the member leads, as a gateway's Consensus does. */
 function leadershipOf({ group }: SiteMember) {
   return (listener: (token: number | undefined) => void): (() => void) => {
     const look = (): void => {

@@ -88,7 +88,7 @@ describe('fence', () => {
     const fence = await Fence.open(disk, { waitingMax: 2 });
     const slow = Promise.withResolvers<void>();
     const first = fence.run(1, () => slow.promise);
-    // The first has begun, and waits no more.
+    // Let the first operation start, so that it leaves the queue.
     await new Promise((resolve) => setImmediate(resolve));
     const waiting = [fence.run(1, disk.operation('a')), fence.run(1, disk.operation('b'))];
     expect(await code(fence.run(1, disk.operation('c')))).toBe('COORDINATION_REJECTED');

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import type { Command } from '../../../../../gateway/cluster/coordination/state/index.ts';
 import type { Compare, KeyRange, Operation } from '../../../../../gateway/cluster/coordination/types.ts';
 
-/** Few keys, so that they collide; among them those whose order in UTF-8 is not that of UTF-16. */
+/** Few keys, so that they collide. Some sort differently in UTF-8 and UTF-16. */
 export const KEYS = ['a', 'a/1', 'a/2', 'ab', 'b', 'b/\u{1f600}', 'b/\uffee', 'c'];
 export const LEASES = ['l1', 'l2', 'l3'];
 

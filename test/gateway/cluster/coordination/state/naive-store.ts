@@ -12,10 +12,7 @@ type Keys = ReadonlyMap<string, KeyValue>;
 
 const ERROR_OF = (code: string) => ({ type: 'error', code }) as const;
 
-/**
- * The store as a person would explain it: the whole of the keys at every revision, each a copy. What the real one does is
- * compared with this. An error is only its code.
- */
+/** Reference model of the KV store, with a full copy of all keys at every revision. Errors are reduced to their codes. */
 export class NaiveStore {
   /** At index n, the keys at revision n. The first two are empty. */
   readonly states: Keys[] = [new Map(), new Map()];
@@ -73,7 +70,7 @@ export class NaiveStore {
     return inRange(this.keys(revision), range);
   }
 
-  /** What changed between the two states, in no order that means anything. */
+  /** The changes made at a revision, in arbitrary order. */
   eventsAt(revision: number): WatchEvent[] {
     const before = this.keys(revision - 1);
     const after = this.keys(revision);

@@ -5,7 +5,7 @@ import { PnCounter, type SharedState } from '../../../../../gateway/cluster/crdt
 import { folder, gateway, open } from '../gateways.ts';
 import { at, bytesOf, valuesAt } from '../replicas.ts';
 
-/** As a process leaves it that was killed. */
+/** Copies the folder as a killed process would leave it. */
 async function leftBy(directory: string): Promise<string> {
   const left = await folder();
   const isLeft = (path: string) => !path.includes('/lock-') && !path.endsWith('.tmp');
@@ -97,7 +97,7 @@ test('what is written while a flush is under way is on the disk when the gateway
   const first = await gateway('a', directory);
   await durable(first);
   const { deferred } = first.sync.counters;
-  // Until the disk is still busy with the early ones when the next flush is due.
+  // Write until a flush is deferred because the disk is still busy.
   for (let n = 0; first.sync.counters.deferred === deferred; n++) {
     first.write(at('=x', `early ${n % 20}`), 'x'.repeat(60_000));
     await new Promise(setImmediate);

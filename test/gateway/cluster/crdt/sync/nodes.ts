@@ -17,14 +17,14 @@ export interface Options {
   state?: State;
 }
 
-/** Sync nodes without a network: what they send lies in a list until it is delivered. Their disks take everything at once, but for the slow ones. */
+/** Sync nodes whose messages wait in a list until delivered. Disk writes complete immediately, except on slow disks. */
 export class Nodes {
   readonly nodes = new Map<string, SyncNode>();
   readonly states = new Map<string, State>();
   readonly effects: SyncEffect[] = [];
-  /** What each has written to its disk. */
+  /** The deltas that each node has persisted. */
   readonly logs = new Map<string, Delta[]>();
-  /** Whose disks have not taken anything before they are told so. */
+  /** Nodes whose writes complete only when the test says so. */
   readonly slowDisks = new Set<string>();
   sent: { from: string; to: string; message: SyncMessage }[] = [];
   nowMs = 0;
@@ -42,7 +42,7 @@ export class Nodes {
     return own;
   }
 
-  /** Each is a peer of each. */
+  /** Connects all nodes in a full mesh. */
   connect(): void {
     const names = [...this.nodes.keys()];
     for (const name of names) {
@@ -55,7 +55,7 @@ export class Nodes {
     for (const effect of (this.nodes.get(name) as SyncNode).step(event, this.nowMs)) {
       this.effects.push(effect);
       if (effect.type === 'send') {
-        // As they travel.
+        // Round-trip through the codec, as on the wire.
         this.sent.push({ from: name, to: effect.to, message: decodeMessage(encodeMessage(effect.message)) });
       } else if (effect.type === 'persist') {
         this.logs.set(name, [...(this.logs.get(name) ?? []), effect.delta]);
@@ -70,7 +70,7 @@ export class Nodes {
     for (const { from, to, message } of sent) if (this.nodes.has(to)) this.step(to, { type: 'message', from, message });
   }
 
-  /** Time enough for all to tell each other all. */
+  /** Runs enough rounds for all nodes to converge. */
   settle(rounds = 12): void {
     for (let round = 0; round < rounds; round++) {
       this.nowMs += 1_500;

@@ -85,7 +85,7 @@ test('who was away while removals were dropped is told by the sums of the hash t
   expect(bytesOf(away)).toEqual(bytesOf(a));
 });
 
-/** Two with 30 documents, of which the second has removed and forgotten one that the first still has. */
+/** Two replicas of 30 documents. `ahead` has removed and pruned one that `behind` still has. */
 function oneBehind(): [behind: State, ahead: State] {
   const ahead = replicaNamed('a');
   for (let key = 0; key < 30; key++) ahead.write(at('=x', `doc ${key}`), key);
@@ -150,7 +150,7 @@ test('what is written while a repair is on its way comes with it, whole', () => 
   mesh.add('a', { state: a });
   mesh.add('b', { state: b });
   mesh.connect();
-  // Each hop of the repair finds another value overwritten, also where the two were the same.
+  // Overwrite another value at each hop of the repair, even in buckets that matched.
   for (let hop = 0; hop < 12; hop++) {
     a.write(at('=x', `doc ${10 + hop}`), 100 + hop);
     for (const name of ['b', 'a']) mesh.step(name, { type: 'flush' });
@@ -217,7 +217,7 @@ test('what a replica writes in numbers that it has forgotten is told to nobody w
   mesh.settle(2);
   const backup = replicaNamed('a');
   backup.join(a.since(new Map()));
-  // b alone hears of this one.
+  // Only b receives this write.
   write(a, '=y', 2);
   b.join(a.since(b.vector()));
   const later = new Nodes();

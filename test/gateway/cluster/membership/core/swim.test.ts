@@ -16,11 +16,11 @@ const SIX = [...OTHERS, 'f'];
 
 type Sent = Extract<SwimEffect, { type: 'send' }>;
 
-/** Member a, whose others are played by the test. */
+/** SWIM member a, whose peers are played by the test. */
 class Table {
   readonly swim: Swim;
   nowMs = 1_000;
-  /** Sent since it was last looked at. */
+  /** Sent messages that the test has not taken yet. */
   sent: Sent[] = [];
   readonly effects: SwimEffect[] = [];
 
@@ -49,7 +49,7 @@ class Table {
     this.hear(from, { type: 'gossip', updates });
   }
 
-  /** Ticks when they are due, for so long. Whom `answers` names answers its pings at once. */
+  /** Advances time by `ms`, running due ticks. The members in `answers` acknowledge their pings immediately. */
   pass(ms: number, answers: readonly string[] = []): void {
     const endMs = this.nowMs + ms;
     while (this.swim.nextDueMs <= endMs) {
@@ -62,7 +62,7 @@ class Table {
     this.nowMs = endMs;
   }
 
-  /** Takes what was sent of that type. */
+  /** Removes and returns the sent messages of this type. */
   take(type: SwimMessage['type']): Sent[] {
     const taken = this.sent.filter(({ message }) => message.type === type);
     this.sent = this.sent.filter(({ message }) => message.type !== type);

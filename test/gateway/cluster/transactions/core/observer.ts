@@ -12,13 +12,13 @@ const DECISION = decisionKey('');
 const DONE = doneKey('');
 const REGISTER = registerKey('');
 
-/** Looks at each record as the sites write it: one decision for each transaction, for good, and nothing done against it. */
+/** Checks each record that the sites write: a transaction has one final decision, and no site acts against it. */
 export class Observer {
   readonly problems: string[] = [];
   readonly doneAs = new Map<string, Outcome>();
   readonly #sites: ReadonlyMap<string, MemorySite>;
   readonly #decided = new Map<string, Outcome>();
-  /** Who accepted what at which ballot. */
+  /** The acceptors of each value at each ballot. */
   readonly #acceptedBy = new Map<string, Set<string>>();
   readonly #lookedAt = new Map<string, number>();
 
@@ -58,7 +58,7 @@ export class Observer {
     const before = this.doneAs.get(id) ?? outcome;
     if (before !== outcome) this.problems.push(`${site} ended ${id} with ${outcome}, others with ${before}`);
     this.doneAs.set(id, outcome);
-    // An abort may be presumed; a commit has to be decided.
+    // An abort may be presumed, but a commit needs a decision.
     if (outcome === 'commit' && this.#decided.get(id) !== 'commit') this.problems.push(`${id} was committed undecided`);
   }
 }

@@ -11,7 +11,7 @@ import { MemorySite } from '../../../../support/memory-site.ts';
 
 const RUNS = 3_000;
 
-/** Proposers that duel over the acceptors, their requests delivered in any order, some lost, some twice. */
+/** Runs competing proposers whose requests are reordered, lost and duplicated. */
 function duel(seed: number, alter = (ask: Ask): Ask => ask): { decisions: Outcome[]; proposals: Outcome[] } {
   const random = seededRandom(seed);
   const acceptors = ['a', 'b', 'c', 'd', 'e'].slice(0, 1 + random.below(5));

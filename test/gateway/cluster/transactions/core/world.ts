@@ -27,22 +27,22 @@ const HEALED_MS = 8_000;
 const END_MS = 24_000;
 export const SITES = ['a', 'b', 'c'];
 
-/** Alters one thing of the protocol, so that the checks can be seen to notice. */
+/** A deliberate protocol bug, to prove that the checks detect it. */
 export interface PlantedBug {
   ask?: (ask: Ask, by: 'coordinator' | 'recovery') => Ask;
   reply?: (ask: Ask, result: TransactionResult, by: 'coordinator' | 'recovery') => TransactionResult;
-  /** Kinds of requests that the fault fakes: they are answered with yes and never reach the site. */
+  /** Selects requests that get a fake success response and never reach the site. */
   swallow?: (ask: Ask, by: 'coordinator' | 'recovery') => boolean;
 }
 
 export interface WorldOptions {
   seed: number;
   decision: 'two-phase' | 'paxos';
-  /** The first coordinator dies after so many effects; undefined leaves it to the seed. */
+  /** Number of effects after which the first coordinator crashes. Random if undefined. */
   crashAfterEffects?: number;
   faults: boolean;
   bug?: PlantedBug;
-  /** A site that never comes back. */
+  /** A site that stays down permanently. */
   lostSite?: string;
 }
 
@@ -54,8 +54,8 @@ interface Actor {
 }
 
 /**
- * Three sites and two transactions over overlapping keys, in virtual time: requests that are lost, late or doubled, sites
- * that are down for a while, coordinators that die after any effect, recovery at every site. Returns what is wrong.
+ * Simulates three sites and two transactions on overlapping keys in virtual time, with lost, delayed and duplicated requests,
+ * site outages, coordinator crashes after any effect, and recovery at every site. Returns the violations found.
  */
 export function runWorld(options: WorldOptions): { faults: string[]; outcomes: (string | undefined)[]; locks: number } {
   const world = new World(options);
@@ -74,7 +74,7 @@ class World {
   readonly due: { atMs: number; order: number; run: () => void }[] = [];
   readonly observer = new Observer(this.sites);
   readonly parts = new Map<string, Map<string, Part>>();
-  /** Whether both transactions want to find the shared key as it was. */
+  /** Whether both transactions require the shared key to be unchanged. */
   readonly conditional: boolean;
   nowMs = 0;
   order = 0;

@@ -29,7 +29,7 @@ describe('the RPC', () => {
   let server: Rpc;
   const open: Rpc[] = [];
 
-  /** Lets what is ready run, then moves time on, a millisecond at a time. */
+  /** Advances time by 1 ms at a time, running pending callbacks in between. */
   async function pass(durationMs: number): Promise<void> {
     for (let ms = 0; ms < durationMs; ms++) {
       await new Promise(setImmediate);
@@ -48,7 +48,7 @@ describe('the RPC', () => {
   const callAdd = (to: number, options: Partial<CallOptions> = {}) =>
     client.call('b', add, { to }, { deadlineMs: 1_000, ...options });
 
-  /** What has become of a promise by now. */
+  /** Returns an object that reflects the promise's outcome once it settles. */
   function outcomeOf<T>(promise: Promise<T>): { value?: T; error?: unknown } {
     const outcome: { value?: T; error?: unknown } = {};
     promise.then(
@@ -148,7 +148,7 @@ describe('the RPC', () => {
     network.delayMs = 20;
     void callAdd(1, { deadlineMs: 100 }).catch(() => {});
     await pass(200);
-    // The request took 20 ms; told at the caller's deadline, the handler would learn of it at 120 ms as well.
+    // The request took 20 ms, so the handler's deadline is 120 ms. A cancellation from the caller would also arrive then.
     expect(abortedAtMs - startMs).toBe(120);
     expect(server.counters().handlersCancelled).toBe(1);
   });
@@ -332,7 +332,7 @@ describe('the RPC', () => {
     return rpcOn(b, limits);
   }
 
-  /** A second life of the caller. */
+  /** Restarts the caller. */
   function rpcOnlyClient(): Rpc {
     client.stop();
     return rpcOn(a);

@@ -1,4 +1,4 @@
-/* The gateway b as a process of its own, for a test that kills it. Arguments: the port of a, and its own (0 for any). */
+/* Runs gateway b in its own process, for a test that kills it. Arguments: a's port, and its own (0 for any). */
 import { Gateways } from '../gateways.ts';
 
 const [portOfA = '', ownPort = '0'] = process.argv.slice(2);

@@ -81,7 +81,7 @@ describe.each([
   ['a pre-shared key', undefined, undefined],
   ['certificates', 'a', 'b'],
 ] as const)('a connection with %s', (_, certOfA, certOfB) => {
-  /** Connects a to b through a relay that records, and can corrupt, what crosses. */
+  /** Connects a to b through a relay that records traffic and can corrupt it. */
   async function relayed() {
     const [a, b] = [await open(A, certOfA), await open(B, certOfB)];
     const wire = { fromA: [] as Buffer[], fromB: [] as Buffer[], corruptsNext: false };
