@@ -13,7 +13,7 @@ import { NODE_MAJOR } from './cache.js';
 
 export const RELEASE = 'v24.21.0';
 /**
- * Of each .tar.gz, as listed in https://nodejs.org/dist/v24.21.0/SHASUMS256.txt
+ * SHA-256 of each .tar.gz, from https://nodejs.org/dist/v24.21.0/SHASUMS256.txt
  * @type {Record<string, string>}
  */
 const SHA256 = {

@@ -1,5 +1,5 @@
 /*
- * Hands a reading to the Lattice shim, and fails unless it is safe on its disk.
+ * Sends a reading to the Lattice shim, and fails unless it is stored on disk.
  *
  *   cc -o reading reading.c
  *   ./reading /run/lattice/readings.sock soil_moisture 41.5
@@ -23,12 +23,12 @@ int main(int argc, char **argv) {
         perror(argv[1]);
         return 1;
     }
-    /* One JSON object in a line; `dprintf` writes it as a whole. */
+    /* One JSON object per line. */
     if (dprintf(shim, "{\"%s\":%g}\n", argv[2], atof(argv[3])) < 0) {
         perror("write");
         return 1;
     }
-    /* An answer for each line, in order: "ok" or "error CODE reason". */
+    /* One response per line, in order: "ok" or "error CODE reason". */
     FILE *answers = fdopen(shim, "r");
     char answer[512];
     if (answers == NULL || fgets(answer, sizeof answer, answers) == NULL) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Hands a reading to the Lattice shim and waits until it is safe on its disk.
+"""Sends a reading to the Lattice shim and waits until it is stored on disk.
 
     ./reading.py /run/lattice/readings.sock soil_moisture=41.5 pump=true
 """
@@ -9,11 +9,11 @@ import sys
 import time
 
 
-def hand_in(path, values, patience_s=60):
+def send_reading(path, values, timeout_s=60):
     """Returns when the shim has the reading on its disk. Raises ValueError for a reading that it refuses."""
-    # With a stamp of its own the reading keeps its time, however long the shim is away.
+    # An explicit timestamp stays correct however long the shim is down.
     line = json.dumps({"ts": round(time.time() * 1000), **values}) + "\n"
-    deadline = time.monotonic() + patience_s
+    deadline = time.monotonic() + timeout_s
     while True:
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as shim:
@@ -27,7 +27,7 @@ def hand_in(path, values, patience_s=60):
             return
         if answer:
             raise ValueError(answer)
-        # It is being started again, say.
+        # The shim may be restarting.
         if time.monotonic() > deadline:
             raise TimeoutError(f"nobody answers at {path}")
         time.sleep(1)
@@ -37,4 +37,4 @@ if __name__ == "__main__":
     if len(sys.argv) < 3:
         sys.exit(__doc__)
     pairs = (pair.split("=", 1) for pair in sys.argv[2:])
-    hand_in(sys.argv[1], {name: json.loads(value) for name, value in pairs})
+    send_reading(sys.argv[1], {name: json.loads(value) for name, value in pairs})

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Hands a reading to the Lattice shim, in InfluxDB's line protocol, and fails unless it is safe on its disk.
-# Needs nc of netcat-openbsd.
+# Sends a reading to the Lattice shim, in InfluxDB's line protocol, and fails unless it is stored on disk.
+# Needs nc from netcat-openbsd.
 #
 #   ./reading.sh /run/lattice/readings.sock 'reading soil_moisture=41.5,pump=true'
 set -eu

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Installs the Lattice shim on a Raspberry Pi from the folder that this script lies in, without a network.
+# Installs the Lattice shim on a Raspberry Pi from this script's folder, offline.
 #
-#   install.sh register   from the system's own first boot: has the rest done by a service, until it has succeeded once
-#   install.sh run        installs, starts the shim, and takes the secrets off the partition that any computer can read
+#   install.sh register   at first boot: enables a service that runs the installation until it succeeds
+#   install.sh run        installs, starts the shim, and removes the secrets from the boot partition
 #
-# LATTICE_ROOT is another root than /, for tests.
+# LATTICE_ROOT replaces / in tests.
 set -eu
 root=${LATTICE_ROOT-}
 card=$(cd -- "$(dirname -- "$0")" && pwd)
@@ -20,7 +20,7 @@ register() {
   sed "s|@CARD@|$card|g" "$card/lattice-install.service" >"$units/lattice-install.service"
   systemctl daemon-reload
   systemctl enable lattice-install.service lattice-status.timer
-  # Does not wait: the first boot goes on. Where the system boots again before it runs, it runs then.
+  # Does not block the first boot. If the system reboots first, the service runs on the next boot.
   systemctl start --no-block lattice-install.service lattice-status.timer || true
 }
 
@@ -31,14 +31,14 @@ enable_wifi() {
   nmcli radio wifi on || true
 }
 
-# Overwrites a file where it lies before it is removed, so that its blocks do not keep it.
+# Overwrites a file in place before removing it, so that its blocks cannot be recovered.
 scrub() {
   [ -f "$1" ] || return 0
   head -c "$(wc -c <"$1")" /dev/zero | dd of="$1" conv=notrunc,fsync 2>/dev/null
   rm -f "$1"
 }
 
-# Which device a configuration is for.
+# Prints the device identity in a configuration file.
 identity_in() {
   grep -E '^(device|site):' "$1"
 }
@@ -48,7 +48,7 @@ install_shim() {
   release=$(cat "$card/release")
   new=$root/opt/lattice/$release
   mkdir -p "$new" "$root/etc/lattice" "$units"
-  # The same release may run already, when a card was given a new identity.
+  # On a reprovisioned card, the same release may already be running.
   gzip -dc "$card/node.gz" >"$new/node.new"
   chmod 755 "$new/node.new"
   mv "$new/node.new" "$new/node"
@@ -56,13 +56,13 @@ install_shim() {
   mv "$new/shim.mjs.new" "$new/shim.mjs"
   sync
   ln -sfn "$release" "$root/opt/lattice/current"
-  # What the shim before was updated to is not what this card is for.
+  # Earlier OTA releases must not override the flashed one.
   rm -rf "$root/var/lib/lattice/releases"
 
   getent group lattice >/dev/null || groupadd --system lattice
   getent passwd lattice >/dev/null ||
     useradd --system --gid lattice --home-dir /var/lib/lattice --shell /usr/sbin/nologin lattice
-  # What another device has left there would be published as this one's.
+  # Another identity's buffered readings would be published as this device's.
   if [ -f "$root/etc/lattice/shim.yaml" ] && [ "$(identity_in "$root/etc/lattice/shim.yaml")" != "$(identity_in "$card/shim.yaml")" ]; then
     systemctl stop lattice-shim.service
     rm -rf "$root/var/lib/lattice"
@@ -70,7 +70,7 @@ install_shim() {
   install -m 640 "$card/shim.yaml" "$root/etc/lattice/shim.yaml"
   chgrp lattice "$root/etc/lattice/shim.yaml"
   if [ -f "$card/ca.pem" ]; then install -m 644 "$card/ca.pem" "$root/etc/lattice/ca.pem"; fi
-  # On Raspberry Pi OS the lines of GPIO belong to this group.
+  # On Raspberry Pi OS GPIO lines belong to this group.
   if getent group gpio >/dev/null; then usermod -aG gpio lattice; fi
   for unit in lattice-shim.service lattice-reboot.path lattice-reboot.service; do
     install -m 644 "$card/$unit" "$units/$unit"
@@ -80,7 +80,7 @@ install_shim() {
     install -m 644 "$card/lattice-watchdog.conf" "$root/etc/systemd/system.conf.d/lattice-watchdog.conf"
     systemctl daemon-reexec
   fi
-  # Who uses the machine may hand in readings.
+  # Lets the login user submit readings.
   user=$(getent passwd 1000 | cut -d: -f1)
   if [ -n "$user" ]; then usermod -aG lattice "$user"; fi
   sync
@@ -91,7 +91,7 @@ install_shim() {
 }
 
 clean_up() {
-  # The network is set up by now. What the system has taken over it does not read again.
+  # The network is set up by now. The system does not reread these files.
   if [ -f "$boot/rpi-preseed.toml" ]; then
     sed '/^\[wlan\]/,/^$/d' "$boot/rpi-preseed.toml" >"$boot/rpi-preseed.new"
     scrub "$boot/rpi-preseed.toml"
@@ -104,7 +104,7 @@ clean_up() {
 }
 
 run() {
-  # It has another name when the power failed during the clean-up: then all else is done.
+  # shim.yaml is renamed after installation, so a power cut during clean-up repeats only the clean-up.
   if [ -f "$card/shim.yaml" ]; then
     enable_wifi
     install_shim
