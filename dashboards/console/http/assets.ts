@@ -6,7 +6,6 @@ import { fileURLToPath } from 'node:url';
 import { DECODERS } from '../../../core/inputs/index.ts';
 import { prebuilt } from '../../../core/prebuilt.ts';
 
-/** A file of the page, ready to send. */
 export interface Asset {
   body: string;
   contentType: string;
@@ -27,7 +26,7 @@ export const PAGE_ROUTES = [
   '/cluster/*',
 ] as const;
 
-/** Reads everything but the script into memory, by URL path. No other path is served, so none can lead out of the folder. */
+/** Loads all assets but the script, keyed by URL path. Serving only these rules out path traversal. */
 export function loadAssets(): Map<string, Asset> {
   const built = prebuilt('console-assets.json');
   if (built !== undefined) return new Map(JSON.parse(built));
