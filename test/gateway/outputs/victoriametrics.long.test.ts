@@ -38,11 +38,11 @@ describeWithPeers('the victoriametrics driver', ['victoria-metrics'], () => {
     timeNs: BigInt(START_MS + n * 1_000) * 1_000_000n,
   });
 
-  /** What it has of a metric, as value by stamp; it shows new points within a second or so. */
+  /** Exports a metric's values and timestamps. New points take about a second to appear. */
   async function exported(metric: string): Promise<{ values: number[]; timestamps: number[] }> {
     const match = encodeURIComponent(`{__name__="${metric}",device="d 1",db="lattice"}`);
     const text = await (await fetch(`${server.url}/api/v1/export?match[]=${match}&reduce_mem_usage=1`)).text();
-    // A line for each block of its storage.
+    // One line per storage block.
     const blocks = text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line)]));
     return {
       values: blocks.flatMap(({ values }) => values),

@@ -21,7 +21,7 @@ import { PointStore } from './overflow/buffered-gateway.ts';
 const T0 = 1_700_000_000_000;
 const TICK_MS = 250;
 
-/** What outlives a power cut, apart from the buffer's disk. */
+/** State that survives a power cut, apart from the buffer's disk. */
 interface Survivors {
   checkpoint: string | undefined;
   cursor: FeedCursor;
@@ -36,7 +36,7 @@ const reading = (seq: number): object => ({ boot: 'b', seq, ts: T0 + seq, v: seq
 beforeEach(() => void vi.spyOn(ProgressSaver.prototype, 'save'));
 afterEach(() => void vi.restoreAllMocks());
 
-/** A gateway between a broker and two outputs, of which one is enough. The copy is down at first, so it depends on the buffer. */
+/** A gateway with two outputs and consistency `one`. The second output is down at first, so it depends on the buffer. */
 async function siteOf(fs: PowerCutFs, dataDir: string, before?: Survivors) {
   const [clock, origin, store] = [new VirtualClock(T0 + 1_000), new TestOrigin(), new PointStore()];
   const copy = Object.assign(new PointStore(), { name: 'copy' });
@@ -63,7 +63,7 @@ async function siteOf(fs: PowerCutFs, dataDir: string, before?: Survivors) {
       fs,
       clock,
       config: { replication: { consistency: 'one', lingerMs: 0, backoffMsMin: TICK_MS, backoffMsMax: TICK_MS } },
-      // As a whole gateway does.
+      // A full gateway also saves its progress at startup.
       prepare: (readings) => readings.saveProgress(),
     });
     const run = async (durationMs: number): Promise<void> => {
@@ -85,7 +85,7 @@ async function siteOf(fs: PowerCutFs, dataDir: string, before?: Survivors) {
   return { origin, store, copy, survivors, start };
 }
 
-/** Restarts on a healthy machine, and checks the outputs and the accounting. `duplicates`: among the broker's messages. */
+/** Restarts on a healthy machine, and checks the outputs and the accounting. `duplicates` counts those among the broker's messages. */
 async function expectRecovery(fs: PowerCutFs, dataDir: string, before: Survivors, duplicates = 0): Promise<void> {
   const { origin, store, copy, start } = await siteOf(fs, dataDir, before);
   copy.isUp = true;
@@ -165,7 +165,7 @@ it('loses and skips no reading, whenever the power is cut', async () => {
       const durable = await durablePositionOf(disk.clone(), dataDir);
       const where = `after step ${steps}, with unsynced writes ${unsynced}`;
       expect((cursor.counts['stored'] ?? 0) + acknowledged, where).toBeLessThanOrEqual(durable);
-      // A checkpoint is saved even if its sync fails; recovery then has to cut it back.
+      // A checkpoint is saved even if the buffer's sync fails; recovery must then rewind it.
       if (!hasSyncFailed) expect(checkpointed, where).toBeLessThanOrEqual(durable);
       seen.storedUnsynced ||= points.length > durable;
       seen.checkpointAhead ||= checkpointed > durable;
@@ -189,7 +189,7 @@ it('reuses no position while the checkpoint on disk is ahead of the buffer', asy
   const [disk, survivors] = [fs.cutAfter(fs.journal.length, 'lost', random), first.survivors()];
   await lost.stop();
 
-  // The next run cannot replace that checkpoint, which says that the store has position 0.
+  // The next run cannot replace that checkpoint, which marks position 0 as stored.
   const write = vi.spyOn(Reserve.prototype, 'use').mockRejectedValue(new Error('EIO'));
   const second = await siteOf(disk, dataDir, survivors);
   second.origin.hasLeft = true;

@@ -1,4 +1,4 @@
-/** The spread of simulated clocks over many seeds; see --help. */
+/** Reports the spread of simulated clocks over many seeds. See --help. */
 import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { seededRandom } from '../../../core/random/index.ts';

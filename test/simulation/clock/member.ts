@@ -16,15 +16,15 @@ export type Wire =
   | { type: 'reply'; t1Ms: number; t2Ms: number; t3Ms: number; asker: string; boot: string }
   | { type: 'clock'; message: ClockMessage };
 
-/** How a gateway that lies changes what it says; the honest say what is. */
+/** The errors that a faulty gateway adds to its messages. */
 export interface Lie {
-  /** Added to the stamps of its probe replies. */
+  /** Added to the timestamps of its probe replies. */
   stampMs(monotonicMs: number): number;
-  /** Added to what its mesh clock shows, in its reports. */
+  /** Added to the mesh time in its reports. */
   shownMs(monotonicMs: number): number;
 }
 
-/** A year before every world begins. */
+/** A year before the simulation's start time. */
 const PLAUSIBLE_SINCE_MS = 1_704_067_200_000;
 const JUMP_MS_MIN = 500;
 const TICK = 0;
@@ -33,13 +33,13 @@ const BOOT_RANDOM = 1_000_000_000;
 export const nameOf = (process: ProcessId): string => `g${process}`;
 const processOf = (name: string): ProcessId => Number(name.slice(1));
 
-/** One life of a gateway: the production ClockNode, probes that it answers, and a disk for its frequency. */
+/** One boot of a gateway: the production ClockNode, a probe responder, and a disk for its saved frequency. */
 export class SimMember implements Program<Wire> {
   readonly node: ClockNode;
   readonly boot: string;
   readonly #machine: Machine<Wire, SavedClock>;
   readonly #lie: Lie | undefined;
-  /** Since when it follows others, or leads them. */
+  /** When the gateway first synchronised, as follower or leader. */
   synchronisedAtMs: number | undefined;
   notes: string[] = [];
   #probes = new Map<number, ProcessId>();
@@ -89,7 +89,7 @@ export class SimMember implements Program<Wire> {
     this.#machine.setTimer(Math.max(0.1, Math.min(this.node.nextDueMs - nowMs, 250)), TICK);
   }
 
-  /** As SystemClockWatch does. */
+  /** Mirrors SystemClockWatch. */
   #watchSystemClock(nowMs: number): void {
     const wallMs = this.#machine.wallMs();
     const byMs = wallMs - nowMs - this.#wallAheadMs;
@@ -115,7 +115,8 @@ export class SimMember implements Program<Wire> {
       case 'reply': {
         const { t1Ms, t2Ms, t3Ms, boot } = message;
         const exchange = { t1Ms, t2Ms, t3Ms, t4Ms: nowMs };
-        // One that an earlier life asked for has stamps of another clock; the production prober knows it by its sequence.
+        // Drop replies to an earlier boot, whose timestamps come from another clock. The production prober detects them by
+        // sequence number.
         if (message.asker !== this.boot) return;
         this.do({ type: 'exchange', peer: nameOf(from), boot, path: 'udp', exchange });
         return;
@@ -151,7 +152,7 @@ export class SimMember implements Program<Wire> {
   }
 
   #said(message: ClockMessage): ClockMessage {
-    // What is sent has to be what the schema takes.
+    // Every outgoing message must pass the schema.
     const parsed = clockMessageSchema.parse(message);
     if (this.#lie === undefined || parsed.type !== 'report') return parsed;
     const { stretch } = parsed;

@@ -2,31 +2,31 @@ import type { Random } from '../../../core/random/index.ts';
 import type { FaultProfile } from '../world/faults/index.ts';
 import type { Delay } from '../world/network.ts';
 
-/** What a site of gateways is put through. */
+/** The conditions of one simulated run. */
 export interface ClockScenario {
   name: ScenarioName;
   gateways: number;
   delay: Delay;
-  /** Share of the messages that are lost. */
+  /** Fraction of messages lost. */
   loss: number;
-  /** Gateways, by process, whose clocks and words are wrong. */
+  /** Gateways that report wrong times, by process id. */
   liars: readonly { process: number; kind: 'tenSeconds' | 'drifting' }[];
-  /** One way between two gateways that takes so much longer than the way back. */
+  /** Extra delay in one direction between two gateways. */
   asymmetryMs: number;
-  /** The leader is killed every so often, and starts again after restartMs. */
+  /** Interval at which the leader is killed. It restarts after restartMs. */
   killEveryMs: number | undefined;
   restartMs: number;
-  /** The gateways have references outside that are right to within so much. */
+  /** Accuracy of the gateways' external references, if they have any. */
   referenceMs: number | undefined;
-  /** When the references are lost; undefined: never. */
+  /** When the references become unavailable, or undefined for never. */
   referenceEndMs: number | undefined;
   /** The machines boot with wrong system clocks; see system-steps.ts. */
   hasWrongClocks: boolean;
   faults: FaultProfile;
   endMs: number;
-  /** Spreads count from then on. */
+  /** Spreads are measured from this time on. */
   settledMs: number;
-  /** What the spread between any two honest gateways has to keep to, p99 over all seeds. */
+  /** Target for the p99 spread between honest gateways, over all seeds. */
   spreadGoalMs: number | undefined;
 }
 
@@ -72,7 +72,7 @@ export function scenarioOf(name: ScenarioName, random: Random): ClockScenario {
     case 'wifi':
       return { ...BASE, name, delay: WIFI, spreadGoalMs: 2.5 };
     case 'liars': {
-      // Any two of seven, the first leader not among them: nobody can help those who elect a liar.
+      // Any two of seven except the first leader: the protocol cannot tolerate a lying leader.
       const first = 2 + random.below(6);
       const second = 2 + ((first - 2 + 1 + random.below(5)) % 6);
       const liars = [

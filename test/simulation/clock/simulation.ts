@@ -10,8 +10,8 @@ import { type ClockScenario, SCENARIOS, type ScenarioName, scenarioOf } from './
 import { SystemSteps } from './system-steps.ts';
 
 /*
- * Gateways that agree on time, in a world of drifting crystals. Truth is the world's own time, which nobody in it sees. The leader is
- * made known by the world, as Raft would: the lowest gateway that is up, after a moment, with a new term each time.
+ * Simulates clock synchronisation among gateways with drifting oscillators. True time is hidden from the gateways. Raft is
+ * stubbed: the lowest running gateway becomes leader after a delay, with a new term each time.
  */
 
 const DRIFT_PPM_MAX = 100;
@@ -22,13 +22,13 @@ const ELECTION_MS = 300;
 const REFERENCE_EVERY_MS = 16_000;
 const STEP_MS_MIN = 1_000;
 const LANDING_ERROR_MS_MAX = 2_000;
-/** What a double that holds a date may be off by, twice. */
+/** Twice the rounding error of a date held in a double. */
 const ROUNDING_MS = 0.002;
 
 export interface ClockRunOptions extends Partial<RunOptions> {
   seed: string | number;
   scenario?: ScenarioName;
-  /** What is told of each look once the site has settled: the spread of the honest clocks, and the widest uncertainty. */
+  /** Called at each check after settling, with the honest clocks' spread and the largest uncertainty. */
   onSettled?: (look: { spreadMs: number; uncertaintyMs: number }) => void;
 }
 
@@ -62,7 +62,7 @@ export function simulateClock(options: ClockRunOptions): RunResult {
   };
 }
 
-/** A crystal that changes its rate by hundreds of ppm at once is none: what is promised rests on rates that hold for a minute. */
+/** Excludes sudden drift changes of hundreds of ppm: the guarantees assume rates that are stable for a minute. */
 function isOfInterest({ kind }: Fault): boolean {
   return kind !== 'clockDrift' && kind !== 'corruption';
 }
@@ -78,7 +78,7 @@ interface Reading {
   id: number;
   ms: number;
   uncertaintyMs: number;
-  /** What it is told against: UTC, or the others of one beginning. */
+  /** The reading's time base: UTC, or a relative epoch. */
   truth: string;
 }
 
@@ -110,7 +110,7 @@ class SimulatedSite {
       const process = world.add(boot);
       process.clock.setDrift(0, (random.next() * 2 - 1) * DRIFT_PPM_MAX);
       process.clock.stepWall((random.next() * 2 - 1) * WALL_OFFSET_MS_MAX);
-      // The node has read its wall clock already: it starts again with the one that it was given.
+      // The node has already read its wall clock, so restart it to apply the offset.
       process.crash('kill');
       process.start();
     }
@@ -120,7 +120,7 @@ class SimulatedSite {
       const slow = { ...delay, minMs: delay.minMs + scenario.asymmetryMs, meanMs: delay.meanMs + scenario.asymmetryMs };
       world.network.setDelay(1, 2, slow);
     }
-    // Datagrams may overtake each other.
+    // Datagrams may be reordered.
     world.network.reordering.begin(1);
     if (scenario.loss > 0) world.network.loss.begin(scenario.loss);
     if (scenario.killEveryMs !== undefined) this.#killLater(scenario.killEveryMs);
@@ -138,12 +138,12 @@ class SimulatedSite {
     this.#world.runUntil(this.#scenario.endMs);
   }
 
-  /** The lowest gateway that is up leads, once it has been so for as long as an election takes. */
+  /** The lowest running gateway becomes leader after ELECTION_MS. */
   #lead(): void {
     const up = this.#world.processes.find(({ isUp, isPaused }) => isUp && !isPaused)?.id ?? 0;
     const nowMs = this.#world.nowMs;
     if (up !== this.#candidate?.process) this.#candidate = { process: up, sinceMs: nowMs };
-    // A leader that started again has to be elected again.
+    // A restarted leader must be re-elected.
     const life = this.#members.get(up);
     const isOther = up !== this.#leader || life !== this.#leaderLife;
     if (up !== 0 && isOther && nowMs - this.#candidate.sinceMs >= ELECTION_MS) {
@@ -151,7 +151,7 @@ class SimulatedSite {
       this.#leaderLife = life;
       this.term += 1;
     }
-    // A gateway that started again does not know who leads until it is told.
+    // Repeat the role every time, since a restarted gateway has forgotten it.
     for (const process of this.#world.processes) {
       if (process.isUp && !process.isPaused) this.#tellRole(process.id);
     }
@@ -234,7 +234,7 @@ class SimulatedSite {
     this.#options.onSettled?.({ spreadMs, uncertaintyMs });
   }
 
-  /** Whether a step may land here: near true time, or near a time that a system clock or a gateway had at an earlier look. */
+  /** Whether a step may land here: near true time, or near a time that a system clock or a gateway showed at an earlier check. */
   #isKnownTime(ms: number): boolean {
     const offsetMs = ms - (WALL_START_MS + this.#world.nowMs);
     return [...this.#knownOffsetsS].some((knownS) => Math.abs(offsetMs - knownS * 1_000) <= LANDING_ERROR_MS_MAX);
@@ -244,7 +244,7 @@ class SimulatedSite {
     for (const ms of times) this.#knownOffsetsS.add(Math.round((ms - WALL_START_MS - this.#world.nowMs) / 1_000));
   }
 
-  /** In one life, once it is synchronised: never backwards, never faster or slower than the bound, no other step. */
+  /** Within one boot, a synchronised clock must not run backwards, exceed the rate limit, or step again. */
   #checkSteady(id: number, member: SimMember, ms: number): void {
     const atMs = member.monotonicMs();
     const { steps } = member.node.clock;
@@ -273,8 +273,7 @@ class SimulatedSite {
   #checkPairs(readings: readonly Reading[]): void {
     for (const [nth, one] of readings.entries()) {
       for (const other of readings.slice(nth + 1)) {
-        // Who follows UTC has left the time of before, and when most have lost the time a new one begins: what is told against one
-        // says nothing about the other.
+        // Readings with different time bases (UTC, or different relative epochs) are not comparable.
         if (one.truth !== other.truth) continue;
         const apartMs = Math.abs(one.ms - other.ms);
         if (apartMs <= one.uncertaintyMs + other.uncertaintyMs + ROUNDING_MS) continue;

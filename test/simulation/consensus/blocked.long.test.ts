@@ -4,13 +4,13 @@ import type { Fault } from '../world/faults/index.ts';
 import { simulate } from './index.ts';
 import type { Scenario } from './scenario.ts';
 
-/** Of virtual time, each from a seed of its own. */
+/** Hours of virtual time, each with its own seed. */
 const HOURS = Number(process.env['LATTICE_SIM_HOURS'] ?? 2);
 const HOUR_MS = 3_600_000;
 const MEMBERS = [1, 2, 3];
 const BLOCKED_MS = { min: 10, max: 200 };
 
-/** One client that writes now and then; what it takes is the only work. */
+/** The only load is one client's occasional writes. */
 const QUIET: Scenario = {
   members: MEMBERS.length,
   spares: 0,
@@ -36,7 +36,7 @@ const QUIET: Scenario = {
   electionsMax: 1,
 };
 
-/** Every event loop is blocked half of the time, each in its own rhythm. */
+/** Blocks each member's event loop half of the time, independently. */
 function blocks(seed: number): Fault[] {
   const random = seededRandom(`blocked ${seed}`);
   const draw = (): number => BLOCKED_MS.min + random.next() * (BLOCKED_MS.max - BLOCKED_MS.min);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { FaultProfile } from '../world/faults/index.ts';
 import { simulate } from './index.ts';
 
-/** Seeds that once failed, and what it was: a bug of the production code, of the model of its disk, or of the observer. */
+/** Regression seeds, each with the bug that it found in the production code, the disk model or the observer. */
 const FOUND: [seed: number, profile: FaultProfile, bug: string][] = [
   [11, 'everything', 'a leader that was removed stopped when its own acknowledgement came from the disk'],
   [1468, 'everything', 'a leader with a slow disk answered a lease read from less than it had committed'],

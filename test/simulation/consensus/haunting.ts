@@ -6,13 +6,13 @@ import type { Stored, Wire } from './types.ts';
 const ISOLATED_MS = { min: 200, max: 600 };
 const SLOW_MS = 1_000;
 const SLOW_FACTOR = 50;
-/** From the election to the power cut: in between, the first entry of the term gets to some of the disks. */
+/** Maximum time from election to power cut, during which the term's first entry reaches only some disks. */
 const LED_MS_MAX = 40;
 const DOWN_MS = { min: 20, max: 120 };
 
 /**
- * Troubles leaders as soon as they lead, so that there are entries that few members have: what each new leader does with those of
- * the ones before it is where Raft is subtle (Ongaro and Ousterhout 2014, figure 8). Faults that come at any time seldom hit it.
+ * Injects faults into leaders right after their election, to leave partly replicated entries. A new leader's handling of these is
+ * the subtle part of Raft (Ongaro and Ousterhout 2014, figure 8), and random faults rarely reach it.
  */
 export class Haunting {
   readonly #world: World<Wire, Stored>;

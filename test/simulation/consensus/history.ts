@@ -12,12 +12,12 @@ export type StoreOperation = Operation<StoreInput, StoreOutput>;
 
 interface Begun {
   operation: StoreOperation;
-  /** The highest revision that anybody had been told of when it began. */
+  /** The highest revision that any client had seen when the operation began. */
   floor: number;
   atMs: number;
 }
 
-/** What the clients asked and were told, by a clock that counts calls and returns. */
+/** The clients' requests and responses, ordered by a logical clock. */
 export class History {
   readonly operations: StoreOperation[] = [];
   readonly #underWay = new Set<StoreOperation>();
@@ -34,7 +34,7 @@ export class History {
     return { operation, floor: this.#revision, atMs };
   }
 
-  /** `revision` is the store's; revisions never go back in real time, and those of changes grow. */
+  /** Records a response. The store's `revision` must never decrease in real time, and a write must increase it. */
   end({ operation, floor, atMs }: Begun, output: StoreOutput, revision: number): void {
     this.#clock += 1;
     this.#underWay.delete(operation);
@@ -52,23 +52,23 @@ export class History {
     this.operations.push({ process, input, output, invokedAt, returnedAt: this.#clock });
   }
 
-  /** It has certainly had no effect. */
+  /** Records that the operation certainly had no effect. */
   refuse({ operation }: Begun): void {
     this.#underWay.delete(operation);
   }
 
-  /** Nobody knows whether it took effect; of a read it is of no interest. */
+  /** Records that the outcome is unknown. Such reads are discarded. */
   lose({ operation }: Begun): void {
     this.#underWay.delete(operation);
     if (operation.input.op !== 'get') this.operations.push(operation);
   }
 
-  /** Whether a change that was begun after that time was answered. */
+  /** Whether a write that began after `atMs` has completed. */
   hasChangedSince(atMs: number): boolean {
     return this.#lastChangeBegunMs > atMs;
   }
 
-  /** Whether a read that was begun after that time was answered. */
+  /** Whether a read that began after `atMs` has completed. */
   hasReadSince(atMs: number): boolean {
     return this.#lastReadBegunMs > atMs;
   }

@@ -2,18 +2,18 @@ import type { Applied } from '../../../gateway/cluster/consensus/replica/index.t
 import type { CommandResult } from '../../../gateway/cluster/coordination/state/index.ts';
 import { Violation } from '../violation.ts';
 
-/** How the requests begin that a leader makes of its own accord. */
+/** Id prefix of the requests that a leader makes itself. */
 export const LEADER_CLIENT = 'leader-';
-/** Twice what the fault of a clock comes to. */
+/** Twice the maximum injected clock drift. */
 const DRIFT_MAX = 0.001;
 
-/** No lease must be ended by a leader sooner than its time to live after it was granted, or renewed, as the log has it. */
+/** Checks that no leader revokes a lease sooner than its TTL after the last grant or renewal in the log. */
 export class LeaseWatch {
   readonly #leases = new Map<string, { ttlMs: number; sinceMs: number }>();
-  /** Of requests that came more than once the first counts. */
+  /** Only the first occurrence of a duplicated request counts. */
   readonly #seen = new Set<string>();
 
-  /** What the first member to apply an entry made of it, at that time. */
+  /** Records an entry's result when the first member applies it. */
   applied({ id, answer }: Applied, nowMs: number): void {
     if (id === undefined || this.#seen.has(id)) return;
     this.#seen.add(id);

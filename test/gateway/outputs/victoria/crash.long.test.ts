@@ -22,7 +22,7 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
     let sent = 0;
     const isComplete = (): Promise<void> =>
       expect.poll(() => victoria.values('reading_n'), WAIT).toEqual(Array.from({ length: sent }, (_, n) => n));
-    /** Resolves once the store has acknowledged them, which is seconds before it flushes. */
+    /** Resolves once the store has acknowledged the round, seconds before it flushes. */
     const publishRound = async (): Promise<void> => {
       for (let device = 0; device < DEVICES; device++) {
         const lines = Array.from({ length: ROUND / DEVICES }, (_, at) => {
@@ -39,7 +39,7 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
     const status = async (): Promise<{ gateways: GatewayStatus[]; delivery: { counts: object } }> =>
       JSON.parse((await lattice('status', '--json', '--data', mesh.dataDir)).stdout);
 
-    // New series can take so long to become searchable that they are flushed by then.
+    // Two rounds, because new series may already be flushed by the time they become searchable.
     await publishRound();
     await publishRound();
     await victoria.crash();
@@ -48,7 +48,7 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
     await publishRound();
     await whileDown(mesh, ['gateway-2'], async () => {
       await victoria.crash();
-      // Only its shards' next owners can bring its readings back.
+      // Only the new owners of gateway-2's shards can resend its readings.
       await isComplete();
     });
 
@@ -61,7 +61,7 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
       WAIT.timeout,
       2_000,
     );
-    // What counts as stored survives without any gateway.
+    // Readings counted as stored survive a crash with no gateway running.
     await mesh.interrupt();
     await victoria.crash();
     await isComplete();

@@ -9,7 +9,7 @@ const page = (startedS: number, more = ''): string =>
   `vm_app_start_timestamp ${startedS}\nvm_app_uptime_seconds 5\n${more}`;
 const flag = (name: string, value: string): string => `flag{name="${name}", value="${value}", is_set="true"} 1\n`;
 
-/** A vminsert, after app/vminsert in the cluster branch of VictoriaMetrics. */
+/** Mock of vminsert, based on app/vminsert in VictoriaMetrics' cluster branch. */
 async function vminsert(metrics: () => Reply, write: () => Reply = () => ({ status: 204 })) {
   const engine = ({ url }: { url: URL }): Reply => (url.pathname === '/metrics' ? metrics() : write());
   const store = await storeOn(engine, { driver: 'victoriametrics', path: '/insert/0/influx' });

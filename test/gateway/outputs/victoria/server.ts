@@ -7,12 +7,12 @@ export interface CrashableVictoria {
   url: string;
   /** SIGKILL, then a new process on the same port and files. */
   crash(): Promise<void>;
-  /** The values of all samples of a metric, sorted, with repeats. */
+  /** All sample values of a metric, sorted, including duplicates. */
   values(metric: string): Promise<number[]>;
   stop(): Promise<void>;
 }
 
-/** Debian's victoria-metrics, deduplicating as docs/scaling.md asks. */
+/** Debian's victoria-metrics, with the deduplication that docs/scaling.md recommends. */
 export async function startCrashableVictoria(...flags: string[]): Promise<CrashableVictoria> {
   const folder = tempFolder();
   const address = `127.0.0.1:${await freePort()}`;

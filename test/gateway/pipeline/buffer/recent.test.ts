@@ -13,7 +13,7 @@ it.each([
   origin.publish(payloads);
   const { buffer } = (await start()).readings;
   await buffer.waitBeyond(0);
-  // A span that is exactly one batch gives the retained batch itself.
+  // Reading exactly one batch's span returns the cached batch itself.
   const read = () => buffer.recent.read({ from: 0, to: buffer.end }, 1e6)!.batch;
   const batch = read();
   expect(read()).toBe(batch);

@@ -25,7 +25,7 @@ it('tells of damage that nobody has read yet, once, and reads on behind it', asy
 
   const segments = (await readdir(directory)).filter((name) => name.endsWith('.log')).sort();
   const file = await open(join(directory, segments[1] as string), 'r+');
-  // In the payload of its third frame.
+  // Corrupt the payload of the third frame.
   await file.write(Buffer.from('damage'), 0, 6, 32 + 2 * 120 + 50);
   await file.close();
   const damaged = Number((segments[1] as string).slice(0, 20)) + 2;

@@ -38,7 +38,7 @@ async function append(fromSeq: number, toSeq: number): Promise<void> {
   await Promise.all(appends);
 }
 
-/** Saves what a gateway would have saved that had taken and stored so much. */
+/** Saves the progress of a gateway that has taken and stored this many readings. */
 async function save(taken: number, stored: number): Promise<void> {
   const ranges = (from: number, to: number): [number, number][] => (from > to ? [] : [[from, to]]);
   const boot = {
@@ -111,7 +111,7 @@ describe('recover', () => {
     writeFileSync(progressFile, JSON.stringify(first));
     const { account, takenPosition } = await accountAfterRecovery();
     expect(takenPosition).toBe(100);
-    // Of 73 taken, 20 were in the buffer, and 1 was lost; 40 more came.
+    // Of 73 taken, 20 were buffered and 1 was lost. Then 40 more arrived.
     expect(account).toMatchObject({
       sent: 114,
       stored: 50,
@@ -149,7 +149,7 @@ describe('recover', () => {
       if (!hasMark) rmSync(join(buffer, 'end-mark'));
       log = await open();
       const left = log.nextPosition;
-      // Only a log that was closed cleanly knows how far it reached; then it does not give the positions again.
+      // Only a cleanly closed log knows its end position, and so avoids reusing positions.
       if (hasMark) expect(left).toBe(100);
       else expect(left).toBeLessThan(50);
       const { account, replicatedPosition } = await accountAfterRecovery();

@@ -8,7 +8,7 @@ import { FeedClient, FeedConsumer } from '../../../../gateway/pipeline/feed/inde
 import { MemoryLog } from '../../../broker/support/memory-log.ts';
 import { TestOrigin } from './support.ts';
 
-/** A consumer whose broker is in the same process, once its start is over. */
+/** A fully started consumer with an in-process broker. */
 async function startConsumer(isOnlyGateway: boolean) {
   const [clock, origin] = [new VirtualClock(), new TestOrigin()];
   const seen = { requests: [] as string[], rounds: 0, settledPosition: 0, ingested: Promise.resolve() };
@@ -55,7 +55,7 @@ async function startConsumer(isOnlyGateway: boolean) {
   consumer.start();
   consumer.restart();
   onTestFinished(() => consumer.stop());
-  /** Returns what happened in that time. */
+  /** Advances time and returns the requests and rounds made meanwhile. */
   const run = async (seconds: number) => {
     for (let ms = 0; ms < seconds * 1_000; ms += 250) {
       await setImmediate();

@@ -11,7 +11,10 @@ const numbered = (...seqs: number[]): object[] => seqs.map((seq) => ({ boot: 'b'
 
 type Site = ReturnType<typeof testSite>;
 
-/** `lattice status` once `received` messages are settled, as a function of how many points the store has lost. */
+/**
+ * Waits until `received` messages are settled. Returns a function that gives `lattice status` for a number of points lost by the
+ * store.
+ */
 async function statusAt(site: Site, gateway: TestPipeline, received: number): Promise<(lost?: number) => MeshStatus> {
   const delivery = await eventually(async () => {
     const status = await gateway.status();
@@ -68,7 +71,7 @@ it('reports a retry after a crash between two checkpoints, and commits the uncer
   await writeFile(path, checkpoint);
   site.origin.publish(numbered(2, 3));
   await expectOneRetry(site, await site.start({ dataDir: first.dataDir }));
-  // All four numbered messages are older than the gateway that read them.
+  // All four numbered messages were received before the gateway that read them started.
   await eventually(() => expect(site.origin.cursor).toMatchObject({ offset: 5, counts: { uncertain: 4 } }));
 });
 

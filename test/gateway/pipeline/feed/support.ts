@@ -30,7 +30,7 @@ import { PointStore } from '../overflow/buffered-gateway.ts';
 export const SHARD = shardOf('home', 'd1');
 const BATCH_MAX = 1_000;
 
-/** A broker's feed with the messages of one device, and faults that a real one cannot be made to show on cue. */
+/** A fake broker feed with one device's messages and on-demand faults. */
 export class TestOrigin {
   epoch = 'e1';
   messages: FeedMessage[] = [];
@@ -92,7 +92,7 @@ export class TestOrigin {
   }
 }
 
-/** An origin, a store, and gateway pipelines between them with real folders. */
+/** An origin and a store, with a way to start gateway pipelines between them on real folders. */
 export function testSite() {
   const [origin, store] = [new TestOrigin(), new PointStore()];
   store.isUp = true;

@@ -11,7 +11,7 @@ import { freePort } from '../../../support/free-port.ts';
 
 const ALL_SHARDS = Array.from({ length: 64 }, (_, shard) => shard);
 
-/** Two brokers, not linked: what a gateway gets, it gets from the one that it is connected to. */
+/** Two unlinked brokers, so that a message shows which one the gateway is connected to. */
 async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second: TestBroker; taken: string[] }> {
   const first = await startBroker({ id: 'b1', listen: { port: await freePort() } });
   const second = await startBroker({ id: 'b2' });
@@ -26,7 +26,7 @@ async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second:
     shards: ALL_SHARDS,
     filters: [],
     take: async (topic, payload) => {
-      // Its shards hold the health of the brokers too.
+      // The shards also carry broker health.
       if (topic.endsWith('/shadow/update')) taken.push(payload.toString());
     },
   });
@@ -36,7 +36,7 @@ async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second:
   return { client, first, second, taken };
 }
 
-/** A message for the gateway's session; readings come through the feed. */
+/** Publishes a message for the gateway's MQTT session. Readings would go through the feed instead. */
 async function publishAt({ port }: TestBroker, payload: string): Promise<void> {
   const { mqtt } = await connect(port);
   await mqtt.publishAsync('mesh/v1/home/d1/shadow/update', payload, { qos: 1 });
@@ -48,7 +48,7 @@ describe("a gateway's connection", () => {
     const { client, first, second, taken } = await setUp();
     await publishAt(first, 'before');
     await eventually(() => expect(taken).toEqual(['before']));
-    // Not linked, so the list of the first has to be told of the second, as a link would.
+    // Without a link, the test must publish b2's health at b1 to get it into the broker list.
     const { mqtt: operator } = await connect(first.port);
     const health = {
       kind: 'broker',
@@ -132,7 +132,7 @@ describe("a gateway's connection", () => {
     const { mqtt } = await connect(broker.port);
     await mqtt.publishAsync('mesh/v1/home/d1/availability', 'online', { qos: 1, retain: true });
     await eventually(() => expect(topics).toHaveLength(2));
-    // What is retained comes once more when it is asked for.
+    // Retained messages are redelivered on request.
     client.setShards([shard], [shard]);
     await eventually(() => expect(topics).toHaveLength(3));
     client.setShards([(shard + 1) % 64]);
@@ -150,7 +150,7 @@ describe("a gateway's connection", () => {
       Array.from({ length: 20 }, () => client.publish('mesh/v1/home/g1/deadletter', '{}', { qos: 1, retain: false })),
     );
     await stopped;
-    // None hangs; each either has its acknowledgement or is refused.
+    // No publish hangs: each is acknowledged or rejected.
     for (const result of results) if (result.status === 'rejected') expect(result.reason.code).toBe('UNREACHABLE');
   });
 });

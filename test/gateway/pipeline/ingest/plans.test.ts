@@ -23,7 +23,7 @@ interface Message {
   eraTag?: number;
 }
 
-/** A decoder with all that it reports. While a trace runs, every message takes the general decoder. */
+/** A decoder that records all its output. With tracing on, every message goes through the general decoder. */
 function gateway({ isTracing = false } = {}) {
   const table = new SeriesTable();
   const dedupIndex = new DedupIndex();
@@ -67,7 +67,7 @@ function gateway({ isTracing = false } = {}) {
         table.delete(table.rowOf(site, device));
       },
       noteBatch: (batch, from, to) => {
-        // Live state may come before or after the classification, which sets FLAGS.plain.
+        // Ignore FLAGS.plain, because classification may set it before or after live state is updated.
         for (let at = from; at < to; at++) {
           const row = rowAt(batch, at);
           live.push({ ...row, flags: row.flags | 1, isPlain: true, units: batch.shapes[at]?.units });
@@ -126,7 +126,7 @@ const PLANNED: [topic: string, form: string][] = [
   ['tele/t3/STATE', '{"Time":"<time>","Uptime":"0T<seq>","UptimeSec":#,"POWER":"OFF","Wifi":{"AP":#,"Signal":#}}'],
   ['zigbee2mqtt/z1', '{"battery":#,"contact":?,"system_mode":"off","temperature":#,"voltage":3000}'],
 ];
-/** Here a value decides more than its own field. */
+/** Payloads in which one value affects other fields. */
 const TRICKY: typeof PLANNED = [
   ['tele/t6/SENSOR', '{"DS18B20-1":{"Id":"<probe>","Temperature":#},"DS18B20-2":{"Id":"<probe>","Temperature":#}}'],
   ['tele/t1/SENSOR', '{"A":{"Temperature":#},"K":{"ProbeTemperature":#},"TempUnit":"F"}'],
@@ -220,7 +220,7 @@ describe('plans', () => {
     const [planned, general] = [gateway(), gateway({ isTracing: true })];
     for (let round = 0; round < 120; round++) {
       const forms: typeof PLANNED = [pick(PLANNED), pick(PLANNED), pick(PLANNED), pick(TRICKY), pick(CORPUS)];
-      // Another device or kind of topic with the same payload may adopt a template, or must not.
+      // The same payload on another topic tests when a template may be shared.
       const [[topic], [, form]] = [pick([...PLANNED, ...TRICKY]), pick(forms)];
       forms.push([topic.replace(/\b[dtz](?=\d)/, `$&${below(9)}`), form]);
       if (round % 3 === 0) forms.push([`zigbee2mqtt/z${5 + below(2)}`, '{"pressure":<large>}']);
@@ -247,7 +247,7 @@ describe('plans', () => {
       ({ payload }) => !/^[\d.]{16}/.test(payload),
     );
     expect(decode(messages).readings).toHaveLength(messages.length);
-    // A Zigbee device's first message adds it to its hub's members, and a message that writes gives no plan.
+    // A Zigbee device's first message registers it with its hub, and messages that change state produce no plan.
     expect(calls.general).toBe(topic.startsWith('zigbee2mqtt/') ? 2 : 1);
   });
 
@@ -297,7 +297,7 @@ describe('plans', () => {
     expect([pressuresAt(NOW_MS + 1), calls.general]).toEqual([[2_000, 200, 2_000, 200], 0]);
     decode([{ ...declaring({ a: 'hPa', b: 'kPa' }), receivedMs: NOW_MS + 10 }]);
     expect(pressuresAt(NOW_MS + 20)).toEqual([200, 2_000, 200, 2_000]);
-    // Read again after a failover.
+    // Messages reread after a failover.
     expect(pressuresAt(NOW_MS + 1)).toEqual([2_000, 200, 2_000, 200]);
     expect(pressuresAt(NOW_MS + 30)).toEqual([200, 2_000, 200, 2_000]);
   });

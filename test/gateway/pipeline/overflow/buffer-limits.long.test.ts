@@ -22,7 +22,7 @@ const BOUNDS: Bounds = {
 
 type Buffered = Awaited<ReturnType<typeof startBuffered>>;
 
-/** Sends readings as brokers do: what is not taken comes again, or is given up by the test. Returns how many were taken. */
+/** Sends readings as brokers do, without retrying the refused ones. Returns how many were accepted. */
 async function send({ intake, care }: Buffered, fromSeq: number, toSeq: number, withNumbers = true): Promise<number> {
   let taken = 0;
   for (let seq = fromSeq; seq <= toSeq; seq += 200) {
@@ -34,7 +34,7 @@ async function send({ intake, care }: Buffered, fromSeq: number, toSeq: number, 
         await intake.take(`mesh/v1/home/d${device}/state`, payload);
         taken++;
       } catch (error) {
-        // The disk says so, or the bounds.
+        // Only a full disk or a full buffer may refuse a reading.
         if (!(error instanceof LatticeError) || !/^(LOG_FULL|DISK_FULL)$/.test(error.code)) throw error;
       }
     });
@@ -106,7 +106,7 @@ describe('a buffer at its bound', () => {
 
   it('gives up what is too old, and counts what has no number', async () => {
     const gateway = await startBuffered(directory, { ...BOUNDS, ageMsMax: 1e8 - 150 }, store);
-    // Stamps are a hundred million ms ago, and one more for each number.
+    // Timestamps are 1e8 ms old, plus 1 ms per sequence number.
     const taken = await send(gateway, 1, 400, false);
     await expectClosed(gateway, store, taken);
     expect(gateway.account().dropped).toBeGreaterThan(0);

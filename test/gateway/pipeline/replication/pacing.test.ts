@@ -14,7 +14,7 @@ describe('Pacer', () => {
     const paced = pacer();
     expect(paced.take(500, 0)).toBe(0);
     expect(paced.take(100, 0)).toBeCloseTo(100);
-    // What was waited for is in the bucket again.
+    // The wait has refilled the bucket.
     expect(paced.take(100, 100)).toBeCloseTo(100);
   });
 
@@ -31,7 +31,7 @@ describe('Pacer', () => {
   });
 });
 
-/** Time in steps, between which everybody gets a turn. */
+/** Advances time in steps, letting promises settle in between. */
 async function pass(clock: VirtualClock, durationMs: number): Promise<void> {
   for (let passedMs = 0; passedMs < durationMs; passedMs += STEP_MS) {
     clock.advance(STEP_MS);
@@ -60,7 +60,7 @@ describe('Circuit', () => {
     const never = new AbortController().signal;
     const all = Promise.all(Array.from({ length: 5 }, () => circuit.run(attempt, never)));
     await pass(clock, 60_000);
-    // Five at first, and then one a second at most.
+    // Five initial attempts, then one retry at a time, at most a second apart.
     expect(attempts).toBeGreaterThan(60);
     expect(attempts).toBeLessThan(250);
     expect(circuit.isUp).toBe(false);

@@ -19,7 +19,7 @@ const SEEDS = 60;
 const CONSISTENCIES = ['one', 'majority', 'all'] as const;
 const isRefused = (seq: number): boolean => seq % 97 === 0;
 
-/** A store that is away at times, loses answers at others, and keeps a set of what it has. */
+/** A store that has outages and loses responses. It records the sequence numbers written. */
 class FaultyStore implements TimeSeriesStore {
   readonly name: string;
   readonly has = new Set<number>();
@@ -117,7 +117,7 @@ it(`gives every store everything and settles each reading once, whatever fails: 
         const reading = { site: 'home', device: 'd', boot: 'b', seq: ++seq, tsMs: 1_800_000_000_000 };
         const record = { type: 'reading', reading: { ...reading, timeQuality: 'sync', metrics: { t: seq } } } as const;
         const batch = batchOf([record.reading]);
-        // Now and then one is only on disk.
+        // Occasionally bypass the cache of recent batches.
         if (random.below(200) === 0) await buffer.append(encodeRecord(record));
         else await buffer.appendBlock({ run: encodeRecords(batch, []), batch, from: 0, others: [] }, true, () => {});
       }

@@ -16,7 +16,7 @@ import { MemoryLog } from '../../../support/memory-log.ts';
 const FLUSH_MS = 15_000;
 const REFUSED = 13;
 
-/** A gateway's buffer, and a store that loses in a crash what is younger than FLUSH_MS. */
+/** A gateway's buffer, and a store whose crash loses writes younger than FLUSH_MS. */
 function bench() {
   const clock = new VirtualClock();
   const log = new RecordBuffer({ log: new MemoryLog(), clock });

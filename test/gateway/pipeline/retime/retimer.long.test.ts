@@ -18,7 +18,7 @@ async function setUp(wrongByMs: number, ...copies: Output[]) {
   return { store, site, gateway, has };
 }
 
-/** Every message is accounted for as stored, and nothing is left to move. */
+/** Waits until every message is counted as stored and nothing is left to retime. */
 const balanced = (gateway: TestPipeline, stored: number) =>
   eventually(async () => {
     expect((await gateway.status()).counts).toMatchObject({ stored, queued: 0, rejected: 0 });
@@ -33,7 +33,7 @@ const point = (id: number, atMs: number): Point => ({
   timeNs: BigInt(atMs) * 1_000_000n,
 });
 
-/** A shim's reading, `leadMs` after the receive time. */
+/** A shim's reading, timestamped `leadMs` after its receive time. */
 const synced =
   (seq: number, leadMs = 0) =>
   (receivedMs: number) => ({ id: seq, boot: 'b', seq, tq: 'sync', ts: receivedMs + leadMs });

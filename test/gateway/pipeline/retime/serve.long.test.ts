@@ -60,7 +60,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
   it('3 hours behind: moves the readings, also those of a shim, out of the earlier history', SLOW, async () => {
     const offsetMs = -3 * HOUR_MS;
     await boot(offsetMs);
-    // Like the readings in every way but their values, over all the time that the wrong clock may show.
+    // Existing history that differs from the readings only in its values, and covers the wrong clock's whole range.
     const fromMs = Date.now() + offsetMs - 10_000;
     const history = Array.from({ length: 400 }, (_, at) => {
       const [device, atMs] = [at % 2 ? 'plain' : 'numbered', fromMs + at * 250];
@@ -91,7 +91,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await storedAt(offsetMs, 'plain', 'numbered');
     await expectReported(node, 'which is before this release', ['status', 'doctor']);
     clock.set(0);
-    // The move follows the first readings with the right time by up to a second.
+    // Retiming starts up to a second after the first correctly timed readings.
     await storedAt(0, 'plain');
     await stop();
     process.kill(node.pid, 'SIGKILL');

@@ -40,7 +40,7 @@ export interface Output {
   client: TimeSeriesStore;
 }
 
-/** A broker's feed and gateway pipelines on a clock that is `wrongByMs` ahead. Its wall time moves only when it is told to. */
+/** A broker's feed and gateway pipelines on a clock that is `wrongByMs` ahead. Only the test advances wall time. */
 export function wrongSite(wrongByMs: number, outputs: readonly Output[]) {
   const origin = new TestOrigin();
   const disk: { eras: readonly ClockEra[] } = { eras: [] };
@@ -70,7 +70,7 @@ export function wrongSite(wrongByMs: number, outputs: readonly Output[]) {
     origin,
     restartBroker,
     now: () => wallMs,
-    /** A second passes before each message. A function is given the receive time. */
+    /** Advances one second before each message. A function payload gets the receive time. */
     publish(...payloads: (object | ((receivedMs: number) => object))[]): void {
       for (const payload of payloads) {
         wallMs += 1_000;

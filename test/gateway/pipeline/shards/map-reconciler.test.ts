@@ -31,7 +31,7 @@ afterEach(async () => {
   store.stop();
 });
 
-/** A keeper whose lead, and whose view of who is dead, a test gives and takes. */
+/** A map reconciler whose leadership and failure detection the test controls. */
 function openReconciler(name: string, over: Coordinator = group) {
   const suspicions = new TestSuspicions();
   let tell: (token: number | undefined) => void = () => {};
@@ -79,7 +79,7 @@ describe('the keeper of the map of shards', () => {
       expect(map).toMatchObject({ epoch: 2, members: ['g1', 'g2', 'g3'], term: 4 }),
     );
     expect(second.shards.map(({ owner }) => owner)).toEqual(first.shards.map(({ owner }) => owner));
-    // An old leader that does not know of the new one, and sees other members.
+    // A stale leader, with a different member list.
     a.lead(3);
     a.reconciler.setMembers(['g1']);
     await a.reconciler.stop();

@@ -11,11 +11,11 @@ import { openSite, ROOT, SCOPE } from '../../devices/desired-config/site.ts';
 import { TestSuspicions } from './support.ts';
 
 /*
- * A site in virtual time, one of whose gateways is too weak for an equal part of the shards. The gateways answer each map as real
- * ones do: who is to have a shard says that it gets the readings, and its load follows what it owns.
+ * A site in virtual time in which one gateway is too slow for an equal share of the shards. Like real gateways, they report ready
+ * for assigned shards, and their load follows the shards that they own.
  */
 const GATEWAYS = ['g1', 'g2', 'g3'];
-/** What the weak gateway can do. */
+/** The slow gateway's capacity. */
 const WEAK = { name: 'g1', shardsMax: 16 };
 const BALANCE_MS = 10_000;
 
@@ -52,7 +52,7 @@ afterEach(async () => {
 
 const ownedBy = ({ shards }: ShardMap, name: string): number => shards.filter(({ owner }) => owner === name).length;
 
-/** The map that stands once all gateways have answered the ones before. */
+/** Lets the gateways respond to each new map until it is stable. */
 async function settled(): Promise<ShardMap> {
   for (let epoch = -1; ; ) {
     for (let turns = 0; turns < 12; turns++) await nextTurn();
@@ -80,12 +80,12 @@ it('a gateway with too much to do gives weight away until it can cope', async ()
     clock.advance(BALANCE_MS);
     map = await settled();
   }
-  // Three looks for each tenth.
+  // Each 10% weight reduction takes three checks.
   expect(looks).toBeGreaterThanOrEqual(3);
   expect(looks).toBeLessThan(30);
   expect(Object.keys(map.weights)).toEqual([WEAK.name]);
   expect(map.weights[WEAK.name]?.factor).toBeLessThan(1);
-  // What it gave away went to the others, and nothing else moved.
+  // Only the slow gateway's shards moved.
   map.shards.forEach(({ owner }, shard) => {
     if (owner !== before.shards[shard]?.owner) expect(before.shards[shard]?.owner).toBe(WEAK.name);
   });

@@ -52,7 +52,7 @@ async function start(gateway: string, savedMap?: ShardMap) {
   return { group, service, wanted, lost, stop };
 }
 
-/** The map that a leader would write. */
+/** The next map that a leader would write. */
 function mapOf(before: ShardMap | undefined, dead: string[], ready: [string, number[]][] = []): ShardMap {
   const reports = new Map(ready.map(([gateway, shards]) => [gateway, { epoch: 1_000, ready: shards }]));
   const view = { members: MEMBERS, dead: new Set(dead), setWeights: new Map(), factors: new Map(), reports };

@@ -1,6 +1,6 @@
 import type { Suspicions } from '../../../../gateway/pipeline/shards/index.ts';
 
-/** Gateways that are dead as a test has it. */
+/** A failure detector controlled by the test. */
 export class TestSuspicions implements Suspicions {
   #dead: ReadonlySet<string> = new Set();
   readonly #listeners = new Set<() => void>();

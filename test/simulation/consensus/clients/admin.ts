@@ -8,7 +8,7 @@ const VOTERS_MIN = 3;
 const MEMBERS_MAX = 7;
 const CHANGE_MS = 1_000;
 
-/** Takes members in, promotes and removes them, and has the lead handed over, now and then. */
+/** Periodically adds, promotes and removes members, and transfers leadership. */
 export function adminProgram(
   surroundings: ClientSurroundings,
   { spares, everyMs }: { spares: readonly number[]; everyMs: number },

@@ -2,11 +2,11 @@ import type { Timer } from '../../../../core/time/index.ts';
 import type { Machine, ProcessEvent } from '../../world/index.ts';
 import type { Ask, Outcome, Stored, Wire } from '../types.ts';
 
-/** Timers from here on are the caller's; those below are its owner's. */
+/** The Caller uses timer ids from here up; lower ids belong to its owner. */
 const FIRST_CALL = 1_000;
 const PAUSE_MS_MAX = 60;
 
-/** How a call ended: with an answer, or without; then `isRefused` says that no attempt can have taken effect. */
+/** A call's outcome. Without a response, `isRefused` means that no attempt can have taken effect. */
 export interface Ended {
   answer: unknown;
   isRefused: boolean;
@@ -16,18 +16,18 @@ interface Call {
   ask: Ask;
   attemptMs: number;
   endMs: number;
-  /** No attempt was lost, each was refused. */
+  /** True while every attempt has been explicitly refused. */
   isRefused: boolean;
   timer: Timer;
   isWaiting: boolean;
   done: (ended: Ended) => void;
 }
 
-/** Asks members, one after the other, the same thing until one answers or the time is up. */
+/** Retries a request across members until one responds or the time is up. */
 export class Caller {
   readonly #machine: Machine<Wire, Stored>;
   readonly #pick: () => number;
-  /** Whether the network has doubled messages: then a refusal says nothing, since another copy may get there. */
+  /** Whether the network has duplicated messages. A refusal then proves nothing, since a duplicate may succeed. */
   readonly #isDoubled: () => boolean;
   readonly #calls = new Map<number, Call>();
   #next = FIRST_CALL;
@@ -47,7 +47,7 @@ export class Caller {
     this.#attempt({ ask, attemptMs, endMs, isRefused: true, timer: NO_TIMER, isWaiting: false, done });
   }
 
-  /** Whether the event was the caller's. */
+  /** Returns whether the Caller handled the event. */
   onEvent(event: ProcessEvent<Wire>): boolean {
     if (event.type === 'message' && event.message.kind === 'answer') {
       this.#onAnswer(event.message.call, event.message.outcome);
@@ -56,7 +56,7 @@ export class Caller {
     if (event.type !== 'timer' || event.timer < FIRST_CALL) return false;
     const call = this.#calls.get(event.timer);
     if (call !== undefined) {
-      // An attempt that nobody answered may have taken effect.
+      // An unanswered attempt may have taken effect.
       if (!call.isWaiting) call.isRefused = false;
       this.#attempt(call);
     }
@@ -86,7 +86,7 @@ export class Caller {
       return;
     }
     if (outcome.code !== 'COORDINATION_UNAVAILABLE' && outcome.code !== 'COORDINATION_REJECTED') call.isRefused = false;
-    // The answer to an attempt that was given up before.
+    // Ignore responses to abandoned attempts.
     if (number !== this.#lastOf(call) || call.isWaiting) return;
     call.timer.cancel();
     call.isWaiting = true;

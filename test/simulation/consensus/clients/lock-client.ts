@@ -10,7 +10,7 @@ const BEGIN_TIMER = 0;
 const RENEW_TIMER = 1;
 const TRY_TIMER = 2;
 const OPERATION_TIMER = 3;
-/** An operation that was begun while the lock was held, and is done whatever has happened since. */
+/** Fires an operation that started under the lock, even if the lock has since been lost. */
 const STALLED_TIMER = 4;
 const LOCK = 'lock';
 const ATTEMPT_MS = 200;
@@ -23,13 +23,13 @@ interface Session {
   leaseId: string;
   ttlMs: number;
   validUntilMs: number;
-  /** Of the lock, once it is held. */
+  /** The lock's fencing token, once it is held. */
   token: number | undefined;
 }
 
 /**
- * Takes a lock with a lease, does operations at the resource with its fencing token, and gives the lock back, or forgets to. It
- * reckons with its lease as recipes/session.ts does: from the moment at which the last good renewal was sent.
+ * Takes a leased lock, operates on the resource with its fencing token, and usually releases it. Like recipes/session.ts, it
+ * counts the lease from when the last successful renewal was sent.
  */
 export function lockClient(surroundings: ClientSurroundings): Boot<Wire, Stored> {
   return (machine) => new LockClient(surroundings, machine);
@@ -154,7 +154,7 @@ class LockClient implements Program<Wire>, Holder {
     const session = this.#session;
     if (session?.token === undefined || !this.believesToHold()) return;
     const { random } = this.#machine;
-    // Between the look at the clock and the operation a process may stand still.
+    // A process may stall between checking the lease and acting.
     if (random.next() < STALL_RATE) {
       this.#stalled.push(session.token);
       this.#after(STALL_MS_MAX, STALLED_TIMER);
@@ -201,7 +201,7 @@ class LockClient implements Program<Wire>, Holder {
   }
 }
 
-/** The token when the lock is this lease's, by this attempt or by one whose answer was lost. */
+/** The fencing token if this lease holds the lock, through this attempt or one whose response was lost. */
 function tokenIn(result: Extract<CommandResult, { type: 'transaction' }>, leaseId: string): number | undefined {
   if (result.succeeded) return result.revision;
   const [found] = result.results;

@@ -2,12 +2,12 @@ import type { Boot } from '../../world/index.ts';
 import type { LockWatch } from '../lock-watch.ts';
 import type { Stored, Wire } from '../types.ts';
 
-/** Whether the resource lets an operation with that token happen, when it has seen one as high as that. */
+/** Whether the resource admits an operation's token, given the highest token that it has seen. */
 export type Admission = (token: number, highest: number) => boolean;
 
 export const fencing: Admission = (token, highest) => token >= highest;
 
-/** What the lock protects: it admits operations by their fencing token. It never fails, as the tokens it has seen are on its disk. */
+/** The resource behind the lock, which admits operations by fencing token. It never forgets the highest token. */
 export function resourceProgram(locks: LockWatch, admits: Admission): Boot<Wire, Stored> {
   let highest = 0;
   return (machine) => ({

@@ -4,7 +4,7 @@ import type { Stored, Wire } from '../types.ts';
 import { Caller } from './caller.ts';
 import { type ClientSurroundings, pickMember } from './surroundings.ts';
 
-/** A change of the members that is asked for at that time, until it is made. */
+/** A membership change that is requested at `atMs` and retried. */
 export interface PlannedChange {
   atMs: number;
   changes: MemberChange[];
@@ -13,7 +13,7 @@ export interface PlannedChange {
 const ATTEMPT_MS = 400;
 const CHANGE_MS = 3_000;
 
-/** Changes the members as planned. */
+/** Makes the planned membership changes. */
 export function scriptProgram(surroundings: ClientSurroundings, script: readonly PlannedChange[]): Boot<Wire, Stored> {
   return (machine) => {
     const caller = new Caller(machine, () => pickMember(surroundings, machine.random), surroundings.isDoubled);

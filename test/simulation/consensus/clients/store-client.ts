@@ -16,14 +16,14 @@ interface RangeAnswer {
 }
 
 interface Habits {
-  /** Between an answer and the next question, on average. */
+  /** Mean delay between a response and the next request. */
   thinkMs: number;
   onlyReads: boolean;
-  /** How long it waits for an answer, over all attempts. */
+  /** Total timeout of a call, over all attempts. */
   callMs: number;
 }
 
-/** Asks for one thing after the other: gets, puts, deletes and compare-and-sets of a few keys. */
+/** Issues sequential gets, puts, deletes and compare-and-sets on a few keys. */
 export function storeClient(surroundings: ClientSurroundings, habits: Habits): Boot<Wire, Stored> {
   return (machine) => new StoreClient(surroundings, machine, habits);
 }
@@ -33,7 +33,7 @@ class StoreClient implements Program<Wire> {
   readonly #machine: Machine<Wire, Stored>;
   readonly #habits: Habits;
   readonly #caller: Caller;
-  /** Last known modRevision of each key: what a compare-and-set expects. */
+  /** Last known modRevision of each key, for compare-and-set. */
   readonly #known = new Map<string, number>();
   #sequence = 0;
 

@@ -3,27 +3,27 @@ import type { History } from '../history.ts';
 import type { LockWatch } from '../lock-watch.ts';
 import type { Observer } from '../observer.ts';
 
-/** What the clients of a simulated group share. */
+/** The environment shared by a simulated group's clients. */
 export interface ClientSurroundings {
   observer: Observer;
   history: History;
   locks: LockWatch;
-  /** Processes of members, the present and the possible ones. */
+  /** Process ids of current and potential members. */
   processes: readonly number[];
-  /** Keys of the store that clients contend for. */
+  /** Number of keys that the clients contend for. */
   keys: number;
   hasLeaseReads: boolean;
-  /** True time, for the record. */
+  /** True time, for the history. */
   nowMs: () => number;
-  /** Whether messages have been doubled. */
+  /** Whether messages have been duplicated. */
   isDoubled: () => boolean;
-  /** No new operation is begun once it is over. */
+  /** Once true, clients start no new operations. */
   isOver: () => boolean;
-  /** The resource that the lock protects. */
+  /** Process id of the resource that the lock protects. */
   resource: number;
 }
 
-/** A process to ask: mostly a member, sometimes one that may have left or not come yet. */
+/** Picks a process to call: usually a member, sometimes a former or future one. */
 export function pickMember({ observer, processes }: ClientSurroundings, random: Random): number {
   const { members } = observer;
   if (members.length === 0 || random.next() < 0.1) return processes[random.below(processes.length)] as number;

@@ -12,7 +12,7 @@ function input(more: Partial<PlanInput> = {}): PlanInput {
   return { members: ['a', 'b', 'c'], dead: nobody, weights: new Map(), epoch: 1, isReady: never, ...more };
 }
 
-/** Plans until nothing changes any more. */
+/** Replans until the map is stable. */
 function settled(entries: readonly ShardEntry[], more: Partial<PlanInput> = {}): ShardEntry[] {
   let before = entries;
   for (let epoch = 10; epoch < 30; epoch++) {
@@ -27,7 +27,7 @@ const owners = (entries: readonly ShardEntry[]): string[] => entries.map(({ owne
 const shardsOf = (entries: readonly ShardEntry[], owner: string): number[] =>
   owners(entries).flatMap((each, shard) => (each === owner ? [shard] : []));
 
-/** One thing after another that can happen to a site. */
+/** One random state of a site. */
 const step = fc.record({
   members: fc.subarray(NAMES, { minLength: 1 }),
   dead: fc.subarray(NAMES),
