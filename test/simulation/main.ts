@@ -23,7 +23,7 @@ Ends with 1 at the first seed that fails, and tells its shortest schedule of fau
 `;
 
 const JOBS_AT_ONCE = 10;
-/** A run makes much that is soon forgotten: with room for it little lives until a collection, and has to be moved. */
+/** Runs allocate many short-lived objects. With a large young generation, few survive a collection and need copying. */
 const YOUNG_GENERATION_MB = 96;
 
 interface Totals {
@@ -71,7 +71,7 @@ async function main(): Promise<number> {
   return 1;
 }
 
-/** Until one fails, or all are done. */
+/** Runs the jobs until one fails or all are done. */
 function runAll(
   jobs: Job[],
   threads: number,

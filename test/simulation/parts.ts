@@ -7,10 +7,10 @@ import { simulateState as state } from './state/index.ts';
 import { simulateTransactions as transactions } from './transactions.ts';
 import type { FaultProfile } from './world/faults/index.ts';
 
-/** What can be simulated, by name. */
+/** The simulations, by name. */
 export const PARTS: Record<string, (options: RunOptions) => RunResult> = {
   consensus,
-  /** The same with members that come and go all the time. */
+  /** Consensus with constant membership changes. */
   reconfiguration: (options) => consensus({ ...options, scenario: RESTLESS }),
   transactions,
   clock,
@@ -18,7 +18,7 @@ export const PARTS: Record<string, (options: RunOptions) => RunResult> = {
   state,
 };
 
-/** Every second seed is of the profile that has all; the others take turns. */
+/** Even seeds use `everything`; odd seeds cycle through the other profiles. */
 const IN_TURN = [
   'everything',
   'calm',
@@ -30,7 +30,7 @@ const IN_TURN = [
   'disks',
 ] as const satisfies readonly FaultProfile[];
 
-/** Those that can be asked for. `corruption` is of one disk: a group promises nothing when a majority of its disks rot. */
+/** The selectable profiles. `corruption` affects one disk only, since a group cannot survive it on a majority. */
 export const PROFILES = [...IN_TURN, 'corruption'] as const satisfies readonly FaultProfile[];
 
 export function profileOf(seed: number): FaultProfile {

@@ -4,7 +4,7 @@ import { describeFault, type FaultProfile, shrinkSchedule } from './world/faults
 const SHRINK_RUNS_MAX = 300;
 const LINES_MAX = 200;
 
-/** A seed that failed, for somebody who has not seen the simulator before: what is wrong, by which faults, how it came to it. */
+/** Explains a failed seed to a newcomer: the violation, a minimal fault schedule, and the trace. */
 export function failureReport(part: string, seed: number, profile: FaultProfile): string {
   const run = PARTS[part] as (typeof PARTS)[string];
   const whole = run({ seed, profile });

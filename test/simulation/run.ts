@@ -2,27 +2,27 @@ import { Violation } from './violation.ts';
 import type { Fault, FaultProfile } from './world/faults/index.ts';
 import type { World } from './world/index.ts';
 
-/** What one run of a simulation is given: everything follows from the seed and the profile. */
+/** The inputs of one run, which is fully determined by the seed and the profile. */
 export interface RunOptions {
   seed: string | number;
   profile: FaultProfile;
-  /** Instead of those that follow from the seed. */
+  /** Replaces the faults derived from the seed. */
   faults?: readonly Fault[];
   onLine?: (line: string) => void;
 }
 
 export interface RunResult {
-  /** What went wrong; undefined when nothing did. */
+  /** The violated invariant, if any. */
   violation: string | undefined;
   faults: readonly Fault[];
-  /** The same for two runs that did the same. */
+  /** Equal for identical runs. */
   hash: string;
   events: number;
   virtualMs: number;
   counts: Record<string, number>;
 }
 
-/** What is thrown in the run, as text and as the last line of the trace; a member that throws has broken an invariant of its own. */
+/** Runs `run`, and returns any error as text and appends it to the trace. A member's own exception is a violation too. */
 export function violationOf<Message, Stored>(world: World<Message, Stored>, run: () => void): string | undefined {
   try {
     run();

@@ -1,18 +1,18 @@
 import { Violation } from '../violation.ts';
 
-/** Who may believe that they hold the lock. */
+/** A client that competes for the lock. */
 export interface Holder {
   readonly id: number;
-  /** By the holder's own clock, now. */
+  /** Whether the client considers its lease valid now, by its own clock. */
   believesToHold(): boolean;
 }
 
-/** Watches a lock from outside: two must never believe at once that they hold it, and the resource must not go back. */
+/** Checks a lock from outside: no two clients hold it at once, and the tokens that the resource admits never decrease. */
 export class LockWatch {
   readonly #holders: Holder[] = [];
   readonly #owners = new Map<number, number>();
   #highest = 0;
-  /** Of the tokens that holders were given. */
+  /** The highest token granted. */
   #newest = 0;
   admitted = 0;
   refused = 0;
@@ -21,13 +21,13 @@ export class LockWatch {
     this.#holders.push(holder);
   }
 
-  /** Somebody has got the lock, or holds it for longer. */
+  /** Records that a client acquired or renewed the lock. */
   believes(holder: Holder, token: number): void {
     const owner = this.#owners.get(token);
     if (owner !== undefined && owner !== holder.id)
       throw new Violation(`token ${token} is given to ${owner} and ${holder.id}`);
     this.#owners.set(token, holder.id);
-    // Whoever holds the lock has it by the newest token: by an older one the resource would refuse its rightful holder.
+    // A new holder must get the highest token, or the resource would refuse it.
     if (token < this.#newest)
       throw new Violation(`client ${holder.id} gets the lock by token ${token} after token ${this.#newest}`);
     this.#newest = token;
@@ -37,7 +37,7 @@ export class LockWatch {
     }
   }
 
-  /** The resource has let an operation happen. */
+  /** Records that the resource admitted an operation. */
   admits(token: number): void {
     this.admitted += 1;
     if (token < this.#highest) throw new Violation(`the resource admits token ${token} after token ${this.#highest}`);

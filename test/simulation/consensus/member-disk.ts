@@ -10,10 +10,10 @@ import {
 import type { DiskContents, Machine } from '../world/index.ts';
 import type { Stored, Wire } from './types.ts';
 
-/** Of the timer after which a full disk is tried again. */
+/** Timer id for retrying a write to a full disk. */
 export const RETRY_TIMER = 1;
 const RETRY_MS = 250;
-/** Of the timer after which a checkpoint that failed is written again. */
+/** Timer id for retrying a failed checkpoint. */
 export const CHECKPOINT_TIMER = 2;
 const CHECKPOINT_MS = 2_000;
 const NOTHING: HardState = { term: 0, vote: 0, commit: 0 };
@@ -21,11 +21,11 @@ const NOTHING: HardState = { term: 0, vote: 0, commit: 0 };
 export interface MemberDiskOptions {
   machine: Machine<Wire, Stored>;
   contents: DiskContents<Stored>;
-  /** The oldest batch that was not told of yet is on disk. */
+  /** Called when the oldest unconfirmed batch is durable. */
   onPersisted: () => void;
   onCheckpointed: (index: number) => void;
   onFull: () => void;
-  /** The device failed: this life is over. */
+  /** Called on a disk failure, which ends the process. */
   onFailed: () => void;
 }
 
@@ -38,21 +38,21 @@ interface Request {
 }
 
 /**
- * What gateway/cluster/consensus does to its disk, in requests to the simulated one: the order of DiskQueue and RaftStorage (one write
- * at a time, what waits goes together; a leader's snapshot before the record of it; the log below is dropped last). What is read
- * back goes through the production decoder and Replay.
+ * Reproduces the disk requests of DiskQueue and RaftStorage on the simulated disk, in the same order: one write at a time, with
+ * waiting batches combined; a leader's snapshot before its log record; log trimming last. Recovery uses the production decoder
+ * and Replay.
  */
 export class MemberDisk {
   readonly recovered: Recovered;
-  /** Nothing was found. */
+  /** Whether the disk was empty. */
   readonly isNew: boolean;
   readonly #options: MemberDiskOptions;
   readonly #requests: Request[] = [];
-  /** Of each record that is there: the index of its last entry, 0 for none. */
+  /** For each stored record, the index of its last entry, or 0 if it has none. */
   readonly #lastIndexes: number[] = [];
   #firstRecord: number;
   #snapshot: Snapshot | undefined;
-  /** The newest that was asked to be written. */
+  /** The newest hard state submitted for writing. */
   #hardState: HardState;
   #unwritten: Snapshot | undefined;
   #waiting: PersistBatch[] = [];
@@ -93,7 +93,7 @@ export class MemberDisk {
     if (!this.#isWriting) this.#writeNext();
   }
 
-  /** Also while a batch is being written; again until it is done. */
+  /** May overlap a batch write, and retries until it succeeds. */
   checkpoint(snapshot: Snapshot): void {
     const { index } = snapshot.metadata;
     const retry = (code: Failure): void => {
@@ -159,7 +159,7 @@ export class MemberDisk {
     };
     const save = (): void => this.#save(snapshot as Snapshot, append, retry);
     if (snapshot === undefined) append();
-    // So that a snapshot without any log is known for what it is: a log that was lost, and the votes with it.
+    // Write a record first, so that a snapshot with no log always means that the log, and its votes, were lost.
     else if (this.#lastIndexes.length === 0)
       this.#append({ hardState: NOTHING, resetTo: undefined, entries: [] }, save, retry);
     else save();
@@ -170,7 +170,7 @@ export class MemberDisk {
     this.#writeNext();
   }
 
-  /** An older one does not take the place of a newer one. */
+  /** Never replaces a snapshot with an older one. */
   #save(snapshot: Snapshot, done: () => void, failed?: Request['failed']): void {
     if (snapshot.metadata.index <= (this.#snapshot?.metadata.index ?? 0)) {
       done();
@@ -202,7 +202,7 @@ export class MemberDisk {
     );
   }
 
-  /** Drops the records that hold nothing above the index. */
+  /** Drops the records that have no entry above `index`. */
   #trim(index: number): void {
     const needed = this.#lastIndexes.findIndex((lastIndex) => lastIndex > index);
     const count = needed === -1 ? this.#lastIndexes.length - 1 : needed;

@@ -4,26 +4,26 @@ import type { Member, ReplicaEvent } from '../../../gateway/cluster/consensus/re
 import type { Machine } from '../world/index.ts';
 import { nameOf, processOf, type Stored, type Wire } from './types.ts';
 
-/** Timers from here on are of streams of snapshots. */
+/** Timer ids from here up belong to snapshot streams. */
 const STREAM_TIMER = 1_000;
 const STREAM_TIMEOUT_MS = 2_000;
-/** What nobody hands on for somebody else. */
+/** Message types that are never forwarded for another member. */
 const SENT_DIRECTLY = new Set<Message['type']>(['MsgApp', 'MsgHeartbeat', 'MsgSnap', 'MsgVote', 'MsgPreVote']);
 
 export interface MemberTransportOptions {
   machine: Machine<Wire, Stored>;
-  /** Part of the messages that the transport has no room for. */
+  /** Fraction of messages dropped as if the transport's queue were full. */
   unreachableRate: number;
   onMessage: (message: Message) => void;
-  /** That a message could not be handed over, a process has ended, or how a snapshot was sent. */
+  /** Reports an undeliverable message, a dead peer, or the result of a snapshot transfer. */
   tell: (event: ReplicaEvent) => void;
 }
 
-/** Raft's messages over the simulated network, as gateway/cluster/consensus/node/raft-transport.ts has them go over the transport. */
+/** Carries Raft messages over the simulated network, mirroring gateway/cluster/consensus/node/raft-transport.ts. */
 export class MemberTransport {
   readonly #options: MemberTransportOptions;
   readonly #streams = new Map<number, NodeId>();
-  /** By what id each has spoken: one that is being taken in answers, and votes, before it knows the members. */
+  /** The peer behind each sender id. A joining member must respond and vote before it knows the membership. */
   readonly #heard = new Map<NodeId, string>();
   #members: readonly Member[] = [];
   #nextStream = STREAM_TIMER;

@@ -34,17 +34,17 @@ const ELECTION_TICKS = 10;
 
 export interface MemberOptions
   extends Required<Pick<ReplicaOptions, 'leaseReads' | 'checkpointEntries' | 'trailingEntries'>> {
-  /** Processes that the group begins with. */
+  /** Process ids of the initial members. */
   initial: readonly number[];
   observer: Observer;
-  /** Whether followers get more patient with a leader that is slow, as in gateway/cluster/consensus/node. */
+  /** Whether followers extend their election timeout for a slow leader, as in gateway/cluster/consensus/node. */
   hasPace: boolean;
   /** See MemberTransportOptions. */
   unreachableRate: number;
   openDisk?: (options: MemberDiskOptions) => MemberDisk;
-  /** Told of the replica of each life. */
+  /** Called on every start of a member. */
   onStart: (process: number, member: RunningMember) => void;
-  /** What it has on disk cannot be read any more; throws where no disk rots. */
+  /** Called when the member's disk is unreadable. Throws unless the profile injects corruption. */
   onDamaged: (process: number, error: unknown) => void;
 }
 
@@ -57,7 +57,7 @@ export function memberProgram(options: MemberOptions): Boot<Wire, Stored> {
       return new RunningMember(options, machine, contents);
     } catch (error) {
       if (codeOf(error) !== 'RAFT_STORAGE_DAMAGED') throw error;
-      // As a gateway does: it goes on, and takes no part.
+      // Like a gateway, keep running outside the group.
       machine.trace(() => messageOf(error));
       options.onDamaged(machine.id, error);
       return { onEvent() {} };
@@ -69,7 +69,7 @@ export class RunningMember implements Program<Wire> {
   readonly #options: MemberOptions;
   readonly #machine: SimMachine;
   readonly #pace = new Pace(TICK_MS, ELECTION_TICKS);
-  /** For how much of the election time-out the tick under way counts. */
+  /** How many election ticks the current tick counts for. */
   #electionTicks = 1;
   readonly #callers = new Map<string, { process: number; call: number }[]>();
   readonly #raftTransport: MemberTransport;
@@ -78,9 +78,9 @@ export class RunningMember implements Program<Wire> {
   readonly #disk: MemberDisk;
   #replica: Replica | undefined;
   #isStepping = false;
-  /** What a new group begins with, while it is being written. */
+  /** A new group's initial state, while it is being written. */
   #first: Recovered | undefined;
-  /** Indexes that were applied in the step under way. */
+  /** Indexes applied in the current step. */
   #applied: number[] = [];
   #reads = 0;
   #term = 0;
@@ -116,12 +116,12 @@ export class RunningMember implements Program<Wire> {
     return this.#replica;
   }
 
-  /** Only of one that takes part. */
+  /** Valid only once the member has joined the group. */
   status(): ReplicaStatus {
     return (this.#replica as Replica).status;
   }
 
-  /** Who the members are: the same text at all that have applied the same. */
+  /** The membership as canonical text, equal at all members with the same applied index. */
   describeMembership(): string {
     const { book, confState } = (this.#replica as Replica).membership;
     const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
@@ -129,7 +129,7 @@ export class RunningMember implements Program<Wire> {
     return `${book.toJson()} ${JSON.stringify([...parts, autoLeave])}`;
   }
 
-  /** Whether it leads, and no change of the members is half done. */
+  /** Whether this member leads, outside a joint configuration. */
   get leadsSettled(): boolean {
     const { role, membership } = this.#replica as Replica;
     return role === 'StateLeader' && membership.confState.votersOutgoing.length === 0;
@@ -156,7 +156,7 @@ export class RunningMember implements Program<Wire> {
     }
   }
 
-  /** As gateway/cluster/consensus/node/boot.ts, with everybody at the beginning of the group sure of it. */
+  /** Mirrors gateway/cluster/consensus/node/boot.ts, except that initial members skip the boot check. */
   #boot(): void {
     const { recovered, isNew } = this.#disk;
     const { initial } = this.#options;
@@ -192,7 +192,7 @@ export class RunningMember implements Program<Wire> {
       {
         machine: this.#own,
         duties: this.#own,
-        // Of this life alone, as what a process draws from its system is.
+        // A fresh seed for each boot, like a real process's system randomness.
         random: seededRandom(this.#machine.random.next()),
         tickMs: TICK_MS,
       },
@@ -232,7 +232,7 @@ export class RunningMember implements Program<Wire> {
   }
 
   #onRaft(message: Message): void {
-    // The leader of a group that has taken this member in says by what id.
+    // A joining member learns its id from the leader's first message.
     if (this.#replica === undefined && !this.#mayJoin()) return;
     if (this.#replica === undefined) this.#begin(message.to, this.#disk.recovered);
     if (this.#replica?.id !== message.to) return;
@@ -274,8 +274,8 @@ export class RunningMember implements Program<Wire> {
         break;
       }
       case 'members': {
-        // It may have been on its way while that member was taken out. How a process begins anew then is gateway/cluster/consensus/node/member-incarnation.ts,
-        // which has no part here.
+        // Ignore a late request to add a member that has since been removed. Rejoining
+        // (gateway/cluster/consensus/node/member-incarnation.ts) is not simulated.
         if (ask.changes.some(({ change, name }) => change === 'add' && this.#options.observer.isGone(name))) return;
         const id = `members-${this.#machine.random.next()}`;
         this.#wait(id, caller);
@@ -298,7 +298,7 @@ export class RunningMember implements Program<Wire> {
     this.#callers.delete(id);
   }
 
-  /** For what may be told in the middle of a step. */
+  /** Queues an event that arrives in the middle of a step. */
   #later(event: ReplicaEvent): void {
     if (this.#isStepping) this.#queue.push(event);
     else this.#step(event);
@@ -319,7 +319,7 @@ export class RunningMember implements Program<Wire> {
       }
       this.#options.observer.knows(this.#applied, this.#term);
       this.#applied = [];
-      // Not before what it has appended is known.
+      // Report the election only after the observer has seen the step's appends.
       if (hasWon) this.#options.observer.leads(this.#machine.id, replica.id, this.#term);
     }
     this.#isStepping = false;
@@ -368,7 +368,7 @@ export class RunningMember implements Program<Wire> {
     this.#raftTransport.send(message);
   }
 
-  /** A leader that cannot write leaves the lead to one that can. */
+  /** A leader that cannot write transfers leadership. */
   #handOver(): void {
     const status = this.#replica?.status;
     if (status?.role !== 'StateLeader') return;
@@ -378,7 +378,7 @@ export class RunningMember implements Program<Wire> {
   }
 }
 
-/** What every initial member begins with. */
+/** The initial members' first snapshot. */
 function firstSnapshot(initial: readonly number[], state: Iterable<Uint8Array>): Snapshot {
   const members = initial.map((process, at): Member => {
     return { id: at + 1, name: nameOf(process), address: addressOf(nameOf(process)), role: 'voter' };

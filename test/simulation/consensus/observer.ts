@@ -5,7 +5,7 @@ import { Violation } from '../violation.ts';
 import { LeaseWatch } from './lease-watch.ts';
 import { addressOf } from './types.ts';
 
-/** The log of one member as far as it was handed to the disk. */
+/** One member's log, as far as it has been submitted to the disk. */
 interface Log {
   base: number;
   /** Terms of the entries from base on. */
@@ -14,32 +14,32 @@ interface Log {
 
 interface Watched {
   log: Log;
-  /** What is on disk for sure, and so promised to others. */
+  /** State confirmed as durable, on which other members may rely. */
   durable: { hardState: HardState; lastIndex: number; lastTerm: number };
-  /** Handed to the disk and not confirmed, the oldest first. What was there from `firstIndex` on is overwritten. */
+  /** Unconfirmed writes, oldest first. Each overwrites the log from `firstIndex` on. */
   pending: { hardState: HardState | undefined; firstIndex: number; lastIndex: number; lastTerm: number }[];
 }
 
 interface Committed {
   term: number;
-  /** The least term in which a member was seen to know that it is committed. */
+  /** The lowest term in which any member knew the entry to be committed. */
   knownInTerm: number;
   hash: number;
 }
 
 /**
- * Sees what every member does, and compares: Raft's five properties (Ongaro and Ousterhout 2014, figure 3) and what a member
- * owes to its own past. Each check costs a few operations, so that they are made at every step.
+ * Checks every member's actions against Raft's five properties (Ongaro and Ousterhout 2014, figure 3) and its own durable state.
+ * The checks are cheap enough to run at every step.
  */
 export class Observer {
   readonly #watched = new Map<number, Watched>();
-  /** By term: who led. */
+  /** Leaders by term. */
   readonly #leaders = new Map<number, NodeId>();
-  /** By voter and term: for whom. */
+  /** Votes by voter and term. */
   readonly #votes = new Map<string, NodeId>();
-  /** By index and term: the data, and the term of the entry before. */
+  /** Each entry's data hash and preceding term, by index and term. */
   readonly #entries = new Map<string, { hash: number; termBefore: number }>();
-  /** By index: what was applied there. */
+  /** Applied entries by index. */
   readonly #committed: (Committed | undefined)[] = [];
   #members: { index: number; list: readonly Member[] } = { index: 0, list: [] };
   readonly #names = new Set<string>();
@@ -48,7 +48,7 @@ export class Observer {
   elections = 0;
   applied = 0;
   restores = 0;
-  /** A process has begun to lead. */
+  /** Called when a process becomes leader. */
   onLeads: (process: number) => void = () => {};
 
   /** `nowMs` is true time. */
@@ -56,7 +56,7 @@ export class Observer {
     this.#nowMs = nowMs;
   }
 
-  /** As of the newest change that any member has applied. */
+  /** The membership after the newest change that any member has applied. */
   get members(): readonly Member[] {
     return this.#members.list;
   }
@@ -66,7 +66,7 @@ export class Observer {
     return this.#committed.length - 1;
   }
 
-  /** A member starts from what it found on its disk. */
+  /** Records the state that a member recovered from its disk. */
   recovered(process: number, { snapshot, hardState, entries }: Recovered): void {
     checkKnownMembers(process, hardState, entries);
     const before = this.#watched.get(process);
@@ -77,7 +77,7 @@ export class Observer {
     this.#watched.set(process, { log, durable, pending: [] });
   }
 
-  /** A member wants it on its disk. */
+  /** Records a write that a member submitted to its disk. */
   persisting(process: number, { hardState, entries, snapshot }: PersistBatch): void {
     const watched = this.#of(process);
     if (snapshot !== undefined) watched.log = logFrom(snapshot, []);
@@ -89,7 +89,7 @@ export class Observer {
       }
       const committed = this.#committed[first.index];
       const had = termAt(log, first.index);
-      // The leader of an earlier term, whose messages come late, may not have it: until the next leader's do, the member goes by that one.
+      // Delayed messages from an earlier term's leader may overwrite the entry, until a later leader restores it.
       const isKnown = committed !== undefined && committed.knownInTerm <= currentTerm(watched, hardState);
       if (isKnown && had === committed.term && first.term !== had) {
         throw new Violation(`gw${process} overwrites entry ${first.index} of term ${had}, which is committed`);
@@ -102,7 +102,7 @@ export class Observer {
     watched.pending.push({ hardState, firstIndex, lastIndex, lastTerm: termAt(watched.log, lastIndex) as number });
   }
 
-  /** The oldest of what it wanted is there. */
+  /** Records that the member's oldest pending write is durable. */
   persisted(process: number): void {
     const watched = this.#of(process);
     const done = watched.pending.shift();
@@ -111,7 +111,7 @@ export class Observer {
     watched.durable = { hardState, lastIndex, lastTerm };
   }
 
-  /** Election safety, and leader completeness: every entry that was committed before is in the log of a new leader. */
+  /** Checks election safety and leader completeness: a new leader's log has every previously committed entry. */
   leads(process: number, id: NodeId, term: number): void {
     this.elections += 1;
     const other = this.#leaders.get(term);
@@ -142,7 +142,7 @@ export class Observer {
     this.#votes.set(key, candidate);
   }
 
-  /** State machine safety: at one index all apply the same command to the same effect. */
+  /** Checks state machine safety: at each index, all members apply the same command with the same result. */
   applies(process: number, index: number, hash: number, applied: Applied): void {
     this.applied += 1;
     const entryTerm = termAt(this.#of(process).log, index);
@@ -158,7 +158,7 @@ export class Observer {
     }
   }
 
-  /** A member in that term knows that these are committed. */
+  /** Records that a member in this term knows these indexes to be committed. */
   knows(indexes: readonly number[], term: number): void {
     for (const index of indexes) {
       const known = this.#committed[index] as Committed;
@@ -166,7 +166,7 @@ export class Observer {
     }
   }
 
-  /** The state came from a snapshot; `lastIndex` is that of the last command in it. */
+  /** Checks state restored from a snapshot whose last command is at `lastIndex`. */
   restored(process: number, lastIndex: number, hash: number): void {
     this.restores += 1;
     const known = this.#committed[lastIndex];
@@ -175,7 +175,7 @@ export class Observer {
     }
   }
 
-  /** `index` is how far that member has applied. */
+  /** `index` is the member's applied index. */
   membersAre(process: number, index: number, members: readonly Member[]): void {
     for (const { name, address } of members) {
       if (address !== addressOf(name)) {
@@ -187,7 +187,7 @@ export class Observer {
     for (const { name } of members) this.#names.add(name);
   }
 
-  /** Whether it was a member, and is none any more. */
+  /** Whether this name belongs to a removed member. */
   isGone(name: string): boolean {
     return this.#names.has(name) && !this.members.some((member) => member.name === name);
   }
@@ -196,7 +196,7 @@ export class Observer {
     return this.#watched.get(process) as Watched;
   }
 
-  /** Log matching: the same index and term is the same entry, and the ones before it are the same. */
+  /** Checks log matching: entries with the same index and term are equal, and so are their predecessors. */
   #append(process: number, log: Log, { index, term, type, data }: Entry): void {
     const termBefore = log.terms.at(-1) as number;
     const hash = crc32(data, type.length);
@@ -211,14 +211,14 @@ export class Observer {
   }
 }
 
-/** The term that a member is in by what it has handed to its disk. */
+/** The member's term according to the writes that it has submitted. */
 function currentTerm({ durable, pending }: Watched, hardState: HardState | undefined): number {
   return (hardState ?? pending.findLast((batch) => batch.hardState !== undefined)?.hardState ?? durable.hardState).term;
 }
 
 /**
- * Members change when an entry is applied, and whoever stands for election counts votes by those that it knows. That is safe as long as nobody has
- * two changes in its log of which it does not know that the first one is committed: https://github.com/etcd-io/etcd/issues/7625.
+ * Membership changes take effect when applied, and a candidate counts votes by the membership that it knows. That is safe only if
+ * no log holds two changes without knowing that the first is committed: https://github.com/etcd-io/etcd/issues/7625.
  */
 function checkKnownMembers(process: number, { commit }: HardState, entries: readonly Entry[]): void {
   const open = entries.filter(({ index, type }) => index > commit && type !== 'EntryNormal');
@@ -229,7 +229,7 @@ function checkKnownMembers(process: number, { commit }: HardState, entries: read
   );
 }
 
-/** What was confirmed on disk must be there again, unless what was on its way had overwritten it. */
+/** Confirmed state must survive a restart, unless a pending write overwrote it. */
 function checkPromises(process: number, before: Watched, hardState: HardState, log: Log): void {
   const { term, vote } = before.durable.hardState;
   if (hardState.term < term) {

@@ -2,12 +2,12 @@ import type { Random } from '../../../core/random/index.ts';
 import type { FaultProfile } from '../world/faults/index.ts';
 import type { PlannedChange } from './clients/script.ts';
 
-/** What a seed decides beside the faults. */
+/** The parameters that a seed determines, apart from the faults. */
 export interface Scenario {
   members: number;
   spares: number;
   storeClients: number;
-  /** So many of the store's clients, the first, only read. */
+  /** The first this many store clients only read. */
   readers: number;
   lockClients: number;
   keys: number;
@@ -17,26 +17,26 @@ export interface Scenario {
   checkpointEntries: number;
   trailingEntries: number;
   unreachableRate: number;
-  /** Times as long as an SSD takes for each sync, some 1 ms: an SD card may need hundreds. */
+  /** Sync time as a multiple of an SSD's, which is about 1 ms. An SD card may take hundreds of times as long. */
   diskSlowness: number;
-  /** So many members have such a disk, the first. */
+  /** The first this many members have a slow disk. */
   slowDisks: number;
-  /** So many members are far from all others, the last: a message takes wayMs to them and from them. */
+  /** The last this many members are remote: their messages take wayMs each way. */
   farMembers: number;
   wayMs: number;
-  /** Undefined when nobody changes the members. */
+  /** Undefined for no random membership changes. */
   adminEveryMs: number | undefined;
-  /** Changes of the members at certain times. */
+  /** Scheduled membership changes. */
   script: readonly PlannedChange[];
-  /** By then every fault is over. */
+  /** All faults have ended by this time. */
   faultsEndMs: number;
   /** See Haunting. */
   isHaunted: boolean;
-  /** Leaders that may have been elected by the end, where the faults leave no need for more. */
+  /** Maximum number of elections allowed in the run. */
   electionsMax: number;
 }
 
-/** Members that come and go all the time, and little in between that would hide what became of them. */
+/** Constant membership changes, with little other activity to mask their effects. */
 export const RESTLESS: Partial<Scenario> = {
   members: 3,
   spares: 6,
@@ -53,7 +53,7 @@ export function scenarioOf(random: Random, profile: FaultProfile): Scenario {
   const roll = random.next();
   const members = roll < 0.65 ? 3 : roll < 0.93 ? 5 : 7;
   const checkpointEntries = Math.round(5 * 40 ** random.next());
-  // Whoever has lost a disk stays away, and the members are not changed under it.
+  // A member with a corrupt disk stays down, so that profile makes no membership changes.
   const hasAdmin = random.next() < 0.5 && profile !== 'corruption';
   return {
     members,

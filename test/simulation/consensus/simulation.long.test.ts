@@ -3,7 +3,7 @@ import { profileOf } from '../parts.ts';
 import { simulate } from './index.ts';
 import { RESTLESS } from './scenario.ts';
 
-/** A few hundred here; npm run simulate takes more. */
+/** `npm run simulate` runs more seeds. */
 const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? 150);
 
 describe('a group of gateways that is simulated', () => {
@@ -16,7 +16,7 @@ describe('a group of gateways that is simulated', () => {
       for (const [name, count] of Object.entries(result.counts)) total.set(name, (total.get(name) ?? 0) + count);
     }
     console.log(Object.fromEntries(total));
-    // What is not exercised is not tested.
+    // Check that the runs exercised each feature.
     expect(total.get('elections')).toBeGreaterThan(SEEDS * 1.5);
     expect(total.get('operations')).toBeGreaterThan(SEEDS * 50);
     expect(total.get('snapshotsRestored')).toBeGreaterThan(SEEDS / 4);

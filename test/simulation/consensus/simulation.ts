@@ -19,23 +19,23 @@ import { Observer } from './observer.ts';
 import { type Scenario, scenarioOf } from './scenario.ts';
 import { processOf, type Stored, type Wire } from './types.ts';
 
-/** Virtual time that the group gets, once all faults are over, to have a leader, answer writes and agree. */
+/** Virtual time allowed after the last fault to elect a leader, serve writes and converge. */
 const HEAL_MS = 30_000;
 const LOOK_EVERY_MS = 50;
-/** How long clients wait for an answer; and longer by so many ways and syncs where those take long. */
+/** A client's base timeout, extended by STEPS_PER_CALL network trips and syncs when those are slow. */
 const CALL_MS = 1_500;
 const STEPS_PER_CALL = 8;
-/** Steps of the model; a history that takes more is counted as undecided. */
+/** Limit on linearizability checker steps. A history that needs more counts as undecided. */
 const CHECK_STEPS_MAX = 300_000;
 
 export interface SimulationOptions extends RunOptions {
-  /** In place of the ones that are right, so that tests can plant bugs. */
+  /** Overrides for planting bugs. */
   openDisk?: NonNullable<MemberOptions['openDisk']>;
   admission?: Admission;
   scenario?: Partial<Scenario>;
 }
 
-/** One group, its clients and its faults, from the seed alone, until it is whole again; then everything is compared. */
+/** Runs one group with clients and faults derived from the seed until it recovers, then checks all invariants. */
 export function simulate(options: SimulationOptions): RunResult {
   const { seed, profile } = options;
   const random = seededRandom(`${seed}/${profile}`);
@@ -189,7 +189,7 @@ class SimulatedGroup {
     return this.history.check(CHECK_STEPS_MAX);
   }
 
-  /** Whoever talks to a process that has ended is refused by its machine. */
+  /** Peers of a dead process get connection refusals. */
   #refuseFrom(process: number): void {
     if (this.#world.process(process).isUp) return;
     for (const peer of this.processes) {
@@ -244,7 +244,7 @@ class SimulatedGroup {
   }
 }
 
-/** A group survives what rots on a minority of its disks, and the smallest has three. */
+/** Restricts corruption to one disk: a group tolerates it only on a minority, and the smallest group has three members. */
 function ofOneDisk(faults: readonly Fault[]): Fault[] {
   const victim = faults.find((fault) => fault.kind === 'corruption')?.process;
   return faults.filter((fault) => fault.kind !== 'corruption' || fault.process === victim);

@@ -4,14 +4,14 @@ import type { MemberChange } from '../../../gateway/cluster/consensus/replica/in
 import type { Request } from '../../../gateway/cluster/coordination/state/index.ts';
 import type { Consistency } from '../../../gateway/cluster/coordination/types.ts';
 
-/** What goes over the network of a simulated group. */
+/** The messages on a simulated group's network. */
 export type Wire =
-  /** A message of Raft's, encoded as between gateways. */
+  /** A Raft message in the gateways' wire encoding. */
   | { kind: 'raft'; bytes: Uint8Array }
-  /** A MsgSnap goes as a stream whose end the receiver confirms. */
+  /** A MsgSnap is sent as a stream, whose end the receiver confirms. */
   | { kind: 'snapshot'; stream: number; bytes: Uint8Array }
   | { kind: 'snapshotTaken'; stream: number }
-  /** The machine of a process that ended refuses connections. */
+  /** A connection refusal from a dead process's machine. */
   | { kind: 'refused' }
   | { kind: 'ask'; call: number; ask: Ask }
   | { kind: 'answer'; call: number; outcome: Outcome }
@@ -19,7 +19,7 @@ export type Wire =
   | { kind: 'operation'; call: number; token: number }
   | { kind: 'operationDone'; call: number; isAdmitted: boolean };
 
-/** What a client asks a member for. */
+/** A client's request to a member. */
 export type Ask =
   | { op: 'propose'; request: Request; timeoutMs: number }
   | { op: 'read'; key: string; consistency: Consistency; timeoutMs: number }
@@ -28,10 +28,10 @@ export type Ask =
 
 export type Outcome = { ok: true; answer: unknown } | { ok: false; code: ErrorCode; reason: string };
 
-/** What a member's disk keeps: a snapshot as the checkpoint, encoded records as the log. */
+/** A member's disk contents: a snapshot as the checkpoint, and encoded records as the log. */
 export type Stored = { snapshot: Snapshot } | { record: Uint8Array };
 
-/** The process is the gateway of that name, whatever id the group gives it. */
+/** A gateway's name follows from its process id, not its Raft id. */
 export const nameOf = (process: number): string => `gw${process}`;
 export const addressOf = (name: string): string => `${name}:7000`;
 export const processOf = (name: string): number => Number(name.slice(2));

@@ -1,7 +1,7 @@
 import type { Applied } from '../../../gateway/cluster/consensus/replica/index.ts';
 import { GroupMachine } from '../../../gateway/cluster/coordination/drivers/raft/index.ts';
 
-/** The production machine, watched as it applies. */
+/** The production state machine, with a hook on apply. */
 export class WatchedMachine extends GroupMachine {
   readonly #onApply: (index: number, hash: number, applied: Applied) => void;
 

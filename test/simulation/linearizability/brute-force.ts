@@ -1,6 +1,6 @@
 import type { Model, Operation } from './types.ts';
 
-/** The definition, word for word: tries every order of every choice of the unknown ones. For histories of up to 7 operations. */
+/** Brute-force check: tries every order with every subset of the unknown operations. Feasible for up to 7 operations. */
 export function isLinearizableByDefinition<State, Input, Output>(
   model: Model<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
@@ -15,7 +15,7 @@ export function isLinearizableByDefinition<State, Input, Output>(
   return false;
 }
 
-/** No operation stands behind one that began after it had returned. */
+/** Whether the order respects real time: no operation follows one that began after it returned. */
 function keepsTime(order: readonly Operation<unknown, unknown>[]): boolean {
   return order.every((later, index) =>
     order.slice(0, index).every((earlier) => later.output === undefined || later.returnedAt >= earlier.invokedAt),

@@ -1,12 +1,12 @@
 import type { Operation } from './types.ts';
 
-/** Index of no entry. */
+/** Sentinel for no entry. */
 export const NONE = -1;
 
 /**
- * What has not been linearized yet, as Wing and Gong keep it: the calls and returns of the completed operations in one
- * doubly linked list by time. The calls before the first return are those that may come next. Operations of unknown outcome
- * never return, so they would be in the way at every step: they have a list of their own, by the time of their call.
+ * The operations not yet linearized, in Wing and Gong's structure: the calls and returns of completed operations in a doubly
+ * linked list ordered by time. Any call before the first return may come next. Operations of unknown outcome never return, so
+ * they are kept in a separate list, ordered by call time.
  */
 export class Candidates {
   /** Entry 2i is the call of operation i and 2i + 1 its return; the last entry is the head. */
@@ -15,7 +15,7 @@ export class Candidates {
   readonly #head: number;
   readonly #operations: readonly Operation<unknown, unknown>[];
 
-  /** Operations in the order of their calls. */
+  /** `operations` must be sorted by call time. */
   constructor(operations: readonly Operation<unknown, unknown>[]) {
     this.#operations = operations;
     this.#head = 2 * operations.length;
@@ -27,7 +27,7 @@ export class Candidates {
       if (output === undefined) unknown.push(2 * index);
       else completed.push(2 * index, 2 * index + 1);
     });
-    // At the same instant calls come first: such operations overlap.
+    // At equal times calls sort first, so that the operations overlap.
     completed.sort((one, other) => this.#timeOf(one) - this.#timeOf(other) || (one & 1) - (other & 1) || one - other);
     this.#link(this.#head, completed);
     this.#link(this.#head + 1, unknown);
@@ -83,7 +83,7 @@ export class Candidates {
     if (next !== NONE) this.#previous[next] = previous;
   }
 
-  /** An entry keeps its neighbours when it is taken out, so taking back in the opposite order restores the list (Knuth's dancing links). */
+  /** An unlinked entry keeps its pointers, so relinking in reverse order restores the list (Knuth's dancing links). */
   #relink(entry: number): void {
     const next = this.#next[entry]!;
     this.#next[this.#previous[entry]!] = entry;

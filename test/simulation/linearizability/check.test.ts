@@ -37,7 +37,7 @@ const input: fc.Arbitrary<RegisterInput> = fc.oneof(
   small.map((value): RegisterInput => ({ op: 'write', value })),
   fc.tuple(small, small).map(([expected, value]): RegisterInput => ({ op: 'cas', expected, value })),
 );
-/** Histories that are right about as often as not: few values, short spans. */
+/** Few values and short spans make about half of the histories linearizable. */
 const history = fc.array(
   fc
     .tuple(input, small, fc.integer({ min: 0, max: 9 }), fc.integer({ min: 0, max: 5 }), fc.integer({ min: 0, max: 2 }))
@@ -95,7 +95,7 @@ describe('checkHistory', () => {
   });
 
   it('uses up an operation of unknown outcome only where another way needs it less', () => {
-    // To 1 by either of the two; only the lost cas can be spared, since the lost write is needed at the end.
+    // Either lost operation can produce the first 1. The search must use the cas, since the write is needed at the end.
     const lostCas = operation({ op: 'cas', expected: 2, value: 1 }, undefined, 1);
     const operations = [write(2, 0, 0), lostWrite(1, 1), lostCas, read(1, 3, 3), write(3, 4, 4), read(1, 5, 5)];
     expect(checkHistory(registerModel, operations)).toBe('linearizable');

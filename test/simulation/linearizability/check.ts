@@ -10,8 +10,8 @@ interface Checked<Input, Output> extends SearchResult {
 }
 
 /**
- * Whether one order of the operations explains every answer, each taking effect at one instant between its call and its
- * return (Herlihy and Wing 1990). By their theorem of locality the parts of a partition can be judged one by one.
+ * Whether some order of the operations explains every response, with each taking effect at one instant between its call and
+ * return (Herlihy and Wing 1990). By their locality theorem, partitions can be checked separately.
  */
 export function checkHistory<State, Input, Output>(
   model: Model<State, Input, Output>,
@@ -21,7 +21,7 @@ export function checkHistory<State, Input, Output>(
   return checkParts(model, operations, options).verdict;
 }
 
-/** The verdict, and for people the longest order that was found of the part that fails, with an operation that does not fit. */
+/** A readable verdict. On failure it shows the longest order found in the failing partition, and an operation that cannot follow it. */
 export function explainHistory<State, Input, Output>(
   model: Model<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
@@ -48,8 +48,8 @@ export function explainHistory<State, Input, Output>(
 }
 
 /**
- * One wrong part decides, and some parts take a million times as long as others: so all are searched a little, then those
- * that are still open ten times as far, and so on.
+ * One failing partition decides, and search times vary a millionfold. So search all partitions with a small step budget, then the
+ * undecided ones with ten times as much, and so on.
  */
 function checkParts<State, Input, Output>(
   model: Model<State, Input, Output>,

@@ -5,7 +5,7 @@ import { CONFORMANCE, describeRecorded } from '../../support/datadriven.ts';
 import { checkHistory, explainHistory, kvModel, registerModel } from './index.ts';
 import { kvHistory, registerHistory } from './recorded.ts';
 
-/** Recorded from real stores by others; kept beside the project, not in it. */
+/** Third-party recordings of real stores, kept outside the repository. */
 const FOLDER = join(CONFORMANCE, 'linearizability');
 
 const read = (path: string): string => readFileSync(join(FOLDER, path), 'utf8');

@@ -2,12 +2,9 @@ import type { KvInput, KvOutput } from './models/kv.ts';
 import type { RegisterInput, RegisterOutput } from './models/register.ts';
 import type { Operation } from './types.ts';
 
-/*
- * Histories as Jepsen and porcupine write them down: one line when a process asks and one when it learns. A line's number
- * is its time.
- */
+/* Parsers for Jepsen and porcupine histories, which have one line per invocation and one per response. Line numbers serve as time. */
 
-/** Lines such as `INFO  jepsen.util - 3	:invoke	:cas	[1 2]`. Throws on a line that it cannot read. */
+/** Parses lines such as `INFO  jepsen.util - 3	:invoke	:cas	[1 2]`. Throws on an invalid line. */
 export function registerHistory(log: string): Operation<RegisterInput, RegisterOutput>[] {
   const history = new History<RegisterInput, RegisterOutput>();
   for (const line of log.split('\n')) {
@@ -15,7 +12,7 @@ export function registerHistory(log: string): Operation<RegisterInput, RegisterO
     const [, process, fate, op, value] =
       /^INFO\s+jepsen\.util - (\d+)\s+:(\w+)\s+:(\w+)\s+(.*?)\s*$/.exec(line) ?? unreadable(line);
     if (fate === 'invoke') history.invoke(process!, registerInput(op!, value!));
-    // Of a read it is enough that nobody saw the answer.
+    // A timed-out read counts as unknown too, since its response was never seen.
     else if (fate === 'info' || value === ':timed-out') history.lose(process!);
     else if (op === 'read') history.answer(process!, value === 'nil' ? null : Number(value));
     else history.answer(process!, fate === 'ok');
@@ -23,7 +20,7 @@ export function registerHistory(log: string): Operation<RegisterInput, RegisterO
   return history.operations;
 }
 
-/** Lines such as `{:process 3, :type :ok, :f :get, :key "1", :value "x 0 1 y"}`. Throws on a line that it cannot read. */
+/** Parses lines such as `{:process 3, :type :ok, :f :get, :key "1", :value "x 0 1 y"}`. Throws on an invalid line. */
 export function kvHistory(log: string): Operation<KvInput, KvOutput>[] {
   const history = new History<KvInput, KvOutput>();
   for (const line of log.split('\n')) {
@@ -57,7 +54,7 @@ class History<Input, Output> {
     operation.returnedAt = this.#lines;
   }
 
-  /** What is still open when the log ends is lost too. */
+  /** Leaves the outcome unknown, as for operations still open at the end of the log. */
   lose(process: string): Operation<Input, Output> {
     const operation = this.#open.get(process);
     if (operation === undefined) throw new Error(`process ${process} is answered but did not ask`);

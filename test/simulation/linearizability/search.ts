@@ -3,47 +3,46 @@ import { Seen } from './seen.ts';
 import type { Model, Operation, Verdict } from './types.ts';
 
 /*
- * Wing and Gong 1993 ("Testing and verifying concurrent objects"): choose one of the operations that no unchosen one precedes,
- * let the model carry it out, go on; where nothing can be chosen, go back. With the cache of seen.ts, and two shortcuts:
+ * Wing and Gong 1993 ("Testing and verifying concurrent objects"): pick an operation that no remaining one precedes, apply it to
+ * the model, and backtrack when stuck. Adds the cache in seen.ts and two shortcuts:
  *
- * - An observation, such as a read, that fits is chosen at once and nothing is ever tried in its place: in every order that
- *   begins as this one it can be moved to here.
- * - Operations of unknown outcome are tried only when no completed one leads on, and only if they change the state: first one
- *   of them, then two in a row, and so on, so that the search uses up as few as it can. Each may be left out for good, so
- *   the search is over when every completed one is in its place.
+ * - A matching observation, such as a read, is picked at once with no alternatives, because any valid order can move it here.
+ * - Operations of unknown outcome are tried only when no completed one works, and only if they change the state: first one,
+ *   then two in a row, and so on, to use as few as possible. They are optional, so the search ends when all completed
+ *   operations are placed.
  */
 
 export interface SearchResult {
   verdict: Verdict;
   steps: number;
-  /** Unless it is linearizable: the order with the most completed operations that was found, and one that could not follow it. */
+  /** On failure: the order found with the most completed operations, and an operation that could not follow it. */
   longest: number[];
   stuck: number | undefined;
 }
 
-/** Operations of unknown outcome in a row, by their calls, and the state after them. */
+/** A sequence of unknown-outcome operations, as call entries, and the resulting state. */
 interface Chain<State> {
   entries: number[];
   state: State;
   stateId: number;
 }
 
-/** A place in the search: the state, and what is to be tried next from there. */
+/** A search node: the state, and what to try next from it. */
 interface Place<State> {
   state: State;
   stateId: number;
   /** The next completed operation to try, before the first return. */
   entry: number;
-  /** The calls that led here, and whether it makes no sense to try others instead. */
+  /** The calls that led here, and whether they were forced, with no alternative worth trying. */
   by: number[];
   isForced: boolean;
-  /** Shortest first; begun when all completed operations have been tried. Not after another chain, which goes on itself. */
+  /** Shortest first, and tried after all completed operations. A chain is extended, never followed by another chain. */
   chains: Chain<State>[] | undefined;
   chain: number;
   unknown: number;
 }
 
-/** Searches one partition; the operations in the order of their calls. */
+/** Searches one partition. `operations` must be sorted by call time. */
 export function search<State, Input, Output>(
   model: Model<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
@@ -57,7 +56,7 @@ class Search<State, Input, Output> {
   readonly #operations: readonly Operation<Input, Output>[];
   readonly #candidates: Candidates;
   readonly #seen: Seen;
-  /** From the start to where the search is. */
+  /** The search stack. */
   readonly #places: Place<State>[] = [];
   #steps = 0;
   #completed = 0;
@@ -82,7 +81,7 @@ class Search<State, Input, Output> {
     return this.#result('linearizable');
   }
 
-  /** Chooses what comes next; false when nothing is left to try from here. */
+  /** Takes the next step. Returns false when nothing is left to try from here. */
   #goOn(): boolean {
     const place = this.#places.at(-1)!;
     if (place.entry === this.#candidates.first()) {
@@ -131,7 +130,7 @@ class Search<State, Input, Output> {
       : { state: after, stateId: this.#seen.stateId(this.#model.fingerprint(after)) };
   }
 
-  /** False when the search has been at what follows. */
+  /** Returns false if the resulting configuration was already visited. */
   #choose(entries: number[], { state, stateId }: { state: State; stateId: number }, isForced: boolean): boolean {
     for (const entry of entries) this.#toggle(entry);
     if (!this.#seen.add(stateId)) {
@@ -158,7 +157,7 @@ class Search<State, Input, Output> {
     });
   }
 
-  /** To the last place where something else can be tried; false when there is none. */
+  /** Backtracks to the last node with alternatives. Returns false if there is none. */
   #goBack(): boolean {
     this.#noteLongest();
     while (this.#places.length > 1) {
@@ -195,7 +194,7 @@ class Search<State, Input, Output> {
   }
 }
 
-/** Whether the entry is the call of an operation, not its return nor none. */
+/** Whether the entry is a call, as opposed to a return or NONE. */
 function isCall(entry: number): boolean {
   return entry !== NONE && (entry & 1) === 0;
 }

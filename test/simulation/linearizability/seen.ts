@@ -7,14 +7,14 @@ interface Configuration {
 }
 
 /**
- * The operations that are linearized, and every configuration that the search has been at: what failed from there once fails
- * again, whatever the order in which it was reached (Lowe 2017, "Testing for linearizability"). One that differs only in
- * having used up more operations of unknown outcome can do nothing that the other could not.
+ * The set of linearized operations, and a cache of visited configurations: one that failed once fails again, however it is
+ * reached (Lowe 2017, "Testing for linearizability"). A configuration that differs only by having used more unknown-outcome
+ * operations is pruned too.
  */
 export class Seen {
   readonly #completed: Uint32Array;
   readonly #unknown: Uint32Array;
-  /** Of the completed ones: xor of a number per member, so that adding and removing one costs the same. */
+  /** XOR hash of the linearized completed operations, so that adding and removing are the same operation. */
   #hash = 0;
   readonly #stateIds = new Map<string | number, number>();
   readonly #buckets = new Map<number, Configuration[]>();
@@ -24,7 +24,7 @@ export class Seen {
     this.#unknown = new Uint32Array(Math.ceil(operations / BITS));
   }
 
-  /** A number for a state's fingerprint; numbers are cheaper to compare. */
+  /** Interns a state's fingerprint as a number, which is cheaper to compare. */
   stateId(fingerprint: string | number): number {
     let id = this.#stateIds.get(fingerprint);
     if (id === undefined) {
@@ -41,9 +41,9 @@ export class Seen {
     if (!isUnknown) this.#hash ^= mixed(operation + 1);
   }
 
-  /** Notes the configuration with that state; false when one as good was noted before. */
+  /** Records the current configuration with this state. Returns false if an equal or better one was already seen. */
   add(state: number): boolean {
-    // Within 31 bits numbers are kept without a box.
+    // V8 stores 31-bit integers unboxed.
     const key = (this.#hash ^ mixed(~state)) & 0x3fff_ffff;
     const bucket = this.#buckets.get(key);
     if (bucket?.some((other) => other.state === state && this.#isNoBetterThan(other))) return false;

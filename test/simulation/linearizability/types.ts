@@ -1,40 +1,40 @@
-/** What one client asked for and what it was told, between two instants of one common clock (or line numbers of a log). */
+/** One client request and its response, timed by a common clock or by log line numbers. */
 export interface Operation<Input, Output> {
-  /** Who asked; for people who read a report. */
+  /** The client, for reports. */
   process: string | number;
   input: Input;
   /**
-   * Undefined when the client never learned: the operation may take effect at any time after invokedAt, or never. So no
-   * answer may be undefined itself.
+   * Undefined if the outcome is unknown: the operation may take effect at any time after invokedAt, or never. A real output must
+   * therefore never be undefined.
    */
   output: Output | undefined;
   invokedAt: number;
-  /** Of an operation of unknown outcome it says nothing. Not before invokedAt. */
+  /** At least invokedAt. Ignored if the outcome is unknown. */
   returnedAt: number;
 }
 
-/** What a single copy, asked one thing at a time, would answer. */
+/** The sequential specification of an object. */
 export interface Model<State, Input, Output> {
   initial(): State;
   /**
-   * The state after the operation, or undefined when it cannot have answered so. With an unknown output: the state after
-   * it took effect; that it had none need not be said, the checker tries that too. States are never changed in place.
+   * The state after the operation, or undefined if that output is impossible. For an unknown output, assume that the operation
+   * took effect; the checker also tries omitting it. Must not mutate `state`.
    */
   step(state: State, input: Input, output: Output | undefined): State | undefined;
-  /** Whether an operation with that answer changes nothing, whatever the state was: a read, or a refused compare-and-set. */
+  /** Whether an operation with this output never changes the state, like a read or a refused compare-and-set. */
   isObservation(input: Input, output: Output): boolean;
-  /** The same for equal states, different for others. */
+  /** Equal exactly for equal states. */
   fingerprint(state: State): string | number;
-  /** Parts of the state that operations cannot see each other through, as the keys of a store; absent: all is one. */
+  /** Maps an operation to an independent part of the state, such as a key. By default there is one part. */
   partition?(input: Input): string;
-  /** One line for people, such as `put x = 3 -> ok`. */
+  /** One readable line, such as `put x = 3 -> ok`. */
   describe(input: Input, output: Output | undefined): string;
 }
 
-/** `unknown`: the search was given up. */
+/** `unknown` means that the search hit its step limit. */
 export type Verdict = 'linearizable' | 'not-linearizable' | 'unknown';
 
 export interface CheckOptions {
-  /** Steps of the model, over all partitions, after which the search is given up. Default 5,000,000, some 10 s. */
+  /** Limit on model steps over all partitions. Defaults to 5,000,000, about 10 s. */
   stepsMax?: number;
 }

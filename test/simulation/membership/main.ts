@@ -1,4 +1,4 @@
-/** How gateways notice each other, measured over many seeds; see --help. */
+/** Measures failure detection over many seeds. See --help. */
 import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { SCENARIOS, type ScenarioName, simulateMembership } from './index.ts';

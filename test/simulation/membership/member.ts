@@ -22,9 +22,9 @@ export interface Wire {
 export const nameOf = (process: ProcessId): string => `g${process}`;
 export const processOf = (name: string): ProcessId => Number(name.slice(1));
 
-/** What a datagram holds beside names of 64 letters, the key's tag and the counters (gateway/cluster/membership/wire). */
+/** A datagram's space for a message, after 64-character names, the MAC and the counters (gateway/cluster/membership/wire). */
 const MESSAGE_BYTES_MAX = 960;
-/** Each so many messages goes through the codec, to look at its length and at what comes out. */
+/** Every nth message goes through the codec, to check its size and round trip. */
 const CODED_EVERY = 64;
 const TICK = 1;
 
@@ -34,7 +34,7 @@ export interface MemberWatch {
   onSent(process: ProcessId): void;
 }
 
-/** One life of a gateway: the production Swim on a simulated machine. */
+/** One boot of a gateway: the production Swim on a simulated machine. */
 export class SimMember implements Program<Wire> {
   readonly swim: Swim;
   readonly #machine: Machine<Wire, never>;
@@ -82,7 +82,7 @@ export class SimMember implements Program<Wire> {
     this.#machine.send(to, { path, message });
   }
 
-  /** A timer that comes too early is set again: cheaper than one for every change. */
+  /** An early timer simply re-arms itself, which is cheaper than resetting it on every change. */
   #arm(): void {
     const dueMs = this.swim.nextDueMs;
     if (dueMs === Number.POSITIVE_INFINITY || (this.#timer !== undefined && this.#timer.dueMs <= dueMs)) return;

@@ -7,11 +7,11 @@ import { type MembershipRunOptions, simulateMembership } from './index.ts';
 
 vi.mock('../../../gateway/cluster/membership/core/claim.ts', { spy: true });
 
-/** Small enough for a test, and enough to find what is planted; without a bug the same seeds pass. */
+/** Small but sufficient to catch the planted bugs. The same seeds pass without a bug. */
 const LOSSY = { scenario: 'lossy', changed: { gateways: 30, endMs: 6_000 } } as const;
 const SEEDS = 2;
 
-/** The first violation of some seeds. */
+/** The first violation in SEEDS runs. */
 function caught(run: Omit<MembershipRunOptions, 'seed'>): string | undefined {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { violation } = simulateMembership({ ...run, seed });
@@ -20,7 +20,7 @@ function caught(run: Omit<MembershipRunOptions, 'seed'>): string | undefined {
   return undefined;
 }
 
-/** What a member is not told that does not want to hear of itself. */
+/** Strips all updates about the member itself from an event. */
 function withoutOneself(name: string, event: SwimEvent): SwimEvent {
   if (event.type !== 'message') return event;
   const { message } = event;

@@ -1,35 +1,35 @@
 import type { FaultProfile } from '../world/faults/index.ts';
 
-/** What a site of gateways is put through. */
+/** The conditions of one simulated run. */
 export interface MembershipScenario {
   gateways: number;
-  /** Share of the messages that are lost. */
+  /** Fraction of messages lost. */
   loss: number;
-  /** Of all gateways together; each is of one gateway, for pauseMs. */
+  /** Site-wide rate of pauses. Each stops one gateway for pauseMs. */
   pausesPerS: number;
   pauseMs: { min: number; max: number };
-  /** Gateways that stand still half of the time, by bits of stallMs. */
+  /** Number of gateways that stall half of the time, for about stallMs at once. */
   stalling: number;
   stallMs: number;
-  /** Gateways to and from which everything takes so much longer, as to those whose machines are overloaded. */
+  /** Number of gateways whose messages take slowMs longer each way, as on an overloaded machine. */
   slow: number;
   slowMs: number;
-  /** Suspicions of those who live, of all gateways together. */
+  /** Site-wide limit on suspicions of live gateways. */
   suspicionsPerMinMax: number;
-  /** At killAtMs one dies, and starts again after restartMs. */
+  /** One gateway dies at killAtMs and restarts after restartMs. */
   killAtMs: number | undefined;
   restartMs: number | undefined;
-  /** The connections to the dead one are refused, and the others hear of it. */
+  /** Whether the others see connections to the dead gateway refused. */
   isRefused: boolean;
-  /** The site falls into two halves for so long. */
+  /** Splits the site into two halves. */
   partition: { atMs: number; forMs: number } | undefined;
   faults: FaultProfile;
   endMs: number;
-  /** From then on all is well, and soon all have to agree on it. */
+  /** When all faults have ended. The gateways must converge soon after. */
   healedMs: number | undefined;
-  /** After a death it has to be known to all by then. */
+  /** Deadline for all gateways to detect a death. */
   knownMsMax: number;
-  /** Somebody who lives may be declared dead, since nobody could tell. */
+  /** Whether false deaths are allowed, because the faults are indistinguishable from a crash. */
   mayBeWrong: boolean;
 }
 

@@ -8,26 +8,26 @@ import { memberBoot, nameOf, processOf, type SimMember, type Wire } from './memb
 import { type MembershipScenario, SCENARIOS, type ScenarioName, scenarioOf } from './scenario.ts';
 
 /*
- * Gateways that watch each other. Truth is what the world does to its processes, which nobody in it sees. Whoever is declared dead while
- * it lives, and has neither stood still nor been cut off for a second before, was declared so falsely.
+ * Simulates failure detection among gateways. A death is false if the gateway is alive and was neither paused nor partitioned in
+ * the preceding second.
  */
 
 const LOOK_EVERY_MS = 20;
-/** News of somebody who goes on after a pause need some time; what was decided of it before is no mistake. */
+/** News of a resumed gateway takes time to spread, so declaring it dead within this period is no error. */
 const GRACE_MS = 1_000;
-/** From when all is well until all hold all for alive. */
+/** Time allowed after the last fault until every gateway sees all others as alive. */
 const HEAL_MS = 10_000;
 
 export interface MembershipRunOptions extends Partial<RunOptions> {
   seed: string | number;
   scenario?: ScenarioName;
-  /** In place of what the scenario says. */
+  /** Overrides for the scenario. */
   changed?: Partial<MembershipScenario>;
   swim?: Partial<SwimOptions>;
 }
 
 export interface MembershipRunResult extends RunResult {
-  /** From the death until the first and the last of the others knew of it; undefined when nobody died. */
+  /** Time from the death until the first and the last survivor detected it. Undefined if no gateway died. */
   knownMs: { first: number; last: number } | undefined;
   messagesPerNodePerS: number;
   falseDeaths: number;
@@ -88,7 +88,7 @@ class SimulatedSite {
   readonly #scenario: MembershipScenario;
   readonly #random: Random;
   readonly #members = new Map<ProcessId, SimMember>();
-  /** When each was last seen not to be well. */
+  /** When each gateway was last seen unhealthy. */
   readonly #unwellMs: number[] = [];
   readonly #declared = new Set<string>();
   #killed: { process: ProcessId; atMs: number; knowers: Map<ProcessId, number> } | undefined;
@@ -140,7 +140,7 @@ class SimulatedSite {
     this.#members.set(process, member);
     this.#unwellMs[process] = this.#world.nowMs;
     const names = Array.from({ length: this.#scenario.gateways }, (_, nth) => nameOf(nth + 1));
-    // A member that is only being made cannot send yet.
+    // A member cannot send while it is being constructed.
     this.#world.after(0, () => {
       if (this.#members.get(process) === member) member.do({ type: 'members', names });
     });
@@ -225,7 +225,7 @@ class SimulatedSite {
     }
   }
 
-  /** Stands still and goes on by turns, as a machine with too much to do. */
+  /** Alternately pauses and resumes a process, like an overloaded machine. */
   #stall(process: ProcessId): void {
     const { stallMs } = this.#scenario;
     const standStill = (): void => {

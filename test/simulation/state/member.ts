@@ -24,36 +24,36 @@ import {
 import type { DiskContents, Machine, ProcessEvent, ProcessId, Program } from '../world/index.ts';
 
 export interface Wire {
-  /** As whom the sender speaks: as itself, or for its site. */
+  /** The sender's identity: its own name, or its site's. */
   as: string;
-  /** By what connection: one for each life of the sender. */
+  /** Identifies the connection, which is new for each boot of the sender. */
   connection: object;
   bytes: Buffer;
 }
 
 export type Stored =
   | { kind: 'checkpoint'; replica: ReplicaId; vector: VersionVector; floor: Floor; entries: DeltaEntry[] }
-  /** `delta` is what the bytes were read as first; a log is read at each of many starts. */
+  /** `delta` caches the decoded bytes, because the log is reread at every start. */
   | { kind: 'delta'; bytes: Buffer; delta?: Delta };
 
-/** What a member needs to know of the world around it. */
+/** A member's interface to the simulation. */
 export interface Surroundings {
   site(process: ProcessId): string;
-  /** By what the process speaks now, in the life that it has. Undefined while it is down. */
+  /** The process's current connection, or undefined while it is down. */
   connectionOf(process: ProcessId): object | undefined;
-  /** The process that speaks for a site now. */
+  /** The process that currently represents a site. */
   speaker(site: string): ProcessId | undefined;
-  /** Told of every write, with what the writer knew. */
+  /** Called for every write, with the writer's version vector. */
   onWrite(process: ProcessId, place: Place, entry: Entry, knew: VersionVector): void;
-  /** The disk of the process is a new one. */
+  /** Whether the process starts with an empty disk. */
   takesNewDisk(process: ProcessId): boolean;
-  /** The disk of the process is one from a backup, and it may not know yet what it has forgotten. */
+  /** Whether the process was restored from a backup and may not have caught up yet. */
   isForgetful(process: ProcessId): boolean;
-  /** It goes on in another name, since others know more of its writes than it does. */
+  /** Called when the replica takes a new id, because others have more of its writes than it does. */
   onRenamed(process: ProcessId, from: ReplicaId): void;
-  /** A replica has its name on its disk. */
+  /** Called when the replica's id is durable. */
   onNamed(process: ProcessId): void;
-  /** A planted bug: it does not wait for its disk. */
+  /** A planted bug: the member does not wait for its disk. */
   isHasty: boolean;
 }
 
@@ -66,7 +66,7 @@ const CHECKPOINT_RECORDS = 40;
 
 export const nameOf = (process: ProcessId): string => `g${process}`;
 
-/** One life of a gateway: the production State and SyncNode on the world's disk and network. */
+/** One boot of a gateway: the production State and SyncNode on the simulated disk and network. */
 export class StateMember implements Program<Wire> {
   readonly state: State;
   readonly node: SyncNode;
@@ -75,14 +75,14 @@ export class StateMember implements Program<Wire> {
   readonly #hlc: HlcClock;
   #records: number;
   #firstRecord: number;
-  /** Ticket of the delta that is on its way to the disk. */
+  /** Ticket of the delta being written. */
   #persisting: number | undefined;
-  /** Of the checkpoint that holds the name: until then nothing is written. */
+  /** Ticket of the checkpoint with the replica id. Nothing is written until it completes. */
   #naming: number | undefined;
   #checkpointing: number | undefined;
-  /** Of the cutting off of a torn record: behind it nothing would be found again. */
+  /** Ticket of the truncation of a torn record. Records appended after a torn one would be unreadable. */
   #cutting: number | undefined;
-  /** Which no checkpoint holds yet. */
+  /** The replica id is not in any checkpoint yet. */
   #hasNewName = false;
 
   constructor(machine: Machine<Wire, Stored>, disk: DiskContents<Stored>, surroundings: Surroundings) {
@@ -150,7 +150,7 @@ export class StateMember implements Program<Wire> {
     switch (event.type) {
       case 'message': {
         const { as, bytes, connection } = event.message;
-        // Who dials anew ends the connection of its earlier life, and what is still on the way there.
+        // A reconnect closes the sender's previous connection and drops its in-flight messages.
         if (connection !== (this.#surroundings.connectionOf(event.from) ?? connection)) break;
         this.do({ type: 'message', from: as, message: decodeMessage(bytes) });
         break;
@@ -178,7 +178,7 @@ export class StateMember implements Program<Wire> {
           this.#cutting = this.#machine.truncate(this.#records);
         if (this.#persisting === undefined || event.upTo < this.#persisting) break;
         this.#persisting = undefined;
-        // What a device that failed has kept is not known: the next life finds out.
+        // After EIO the disk's contents are unknown until the next boot.
         if (event.code === 'EIO') this.#machine.exit('the disk failed');
         else this.do({ type: 'persistFailed' });
     }
@@ -203,11 +203,11 @@ export class StateMember implements Program<Wire> {
   #restamp(): void {
     if (!this.canWrite) return;
     this.state.restampAbove(this.#hlc.believedMsMax);
-    // As the frames of a transport do: a clock that was put back is noticed.
+    // Read the HLC, as transport frames do, so that a backward clock step is detected.
     this.#hlc.now();
   }
 
-  /** Tells of each own write, also of those that the state makes by itself, with what was known then. */
+  /** Reports every local write, including the state's automatic ones, with the version vector before it. */
   #noteWrites(): void {
     this.state.onChange((place) => {
       const { replica } = this.state;
@@ -241,7 +241,7 @@ export class StateMember implements Program<Wire> {
       case 'renamed':
         this.#surroundings.onRenamed(this.#machine.id, effect.from);
         this.#hasNewName = true;
-        // It may have written anew what it had, and nobody takes the writes of one that is not known.
+        // The replica may have rewritten its entries, and peers reject writes from an unknown replica id.
         this.#introduce();
         break;
       case 'diverged':
@@ -251,7 +251,7 @@ export class StateMember implements Program<Wire> {
     }
   }
 
-  /** When the log is long and holds all; that a state may change meanwhile is the storage's own test. */
+  /** Checkpoints when the log is long and holds the whole state. The storage tests cover concurrent changes. */
   #checkpointWhenDue(): void {
     const isDue = this.#hasNewName || this.#records - this.#firstRecord >= CHECKPOINT_RECORDS;
     if (!isDue || this.#checkpointing !== undefined) return;

@@ -35,7 +35,7 @@ it('the same seed is the same run', () => {
   expect(runs[0]).toBe(runs[1]);
 });
 
-/** Replaces a method until the function returned is called. */
+/** Patches a method and returns a function that restores it. */
 function plant<T extends object, Name extends keyof T>(
   prototype: T,
   name: Name,
@@ -122,7 +122,7 @@ function without(condition: Partial<Delta>, canJoin: State['canJoin']): State['c
   };
 }
 
-/** Of what a delta says to be known by then, only that of which it brings something. */
+/** Bug: advances the version vector only for replicas that have entries in the delta. */
 function onlyWhatIsNew(join: Join): Join {
   return function (this: State, delta, entriesPerStep) {
     const brought = new Set(delta.entries.map(({ replica }) => replica));

@@ -10,9 +10,9 @@ import { nameOf, StateMember, type Stored, type Wire } from './member.ts';
 import { Specification } from './specification.ts';
 
 /*
- * Replicas of the shared state, of one site or of two, whose network, disks, clocks and processes go wrong by the seed, while values are
- * written and removed at a few places. After every look: what stands is what the known writes come to, and no write is known without what
- * it was made after. At the end, when all is well again: all are equal byte for byte, and nothing is left but what lives.
+ * Simulates shared-state replicas at one or two sites under seeded network, disk, clock and process faults, while values are
+ * written and removed. Every check verifies that each value follows from the known writes, and that no write is known without its
+ * causal predecessors. After recovery, all replicas must be byte-identical and free of tombstones.
  */
 
 const FAULTS_END_MS = 9_000;
@@ -24,7 +24,7 @@ const PLACES = ['=a', '=b', '=c', '~a', '+a', '+b', '#a', '%a'];
 const KEYS = ['one', 'two'];
 
 export interface StateRunOptions extends RunOptions {
-  /** A planted bug: replicas tell each other what is not on their disks. */
+  /** A planted bug: replicas send writes that are not yet durable. */
   isHasty?: boolean;
 }
 
@@ -74,12 +74,12 @@ class SimulatedMesh {
   readonly #members = new Map<ProcessId, StateMember>();
   readonly #specification = new Specification();
   readonly #sites: readonly string[];
-  /** Whose disk is gone: they are no members until they are back with a new one. */
+  /** Processes that lost their disk. They are not members until they return with a new one. */
   readonly #without = new Set<ProcessId>();
   readonly #freshDisk = new Set<ProcessId>();
-  /** Whose disk is from a backup, until they know again what others have dropped removals of. */
+  /** Processes restored from a backup that have not yet caught up with the others' pruned tombstones. */
   readonly #oldDisk = new Set<ProcessId>();
-  /** Whose disk ever was. */
+  /** Processes that were ever restored from a backup. */
   readonly #restored = new Set<ProcessId>();
   #isQuiet = false;
 
@@ -90,7 +90,7 @@ class SimulatedMesh {
     const count = this.#sites.length + 1 + random.below(3);
     for (let nth = 0; nth < count; nth++) {
       world.add((machine, disk) => {
-        // What it was told in an earlier life may not have come to its disk.
+        // The previous boot may not have persisted its catch-up.
         if (this.#restored.has(machine.id)) this.#oldDisk.add(machine.id);
         const member = new StateMember(machine, disk, {
           site: (process) => this.#siteOf(process),
@@ -208,7 +208,7 @@ class SimulatedMesh {
     this.looks++;
   }
 
-  /** Equal byte for byte, all on the disks, and no removal is kept any more. */
+  /** Whether all replicas are byte-identical, durable and free of tombstones. */
   #isConverged(): boolean {
     const up = this.#up();
     if (
@@ -232,7 +232,7 @@ class SimulatedMesh {
       .join('\n  ');
   }
 
-  /** Takes an image of a gateway's disk, and puts it back later: then it has forgotten what it wrote, and what it told others. */
+  /** Takes an image of a gateway's disk and restores it later, so that the gateway forgets writes that it has replicated. */
   #putBackLater(id: ProcessId, atMs: number, afterMs: number): void {
     const process = this.#world.process(id);
     this.#world.after(atMs, () => {
@@ -248,15 +248,15 @@ class SimulatedMesh {
   }
 
   /**
-   * Whether its disk is from a backup, and not all others have told it yet what they know of its writes, or they have dropped removals of which
-   * it does not know. What it wrote now would be held against removals that nobody has any more.
+   * Whether a restored process still lacks some of its own writes, or tombstones that others have pruned. A write made now would
+   * be compared with tombstones that no longer exist.
    */
   #isForgetful(process: ProcessId): boolean {
     if (!this.#oldDisk.has(process)) return false;
     const { node, state } = this.#members.get(process) as StateMember;
     const others = [...this.#members.values()].filter((other) => other.state !== state);
     const known = state.counterOf(state.replica);
-    // One who speaks for another site may know less than the others there.
+    // Another site's representative may know less than its peers.
     const hasRemembered = others.every(
       (other) => other.state.canSyncByDelta(state.vector()) && other.state.counterOf(state.replica) <= known,
     );
@@ -265,7 +265,7 @@ class SimulatedMesh {
     return false;
   }
 
-  /** Takes a gateway out, and puts one with an empty disk in its place later. */
+  /** Removes a gateway, and later replaces it with one that has an empty disk. */
   #replaceLater(id: ProcessId, atMs: number, forMs: number): void {
     this.#world.after(atMs, () => {
       this.#without.add(id);

@@ -2,9 +2,9 @@ import type { Random } from '../../../../core/random/index.ts';
 import type { Fault } from '../../world/faults/index.ts';
 import type { Scenario } from '../scenario.ts';
 
-/* Scenarios and schedules that are aimed at a mistake. Any member may lead, so only some seeds hit the leader. */
+/* Scenarios and fault schedules that target a specific bug. Any member may lead, so only some seeds hit the leader. */
 
-/** A group whose members stay the same, with nothing beside the store's clients. */
+/** Fixed membership, with store clients only. */
 export const PLAIN: Partial<Scenario> = {
   members: 3,
   spares: 0,
@@ -19,26 +19,26 @@ export const PLAIN: Partial<Scenario> = {
   keys: 1,
 };
 
-/** The processes of the store's clients: before them come the members and the resource. */
+/** Process ids of store clients. The members and the resource have the lower ids. */
 export function clientsFrom(nth: number, count: number, processes: number): number[] {
   return Array.from({ length: count }, (_, at) => processes + 2 + nth + at);
 }
 
-/** So many different members. */
+/** Picks `count` distinct members. */
 export function someOf(random: Random, members: number, count: number): number[] {
   const rest = Array.from({ length: members }, (_, nth) => 1 + nth);
   return Array.from({ length: count }, () => rest.splice(random.below(rest.length), 1)[0] as number);
 }
 
 interface CutOff {
-  /** Who is cut off, drawn each time. */
+  /** Picks the processes to isolate, each time. */
   side: () => number[];
   endMs: number;
-  /** The first of the side stands still meanwhile: if it leads, it believes that it does until it goes on. */
+  /** Also pauses the side's first process. A paused leader still believes that it leads when it resumes. */
   isPaused?: boolean;
 }
 
-/** The side is cut off now and again, for long enough that the others elect another leader. */
+/** Repeatedly isolates one side for long enough that the others elect a new leader. */
 export function cutOffAgain(random: Random, { side, endMs, isPaused }: CutOff): Fault[] {
   const faults: Fault[] = [];
   for (let atMs = 500 + random.below(100); atMs + 500 < endMs; atMs += 650 + random.below(100)) {
@@ -50,17 +50,17 @@ export function cutOffAgain(random: Random, { side, endMs, isPaused }: CutOff): 
 }
 
 interface Deposal {
-  /** How many of the store's clients are cut off with the member. */
+  /** Number of store clients isolated with the member. */
   clients: number;
-  /** By how much slower the member's disk is, so that entries are being written still when others come in their place. */
+  /** Slowdown of the member's disk, so that entries are still being written when they are replaced. */
   slowness?: number;
-  /** The member starts again soon after. */
+  /** Restarts the member soon after the partition heals. */
   isRestarted?: boolean;
-  /** One of the others ends as the member comes back, so that yet another leads. */
+  /** Crashes another member as the partition heals, to force a further change of leader. */
   isSucceeded?: boolean;
 }
 
-/** A member of three is cut off with some clients, so that, if it leads, its log grows by what nobody else has; then it comes back. */
+/** Temporarily isolates one of three members with some clients. If it leads, it accumulates unreplicated entries. */
 export function deposedLeader(random: Random, { clients, slowness, isRestarted, isSucceeded }: Deposal): Fault[] {
   const [process, other] = someOf(random, 3, 2) as [number, number];
   const atMs = 600;

@@ -56,7 +56,7 @@ export const COORDINATION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a lease ends although a renewal stands before its end in the log',
     scenario: { ...PLAIN, lockClients: 3, storeClients: 1, faultsEndMs: 6_000 },
-    // Holders are cut off for about as long as their leases last, and what they ask then takes long to be agreed on.
+    // Isolate holders for about one lease TTL, then slow the disks so that their renewals commit late.
     faults: (random) =>
       Array.from({ length: 5 }, (_, nth): Fault[] => {
         const atMs = 800 + 1_000 * nth;

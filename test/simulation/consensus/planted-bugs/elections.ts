@@ -6,7 +6,7 @@ import { type PlantedBug, replace } from './plant.ts';
 export const ELECTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a member stands for election without asking whether it could win',
-    // One more than the first, since the member that is cut off may lead.
+    // Allow a second election, since the isolated member may be the leader.
     scenario: { ...PLAIN, faultsEndMs: 5_000, isHaunted: false, electionsMax: 2 },
     faults: (random) => {
       const process = 1 + random.below(3);

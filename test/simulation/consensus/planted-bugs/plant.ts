@@ -3,17 +3,17 @@ import type { Fault, FaultProfile } from '../../world/faults/index.ts';
 import type { SimulationOptions } from '../index.ts';
 import type { Scenario } from '../scenario.ts';
 
-/** A mistake that somebody could make, put into the production classes or the adapter for as long as a test runs. */
+/** A plausible bug, patched into the production classes or the adapter for one test. */
 export interface PlantedBug {
   name: string;
-  /** Returns what takes it out again. */
+  /** Installs the bug and returns a function that removes it. */
   plant?: () => () => void;
   options?: Pick<SimulationOptions, 'openDisk' | 'admission'>;
   profile?: FaultProfile;
   scenario?: Partial<Scenario>;
-  /** Faults that are aimed at the mistake, in place of those of the profile. */
+  /** Faults that target the bug, replacing the profile's. */
   faults?: (random: Random) => Fault[];
-  /** The first seed that is tried; above 1 for what only some seeds in a hundred show. */
+  /** The first seed to try. Set for bugs that only a few seeds in a hundred reveal. */
   firstSeed?: number;
 }
 

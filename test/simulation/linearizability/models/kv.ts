@@ -5,7 +5,7 @@ export type KvInput =
   | { op: 'put'; key: string; value: string }
   | { op: 'append'; key: string; value: string };
 
-/** Of a get the value, '' for a key that was never written; of the others ''. */
+/** A get's value, which is '' for an unwritten key. Other operations return ''. */
 export type KvOutput = string;
 
 /** Keys that start as '' and can be appended to. */

@@ -5,7 +5,7 @@ export type RegisterInput =
   | { op: 'write'; value: number }
   | { op: 'cas'; expected: number; value: number };
 
-/** Of a read the value, null for nil; of a write and a compare-and-set whether it was done. */
+/** A read's value (null for nil), or whether a write or compare-and-set succeeded. */
 export type RegisterOutput = number | null | boolean;
 
 /** One register that starts as nil. */

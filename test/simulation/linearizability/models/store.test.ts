@@ -5,7 +5,7 @@ import { checkHistory, type Operation, type StoreInput, type StoreOutput, storeM
 
 type StoreOperation = Operation<StoreInput, StoreOutput>;
 
-/** One after the other. */
+/** Builds a sequential history. */
 function inTurn(...calls: [StoreInput, StoreOutput | undefined][]): StoreOperation[] {
   return calls.map(([input, output], index) => ({
     process: 1,

@@ -1,6 +1,6 @@
 import type { Model } from '../types.ts';
 
-/** Calls of the port Coordinator on single keys. A cas is the transaction "if modRevision = expectedRevision then put". */
+/** Coordinator calls on single keys. A cas is the transaction "if modRevision = expectedRevision then put". */
 export type StoreInput =
   | { op: 'get'; key: string }
   | { op: 'put'; key: string; value: string }
@@ -8,28 +8,28 @@ export type StoreInput =
   | { op: 'cas'; key: string; expectedRevision: number; value: string };
 
 export interface StoreOutput {
-  /** The store's after a change, 0 when nothing was changed; of a get the key's modRevision, 0 for a key that is not there. */
+  /** For a write, the store's new revision, or 0 if nothing changed. For a get, the key's modRevision, or 0 if it is absent. */
   revision: number;
-  /** Of a get only. */
+  /** Only for a get. */
   value?: string;
-  /** Of a get only. */
+  /** Only for a get. */
   version?: number;
 }
 
-/** What the answers so far tell of one key. Revisions are of the whole store, so those of one key grow with gaps. */
+/** One key's state as implied by the responses so far. Revisions are store-wide, so a key's revisions have gaps. */
 export interface StoreState {
   value: string;
-  /** 0 when the key is not there. */
+  /** 0 when the key is absent. */
   version: number;
-  /** Of the last change of the key; undefined after one whose answer was lost, until another answer shows it. */
+  /** Revision of the key's last change. Undefined after a lost response, until another response reveals it. */
   revision: number | undefined;
-  /** The least that it can be. */
+  /** Lower bound on the revision. */
   revisionMin: number;
-  /** What it cannot be though it is more than that: a cas that expected it was refused. */
+  /** Higher revisions that a refused cas has ruled out. */
   excluded: readonly number[];
 }
 
-/** Keys with revisions, as etcd and our store have them. */
+/** Keys with revisions, as in etcd and the built-in KV store. */
 export const storeModel: Model<StoreState, StoreInput, StoreOutput> = {
   initial: () => ({ value: '', version: 0, revision: 0, revisionMin: 0, excluded: [] }),
   step(state, input, output) {
@@ -74,12 +74,12 @@ function afterCas(
     return changed(matching, { value, version: state.version + 1 }, output?.revision);
   }
   if (matching === undefined) return isRefused || output === undefined ? state : undefined;
-  // It could have been the expected one, and was not.
+  // The cas was refused although the revision could have matched, so rule that revision out.
   if (state.version === 0 || state.revision !== undefined) return undefined;
   return excluding(state, expectedRevision);
 }
 
-/** The state once the revision is known to be that, if it can be. */
+/** The state with its revision fixed to this value, or undefined if that is impossible. */
 function withRevision(state: StoreState, revision: number): StoreState | undefined {
   if (state.revision !== undefined) return state.revision === revision ? state : undefined;
   if (revision < state.revisionMin || state.excluded.includes(revision)) return undefined;
