@@ -2,9 +2,9 @@ import { runWorld } from '../gateway/cluster/transactions/core/world.ts';
 import type { RunOptions, RunResult } from './run.ts';
 
 /**
- * Two changes over three sites, each site a register that carries out one thing at a time: its requests are lost, late and
- * doubled, coordinators and recovery die at any step. By two-phase commit for odd seeds, by Paxos Commit for even ones. It has a
- * schedule of its own, so the profile changes nothing and there is none to be shrunk.
+ * Simulates two transactions over three sites, with lost, delayed and duplicated requests, and coordinator or recovery crashes at
+ * any step. Odd seeds use two-phase commit and even seeds Paxos Commit. It generates its own faults, so the profile is ignored
+ * and there is no schedule to shrink.
  */
 export function simulateTransactions({ seed, onLine }: RunOptions): RunResult {
   const number = Number(seed);

@@ -1,4 +1,4 @@
-/** Something that must never happen has happened in a simulation. */
+/** A broken invariant in a simulation. */
 export class Violation extends Error {
   override readonly name = 'Violation';
 }

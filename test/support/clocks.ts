@@ -3,7 +3,7 @@ import type { ClockMemberStatus, ClockStatus, NamedClock } from '../../core/prot
 /** 2026-01-01T00:00:00Z. */
 export const NEW_YEAR_MS = 1_767_225_600_000;
 
-/** How a clock that goes well tells it; a member of gateway-2. */
+/** The status of a healthy clock that follows gateway-2. */
 export function clockStatus(fields: Partial<ClockStatus> = {}): ClockStatus {
   return {
     kind: 'absolute',
@@ -26,7 +26,7 @@ export function clockStatus(fields: Partial<ClockStatus> = {}): ClockStatus {
   };
 }
 
-/** What a status lacks while nothing is known of the time. */
+/** The status of a clock that has not synchronised yet. */
 export function unsynchronised(fields: Partial<ClockStatus> = {}): ClockStatus {
   const { uncertaintyMs: _, master: __, ...rest } = clockStatus({ kind: 'none', isSettled: false, ...fields });
   return rest;
@@ -48,7 +48,7 @@ export function memberStatus(name: string, fields: Partial<ClockMemberStatus> = 
   };
 }
 
-/** As the NTP reference of a gateway tells it. */
+/** The status of a gateway's NTP reference. */
 export const NTP_REFERENCE = {
   kind: 'ntp',
   stratum: 2,

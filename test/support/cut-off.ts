@@ -1,8 +1,7 @@
 /*
- * Cuts a gateway off from the other gateways as a broken cable does: nothing arrives any more, either way, and nobody is told. It
- * goes on reaching its brokers and the store. All gateways of a test mesh are on one machine and know one address of each other, so a
- * proxy between them would cut all pairs at once; this is loaded into the processes instead (`node --import`), and only the one that is
- * named drops what it sends and gets.
+ * Silently isolates a gateway from the other gateways in both directions, while it can still reach its brokers and the store. A
+ * test mesh's gateways share one address per peer, so a proxy would cut all pairs at once. Instead this module is loaded into
+ * every process (`node --import`), and only the named gateway drops its traffic.
  */
 import { Socket as UdpSocket } from 'node:dgram';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,16 +18,16 @@ const LOOK_MS = 20;
 
 interface Cut {
   gateway: string;
-  /** Where gateways take the connections of each other. */
+  /** The gateways' peer ports. */
   ports: number[];
 }
 
-/** Added to the environment of a mesh whose gateways can be cut off; the file need not exist. */
+/** Environment variables for a mesh whose gateways can be cut off. The file need not exist. */
 export function cuttable(file: string): Record<string, string> {
   return { [FILE]: file, NODE_OPTIONS: `--import=${fileURLToPath(import.meta.url)}` };
 }
 
-/** Returns how to mend it. Connections that have lost something stay silent, as with any network that comes back. */
+/** Returns a function that ends the cut. Connections that lost data stay silent afterwards. */
 export function cutOff(mesh: Pick<TestMesh, 'dataDir' | 'endpoints'>, file: string, gateway: string): () => void {
   const ports = mesh.endpoints.gateways.map(({ id }): number => {
     const config = parse(readFileSync(join(mesh.dataDir, 'config', `${id}.yaml`), 'utf8'));
@@ -42,7 +41,7 @@ const file = process.env[FILE];
 if (file !== undefined) follow(file);
 
 function follow(path: string): void {
-  // Threads do not know the command line of their process.
+  // Worker threads cannot see their process's command line.
   if (isMainThread) process.env[COMMAND] = process.argv.join(' ');
   const ofProcess = process.env[COMMAND] ?? '';
   let cut: Cut | undefined;

@@ -2,9 +2,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe } from 'vitest';
 
-/** A directive of a recorded file: `command arg key=value key=(1,2)`, its input, and what it is to print. */
+/** One directive of a data-driven file: `command arg key=value key=(1,2)`, its input and its expected output. */
 export interface DataDrivenCase {
-  /** For the name of a test: file and line of the directive. */
+  /** The directive's file and line, for test names. */
   at: string;
   line: number;
   command: string;
@@ -19,7 +19,7 @@ export interface DataDrivenArg {
   values: string[];
 }
 
-/** Where the recorded cases are: beside the project, or where LATTICE_CONFORMANCE says. */
+/** The conformance data folder: beside the project, or LATTICE_CONFORMANCE. */
 export const CONFORMANCE =
   process.env['LATTICE_CONFORMANCE'] ?? join(import.meta.dirname, '../../../shared/conformance');
 
@@ -34,7 +34,7 @@ export function describeRecorded(name: string, folder: string, body: (files: str
   describe.skip(`${name} (needs the conformance data in ${CONFORMANCE}: see CONTRIBUTING.md)`, () => body([]));
 }
 
-/** The cases of one file in cockroachdb/datadriven's form. Throws on what is not of that form. */
+/** Parses a file in cockroachdb/datadriven's format. Throws on invalid input. */
 export function readDataDriven(path: string): DataDrivenCase[] {
   const lines = readFileSync(path, 'utf8').split('\n');
   const cases: DataDrivenCase[] = [];
@@ -55,7 +55,7 @@ export function readDataDriven(path: string): DataDrivenCase[] {
     const input = take(() => lines[at] === '----');
     if (at === lines.length) throw new Error(`${path}:${line}: no ---- after the directive`);
     at++;
-    // Output that has blank lines of its own stands between doubled separators.
+    // Output that contains blank lines is enclosed in doubled separators.
     const isDoubled = lines[at] === '----';
     if (isDoubled) at++;
     const expected = take(isDoubled ? () => lines[at] === '----' && lines[at + 1] === '----' : () => lines[at] === '');
@@ -65,7 +65,7 @@ export function readDataDriven(path: string): DataDrivenCase[] {
   return cases;
 }
 
-/** A command and its arguments; values in parentheses are a list, with or without blanks after the commas. */
+/** Parses a command and its arguments. Values in parentheses are a comma-separated list, with optional spaces. */
 export function parseDirective(text: string): { command: string; args: DataDrivenArg[] } {
   const [command, ...rest] = text.trim().match(/[^\s=]+=\([^)]*\)|\S+/g) ?? [];
   if (command === undefined) throw new Error('an empty directive');

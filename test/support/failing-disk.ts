@@ -1,6 +1,6 @@
 import { type LogFs, nodeLogFs } from '../../core/wal/index.ts';
 
-/** The real disk, on which what is done to a path fails as long as `failureOf` names an errno for it. */
+/** The real disk, except that an operation fails when `failureOf` returns an errno for it. */
 export class FailingDisk {
   failureOf: (operation: 'open' | 'write' | 'lock' | 'unlock', path: string) => string | undefined = () => undefined;
   readonly fs: LogFs = {

@@ -3,18 +3,15 @@ import type { Random } from '../../core/random/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import { resetSocket } from './reset-socket.ts';
 
-/** What is wrong with one direction of a network. */
+/** The faults on one direction of a network. */
 export interface Impairment {
-  /** How long a byte is under way. */
+  /** One-way latency. */
   delayMs: number;
-  /** Added to the delay: uniform in [0, jitterMs), drawn anew for each segment. Order is kept, as TCP keeps it. */
+  /** Extra delay per segment, uniform in [0, jitterMs). Order is preserved, as in TCP. */
   jitterMs: number;
   /** Shared by all connections. */
   bytesPerSecondMax: number;
-  /**
-   * Bytes and FINs are lost, and nobody is told. A stream that has lost a byte never goes on, not even after this is switched
-   * off: TCP delivers no stream with a hole.
-   */
+  /** Silently drops bytes and FINs. A stream that has lost a byte never resumes, because TCP cannot deliver past a hole. */
   isSilent: boolean;
 }
 
@@ -25,45 +22,42 @@ export const UNIMPAIRED: Impairment = {
   isSilent: false,
 };
 
-/** One direction of the network, for all connections through it. */
+/** One direction of the network, shared by all connections. */
 export interface Line {
   impairment: Impairment;
-  /** Bytes that it has handed over. */
+  /** Total bytes delivered. */
   bytes: number;
-  /** Most bytes that one connection had under way at once. */
+  /** Peak bytes in flight on any one connection. */
   heldBytesPeak: number;
-  /** When it has sent the last byte that it was given, at bytesPerSecondMax. */
+  /** When the line will have sent all queued bytes, at bytesPerSecondMax. */
   freeAtMs: number;
 }
 
 interface Held {
-  /** None for a FIN. */
+  /** Undefined for a FIN. */
   chunk: Buffer | undefined;
   dueMs: number;
 }
 
-/** Above this a connection's sender is not read any more, and feels it as it would a full pipe. */
+/** Above this, the sender's socket is paused to apply backpressure. */
 const HELD_BYTES_MAX = 1024 * 1024;
-/**
- * A jitter is drawn for every so many bytes of the stream and not for every chunk: where chunks end is the kernel's choice,
- * and would make each run of a seed another.
- */
+/** Jitter is drawn per segment and not per chunk, because the kernel picks chunk boundaries, which would break determinism. */
 const SEGMENT_BYTES = 1_460;
 
-/** Carries one direction of one connection over a line. Jitter comes from the random stream, which is this lane's own. */
+/** Carries one direction of one connection over a line, with its own random stream for jitter. */
 export class FaultQueue {
   readonly #from: Socket;
   readonly #to: Socket;
   readonly #line: Line;
   readonly #clock: Clock;
   readonly #random: Random;
-  /** Told of bytes about to be handed over; says how many of them may be. */
+  /** Called before delivering bytes. Returns how many may pass. */
   readonly #allow: (bytes: number) => number;
   readonly #held: Held[] = [];
   #heldBytes = 0;
   #taken = 0;
   #segments = 0;
-  /** Of the current segment, as a part of jitterMs. */
+  /** The current segment's jitter, as a fraction of jitterMs. */
   #jitter = 0;
   #lastDueMs = 0;
   #hasHole = false;
@@ -87,7 +81,7 @@ export class FaultQueue {
     to.on('close', () => this.#timer?.cancel());
   }
 
-  /** A slow line hands over a part after the other, and not the whole when its last byte is there. */
+  /** A bandwidth-limited line delivers segment by segment, not whole chunks. */
   #takeInParts(chunk: Buffer): void {
     const isSlow = Number.isFinite(this.#line.impairment.bytesPerSecondMax);
     const partBytes = isSlow ? SEGMENT_BYTES : chunk.length;
@@ -130,7 +124,7 @@ export class FaultQueue {
       while (this.#held[0] !== undefined && this.#held[0].dueMs <= nowMs) {
         const { chunk } = this.#held.shift()!;
         this.#heldBytes -= chunk?.length ?? 0;
-        // What was under way when the line went silent is lost with it.
+        // Bytes in flight when the line goes silent are lost.
         if (this.#line.impairment.isSilent) this.#hasHole = true;
         if (!this.#hasHole) this.#handOver(chunk);
       }
@@ -155,7 +149,7 @@ export class FaultQueue {
     else this.#from.resume();
   }
 
-  /** A reset passes at once, as one that overtakes what waits in the buffers would; a FIN has come as 'end'. */
+  /** A reset is forwarded at once, ahead of buffered data. A FIN was already handled as 'end'. */
   #closed(hadError: boolean): void {
     if (this.#line.impairment.isSilent) this.#hasHole = true;
     if (hadError && !this.#hasHole) resetSocket(this.#to);

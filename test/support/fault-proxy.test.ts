@@ -30,7 +30,7 @@ function end(socket: Socket): End {
   return { socket, received, bytes: () => Buffer.concat(received).length, ended: () => isEnded };
 }
 
-/** A target that takes connections, a proxy in front of it, and a way to connect both ends. */
+/** A server, a proxy in front of it, and a function that opens a connection and returns both ends. */
 async function world(options: FaultProxyOptions = {}): Promise<{ proxy: FaultProxy; pair(): Promise<[End, End]> }> {
   const server = createServer({ noDelay: true });
   server.listen(0, '127.0.0.1');
@@ -47,7 +47,7 @@ async function world(options: FaultProxyOptions = {}): Promise<{ proxy: FaultPro
   return { proxy, pair };
 }
 
-/** Resolves when the socket is closed; with whether that was by a reset. */
+/** Resolves on close, with whether the socket was reset. */
 function closed(socket: Socket): Promise<boolean> {
   return new Promise((resolve) => socket.once('close', resolve));
 }
@@ -102,7 +102,7 @@ describe('FaultProxy', () => {
     await eventually(() => expect(bytes()).toBe(8_000_000));
     expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(400);
     expect(proxy.heldBytesPeakOf('toTarget')).toBeGreaterThan(500_000);
-    // One chunk may come on top of the bound.
+    // The limit may be exceeded by one chunk.
     expect(proxy.heldBytesPeakOf('toTarget')).toBeLessThan(1_200_000);
   });
 

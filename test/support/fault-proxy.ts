@@ -8,14 +8,14 @@ import { resetSocket } from './reset-socket.ts';
 export type Direction = 'toTarget' | 'fromTarget';
 
 export interface FaultProxyOptions {
-  /** Print it when a test fails: the same seed draws the same jitter and the same resets, connection by connection. */
+  /** The same seed gives each connection the same jitter and resets. Print it when a test fails. */
   seed?: string | number;
   clock?: Clock;
 }
 
 /**
- * A TCP proxy that can break what goes through it: delay, jitter, a bound on bandwidth, resets, silence in one direction or
- * both. Everything can be switched while it runs; what is under way keeps the delay that it was given.
+ * A TCP proxy that injects delay, jitter, bandwidth limits, resets, and silence in one or both directions. Faults can be changed
+ * at run time; bytes in flight keep their delay.
  */
 export class FaultProxy {
   readonly #server: Server;
@@ -28,9 +28,9 @@ export class FaultProxy {
   #isOpen = true;
   #resetTimer: Timer | undefined;
   #resetting: NodeJS.Immediate | undefined;
-  /** Bytes, both ways, after which the connections are reset; counts down. */
+  /** Remaining bytes, in both directions, until the connections are reset. */
   cutAfterBytes = Number.POSITIVE_INFINITY;
-  /** Asked at each new connection for the next cutAfterBytes. */
+  /** Supplies cutAfterBytes for each new connection. */
   nextCut: (() => number) | undefined;
   connections = 0;
   resets = 0;
@@ -54,7 +54,7 @@ export class FaultProxy {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** Bytes handed over, both ways. */
+  /** Bytes delivered in both directions. */
   get bytes(): number {
     return this.#lines.toTarget.bytes + this.#lines.fromTarget.bytes;
   }
@@ -63,12 +63,12 @@ export class FaultProxy {
     return this.#lines[direction].bytes;
   }
 
-  /** Most bytes that one connection had under way in the proxy at once; bounded, the sender waits at the bound. */
+  /** Peak bytes that the proxy held for one connection. Backpressure limits it. */
   heldBytesPeakOf(direction: Direction): number {
     return this.#lines[direction].heldBytesPeak;
   }
 
-  /** Changes what is given and leaves the rest as it is; both directions unless one is named. */
+  /** Updates the given settings, in both directions unless one is named. */
   impair(change: Partial<Impairment>, direction?: Direction): void {
     const directions = direction === undefined ? (['toTarget', 'fromTarget'] as const) : [direction];
     for (const each of directions) {
@@ -79,8 +79,8 @@ export class FaultProxy {
   }
 
   /**
-   * Resets every connection again and again: after a random number of bytes (both ways together), after a random time, or
-   * whichever comes first. Both are exponential with the mean given, so that the next loss never depends on the last.
+   * Repeatedly resets all connections after a random number of bytes (both directions together) or a random time, whichever comes
+   * first. Both are exponentially distributed, so resets are independent.
    */
   loseByReset({ bytesMean, intervalMsMean }: { bytesMean?: number; intervalMsMean?: number }): void {
     if (bytesMean !== undefined) {
@@ -96,13 +96,13 @@ export class FaultProxy {
     }
   }
 
-  /** Resets every connection, and new ones until mend(). */
+  /** Resets every connection, including new ones, until mend(). */
   cut(): void {
     this.#isOpen = false;
     this.reset();
   }
 
-  /** Resets every connection; new ones pass. */
+  /** Resets the current connections only. */
   reset(): void {
     if (this.#pairs.size > 0) this.resets += 1;
     for (const [near, far] of this.#pairs) {
@@ -112,7 +112,7 @@ export class FaultProxy {
     this.#pairs.clear();
   }
 
-  /** Nothing passes any more in this direction, and nobody is told: no FIN, no RST. Connections are accepted. */
+  /** Drops all traffic in this direction, with no FIN or RST. New connections are still accepted. */
   silence(direction: Direction): void {
     this.impair({ isSilent: true }, direction);
   }
@@ -168,7 +168,7 @@ export class FaultProxy {
     const allowed = Math.min(bytes, this.cutAfterBytes);
     this.cutAfterBytes -= allowed;
     if (allowed < bytes && this.#resetting === undefined) {
-      // Not at once: what was handed over last should leave first. Until then no byte more passes.
+      // Defer the reset so that the last delivered bytes leave first. No more bytes pass meanwhile.
       this.#resetting = setImmediate(() => {
         this.#resetting = undefined;
         this.reset();

@@ -7,14 +7,14 @@ import type { MeshStatus } from '../../cli/commands/status/status.ts';
 import { eventually } from './eventually.ts';
 import { lattice, type TestMesh } from './mesh.ts';
 
-/** What became of the readings of a fleet, as its devices know it. */
+/** A fleet's reading counts, as seen by its devices. */
 export interface FleetOutcome {
   sent: number;
   acknowledged: number;
   dropped: number;
 }
 
-/** Sixty devices with five readings a second each, for so long. */
+/** Runs 60 devices at five readings a second each. */
 export async function runFleet(mesh: TestMesh, prefix: string, durationS: number): Promise<FleetOutcome> {
   const scenario = join(mesh.dataDir, `${prefix}.yaml`);
   const fleet = { kind: 'simulated', prefix, count: 60, intervalMs: 200 };
@@ -26,14 +26,17 @@ export async function runFleet(mesh: TestMesh, prefix: string, durationS: number
   return JSON.parse(stdout) as FleetOutcome;
 }
 
-/** Readings of a fleet that the store has. */
+/** Number of a fleet's readings in the store. */
 export async function countOf(mesh: TestMesh, prefix: string): Promise<number> {
   const query = `SELECT count("seq") FROM "reading" WHERE "device" =~ /^${prefix}-/`;
   const [series] = await queryStore(mesh.endpoints, query);
   return Number(series?.values[0]?.[1] ?? 0);
 }
 
-/** Everything that the fleet has sent was acknowledged and is stored once; and the account of the whole mesh closes, and the store agrees. */
+/**
+ * Asserts that every reading sent was acknowledged and stored once, and that the mesh's delivery accounting balances and matches
+ * the store.
+ */
 export async function expectClosedAccount(mesh: TestMesh, prefix: string, outcome: FleetOutcome): Promise<void> {
   const { sent, acknowledged, dropped } = outcome;
   expect([acknowledged, dropped]).toEqual([sent, 0]);
@@ -43,7 +46,7 @@ export async function expectClosedAccount(mesh: TestMesh, prefix: string, outcom
     if (stdout === '') throw new Error(stderr);
     const { account, storeLacks, closed } = JSON.parse(stdout) as MeshStatus;
     expect(account).toMatchObject({ missing: 0, lost: 0, rejected: 0, dropped: 0 });
-    // All but what is on its way this moment.
+    // Readings still in flight count as buffered.
     expect(account.sent).toBe(account.stored + account.buffered);
     expect([storeLacks, closed]).toEqual([0, true]);
   });

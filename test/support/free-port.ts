@@ -1,20 +1,20 @@
 import { createServer } from 'node:net';
 
 /**
- * Below the ports that a system hands out by itself (32768 and up on Linux, 49152 and up elsewhere): one of those may
- * go to anybody's outgoing connection between the moment it was found free and the moment the test's process takes it.
+ * Stay below the ephemeral range (32768 and up on Linux, 49152 and up elsewhere), where an outgoing connection could take a port
+ * between the check and its use.
  */
 const SINGLE = { first: 12_000, end: 22_000 };
 const RANGES = { first: 22_000, end: 31_600, size: 64 };
 
-/** Vitest numbers the processes that run tests at the same time from 1 on; each of the two has ports of its own. */
+/** Vitest numbers its workers from 1. Each of the two gets its own share of the ports. */
 const WORKERS = 2;
 const WORKER = Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS;
 
-/** How often this process has looked at a port. It starts anywhere, so that two runs side by side seldom meet. */
+/** Cursor over the port range. It starts at random, so that concurrent runs rarely collide. */
 let looked = Math.floor(Math.random() * SINGLE.end);
 
-/** A port of this machine that was free a moment ago, and that no test which runs beside this one is given. */
+/** A port that was free a moment ago, and that no concurrent test is given. */
 export async function freePort(): Promise<number> {
   const share = (SINGLE.end - SINGLE.first) / WORKERS;
   for (let tries = 0; tries < share; tries++) {
@@ -24,7 +24,7 @@ export async function freePort(): Promise<number> {
   throw new Error('no free port');
 }
 
-/** As many, all different. */
+/** Returns `count` distinct free ports. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) ports.push(await freePort());
@@ -34,7 +34,7 @@ export async function freePorts(count: number): Promise<number[]> {
 /** Ranges are handed out in turn: one that belongs to a mesh that is stopped, or not yet started, also looks free. */
 let rangesTried = Math.floor(Math.random() * RANGES.end);
 
-/** The first of 64 ports in a row, for a mesh, which takes the first 24 of them or so. */
+/** The base of a block of 64 ports for a mesh, which uses about the first 24. */
 export async function freePortBase(): Promise<number> {
   const share = (RANGES.end - RANGES.first) / RANGES.size / WORKERS;
   for (let tries = 0; tries < 50; tries++) {

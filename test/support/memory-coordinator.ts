@@ -24,12 +24,12 @@ import {
 const TIMEOUT_MS_DEFAULT = 5_000;
 const TICK_MS = 10;
 
-/** The state machine of the group with nothing around it, neither log nor network, on the clock of the test. */
+/** The coordination state machine without log or network, on the test's clock. */
 export class MemoryStore {
   readonly clock: Clock;
   readonly lessor = new Lessor();
   machine = new CoordinationMachine();
-  /** Resolved while the store answers. */
+  /** Pending while the store hangs. */
   opened: Promise<void> = Promise.resolve();
   #changed = Promise.withResolvers<void>();
   #isStopped = false;
@@ -45,14 +45,14 @@ export class MemoryStore {
     this.#isStopped = true;
   }
 
-  /** Nothing is answered, and no watch goes on, until the function is called. */
+  /** Blocks all requests and watches until the returned function is called. */
   hang(): () => void {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.opened = promise;
     return resolve;
   }
 
-  /** What is in memory goes through a snapshot, and every lease begins anew, as with a new leader. */
+  /** Round-trips the state through a snapshot and restarts every lease's TTL, as a new leader does. */
   restart(): void {
     const snapshot = this.machine.snapshot();
     this.machine = new CoordinationMachine();
@@ -193,7 +193,7 @@ export class MemoryCoordinator implements Coordinator {
     this.#closed.abort();
   }
 
-  /** Asynchronous, as a call over a network would be: the store moves on between any two. */
+  /** Asynchronous like a network call, so the store can change between any two calls. */
   async #call<T>({ timeoutMs = TIMEOUT_MS_DEFAULT, signal }: CallOptions, carryOut: () => T): Promise<T> {
     if (this.#closed.signal.aborted || signal?.aborted) throw closedError();
     const givenUp = Promise.withResolvers<never>();

@@ -1,7 +1,7 @@
 import type { AppendWaiter, DurableLog, LogCursor, LogRecord, RecordRun } from '../../core/wal/index.ts';
 import { appendEach } from './append-each.ts';
 
-/** A DurableLog in memory whose syncs can be held back or made to fail, to see what waits for them. */
+/** An in-memory DurableLog whose syncs can be delayed or made to fail. */
 export class MemoryLog implements DurableLog {
   readonly firstPosition = 0;
   readonly gaps = [];
@@ -50,13 +50,13 @@ export class MemoryLog implements DurableLog {
     });
   }
 
-  /** Lets every append through that was held back. */
+  /** Completes all held appends. */
   release(): void {
     this.isHeld = false;
     for (const { settle } of this.#held.splice(0)) settle();
   }
 
-  /** Fails every append that was held back. */
+  /** Fails all held appends. */
   fail(error: unknown): void {
     for (const { fail } of this.#held.splice(0)) fail(error);
   }

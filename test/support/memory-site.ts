@@ -9,7 +9,7 @@ import type {
   TransactionResult,
 } from '../../gateway/cluster/coordination/types.ts';
 
-/** The keys of one site's group, in memory, by the words of the port; no leases, watches or history. */
+/** One site's keys in memory, with Coordinator transaction semantics but no leases, watches or history. */
 export class MemorySite {
   readonly keys = new Map<string, KeyValue>();
   revision = 1;
@@ -54,7 +54,7 @@ export class MemorySite {
   }
 }
 
-/** The site as a Coordinator. `before` may throw, or wait, in front of every call. */
+/** Adapts the site to a Coordinator. `before` runs ahead of every call, and may throw or wait. */
 export function memoryCoordinator(
   site: MemorySite,
   before: () => void | Promise<void> = () => undefined,

@@ -12,7 +12,7 @@ import {
 } from '../../gateway/cluster/transport/index.ts';
 import { Listeners } from '../../gateway/cluster/transport/listeners.ts';
 
-/** Gateways in one process. Frames take delayMs of the clock each way; cuts are one-way or both ways, and are noticed at once. */
+/** An in-process gateway network. Frames take delayMs each way. Cuts are one-way, and gateways detect them. */
 export class MemoryNetwork {
   readonly #clock: Clock;
   readonly #members = new Map<string, MemoryTransport>();
@@ -23,7 +23,7 @@ export class MemoryNetwork {
     this.#clock = clock;
   }
 
-  /** The clock is the network's but for the wall time, which may be the gateway's own. */
+  /** Uses the network's clock, optionally with the gateway's own wall time. */
   transport(own: GatewayIdentity, wall: Pick<Clock, 'wallMs'> = this.#clock): MemoryTransport {
     return new MemoryTransport(own, this, this.#clock, wall);
   }
@@ -38,7 +38,7 @@ export class MemoryNetwork {
     this.#settle();
   }
 
-  /** What `from` sends to `to` is lost until mend(). */
+  /** Drops traffic from `from` to `to` until mend(). */
   cut(from: GatewayIdentity, to: GatewayIdentity): void {
     this.#cuts.add(`${keyOf(from)} ${keyOf(to)}`);
     this.#settle();
@@ -49,7 +49,7 @@ export class MemoryNetwork {
     this.#settle();
   }
 
-  /** The member, when it can be reached. */
+  /** The target member, or undefined if it is unreachable. */
   reach(from: GatewayIdentity, to: GatewayIdentity): MemoryTransport | undefined {
     return this.#cuts.has(`${keyOf(from)} ${keyOf(to)}`) ? undefined : this.#members.get(keyOf(to));
   }
@@ -58,7 +58,7 @@ export class MemoryNetwork {
     return this.#members.has(keyOf(identity));
   }
 
-  /** Somebody came, went, or was cut off: each finds out after the delay of the network. */
+  /** After a join, leave or cut, every member rechecks its peers one network delay later. */
   #settle(): void {
     this.#clock.setTimer(this.delayMs, () => {
       for (const member of this.#members.values()) member.look();
@@ -73,7 +73,7 @@ interface StampedBytes {
   stampMs: number;
 }
 
-/** The fake behind the port Transport. Peers that do not know each other have no connection, as over TCP. */
+/** An in-memory Transport. As with TCP, peers connect only if both know each other. */
 export class MemoryTransport implements Transport {
   readonly own: GatewayIdentity;
   readonly hlc: HlcClock;
@@ -82,7 +82,7 @@ export class MemoryTransport implements Transport {
   readonly #listeners = new Listeners();
   readonly #counters = newCounters();
   readonly #peers = new Map<PeerId, GatewayIdentity>();
-  /** By peer, what breaks when the connection does. */
+  /** Per connected peer, a controller that aborts when the connection breaks. */
   readonly #up = new Map<PeerId, AbortController>();
   #isStarted = false;
 
@@ -133,7 +133,7 @@ export class MemoryTransport implements Transport {
     return this.#up.has(id);
   }
 
-  /** Finds out who can be reached by now. */
+  /** Rechecks which peers are reachable. */
   look(): void {
     for (const [id, identity] of this.#peers) {
       const other = this.#network.reach(this.own, identity);

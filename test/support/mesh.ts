@@ -15,13 +15,13 @@ export const SOURCE_ENTRY = join(ROOT, 'lattice.ts');
 /** What the launcher would run: the bundle if it is up to date, which starts in half the time, and otherwise the source. */
 export const ENTRY = entryOf(ROOT);
 
-/** One run of the command line, to its end. */
+/** Runs the CLI to completion. */
 export async function lattice(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
   const child = spawn(process.execPath, [ENTRY, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
   return collect(child);
 }
 
-/** One run of any program, to its end; input, if given, goes to its standard input. */
+/** Runs a program to completion, with `input` on its standard input. */
 export async function run(
   program: string,
   args: readonly string[],
@@ -71,7 +71,7 @@ export class TestMesh {
     return mesh;
   }
 
-  /** One that is yet to be started. */
+  /** Creates a mesh without starting it. */
   static async prepare(folder = tmpdir()): Promise<TestMesh> {
     return new TestMesh(mkdtempSync(join(folder, 'lattice-mesh-')), await freePortBase());
   }
@@ -81,7 +81,7 @@ export class TestMesh {
     writeFileSync(join(this.dataDir, 'settings.yaml'), JSON.stringify(settings));
   }
 
-  /** Starts (again) over the same data and ports. */
+  /** Starts or restarts the mesh on the same data and ports. */
   async up(...args: string[]): Promise<void> {
     const child = spawn(
       this.node,
@@ -133,7 +133,6 @@ export class TestMesh {
   }
 }
 
-/** Whether a process with this id runs. */
 export function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0);

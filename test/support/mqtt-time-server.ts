@@ -3,7 +3,7 @@ import { meshFilter } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { type MeshAt, MqttResponder } from '../../gateway/clock-sync/devices/index.ts';
 
-/** What a gateway does for devices over MQTT, by itself: a client of a broker that answers every question for the time. */
+/** A gateway's MQTT time service on its own: a client that answers every time request. */
 export class MqttTimeServer {
   readonly answers: MqttResponder;
   readonly #client: MqttClient;
@@ -13,7 +13,7 @@ export class MqttTimeServer {
     this.#client = client;
   }
 
-  /** meshAt: mesh time over CLOCK_MONOTONIC. filter: what it subscribes to, by default the questions of all devices. */
+  /** `meshAt` maps CLOCK_MONOTONIC to mesh time. `filter` is the subscription, by default all devices' time requests. */
   static async start(
     brokerUrl: string,
     meshAt: MeshAt,

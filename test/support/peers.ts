@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { describe } from 'vitest';
 
-/** Real programs that tests drive Lattice with, and the Debian package that each comes from. */
+/** The real programs that tests use, and their Debian packages. */
 const PEERS = {
   mosquitto_pub: 'mosquitto-clients',
   mosquitto_sub: 'mosquitto-clients',
@@ -44,7 +44,7 @@ export type Peer = keyof typeof PEERS;
 /** Makes tests fail instead of skipping when a peer is missing. */
 export const ARE_PEERS_REQUIRED = process.env['LATTICE_TEST_REQUIRE_PEERS'] === '1';
 
-/** Servers sit where the path of a plain user does not lead. */
+/** Servers are installed in sbin, which is not on a normal user's PATH. */
 export const PEER_PATH = `${process.env['PATH']}:/usr/sbin:/sbin`;
 
 export function isInstalled(peer: Peer): boolean {

@@ -4,7 +4,7 @@ import { Aedes } from 'aedes';
 import { parseMeshTopic, parseReading, parseSenml } from '../../core/protocol/index.ts';
 import { freePort } from './free-port.ts';
 
-/** What a broker took for one device. */
+/** A message that the broker received for a device. */
 export interface Received {
   device: string;
   kind: string;
@@ -13,15 +13,15 @@ export interface Received {
 }
 
 /**
- * A bare Aedes in this process, for tests of devices: it keeps what it took, and can be killed (connections cut, state
- * lost) and started again on the same port.
+ * A bare in-process Aedes for device tests. It records messages, and can be killed (losing connections and state) and restarted
+ * on the same port.
  */
 export class PlainBroker {
   readonly received: Received[] = [];
   #server: Server | undefined;
   #aedes: Aedes | undefined;
   readonly #sockets = new Set<Socket>();
-  /** PUBACKs of readings that are kept back; undefined when none is to be. */
+  /** Withheld PUBACKs of readings, or undefined when not holding. */
   #held: (() => void)[] | undefined;
   port = 0;
 
@@ -59,7 +59,7 @@ export class PlainBroker {
     return this;
   }
 
-  /** Keeps back the PUBACKs of readings from now on, until the function that is returned is called. */
+  /** Withholds the PUBACKs of readings until the returned function is called. */
   hold(): () => void {
     const held: (() => void)[] = [];
     this.#held = held;
@@ -75,7 +75,7 @@ export class PlainBroker {
     await new Promise<void>((resolve) => this.#aedes?.publish(packet, () => resolve()));
   }
 
-  /** Cuts every connection at once, as a SIGKILL would; what was received stays known to the test. */
+  /** Drops every connection, as SIGKILL would. `received` is kept. */
   async kill(): Promise<void> {
     const server = this.#server;
     const aedes = this.#aedes;
@@ -103,7 +103,7 @@ export class PlainBroker {
   }
 }
 
-/** Of the readings in a message. */
+/** The payloads of the readings in a message. */
 export function payloadsOf(kind: string, payload: string): string[] {
   if (kind === 'state') return [payload];
   return kind === 'backfill' ? parseSenml(Buffer.from(payload), 0).map((reading) => JSON.stringify(reading)) : [];

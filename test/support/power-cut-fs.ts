@@ -5,9 +5,9 @@ import type { Random } from '../../core/random/index.ts';
 import type { LogFile, LogFs } from '../../core/wal/index.ts';
 
 /*
- * A disk in memory that keeps a journal of what was asked of it, so that a test can cut the power after any step and see
- * what a disk would hold then: of each file what was synced, of what was not synced anything (nothing, all, some of the
- * writes, one of them torn), and of the names in a folder those that were there when the folder was last synced.
+ * An in-memory disk that journals its operations, so that a test can cut the power after any step. Synced data survives. Of the
+ * unsynced writes, none, all or some survive, and one may be torn. Directory entries are durable only once the directory is
+ * synced.
  */
 type Step =
   | { kind: 'create'; path: string; file: number }
@@ -24,21 +24,21 @@ type NameChange = Extract<Step, { kind: 'create' | 'rename' | 'unlink' }>;
 
 export class PowerCutFs implements LogFs {
   readonly journal: Step[] = [];
-  /** Bytes that all files may have together; a write beyond takes what fits and rejects with ENOSPC. */
+  /** Disk capacity. A write beyond it is cut short and rejects with ENOSPC. */
   bytesMax = Number.POSITIVE_INFINITY;
-  /** So many of the next calls reject with EIO. */
+  /** Number of upcoming calls of each kind that reject with EIO. */
   readonly failing = { writes: 0, syncs: 0, truncates: 0, reads: 0 };
   syncs = 0;
   /** Syncs wait for this. */
   gate: Promise<void> = Promise.resolve();
-  /** Which boot of the machine it is; a power cut makes it another. */
+  /** The machine's boot number, which a power cut changes. */
   boot = 1;
   #names = new Map<string, number>();
   #files: Buffer[] = [];
-  /** What was there, all of it synced, when the journal began. */
+  /** The synced contents at the start of the journal. */
   #before = { names: new Map<string, number>(), files: new Map<number, Buffer>() };
   readonly #locked = new Set<string>();
-  /** Logs on this disk are encrypted with it. */
+  /** Encryption key for logs on this disk. */
   key: EncryptionKey | undefined;
 
   constructor(key?: EncryptionKey) {
@@ -95,7 +95,7 @@ export class PowerCutFs implements LogFs {
     };
   }
 
-  /** Names of the files whose content is as given by the pattern, in order. */
+  /** The sorted paths that match the pattern. */
   pathsLike(pattern: RegExp): string[] {
     return [...this.#names.keys()].filter((path) => pattern.test(path)).sort();
   }
@@ -125,7 +125,7 @@ export class PowerCutFs implements LogFs {
     this.#names.delete(path);
   }
 
-  /** The same files, nothing unsynced, nobody's lock. */
+  /** A copy with everything synced and no locks. */
   clone(): PowerCutFs {
     const copy = new PowerCutFs(this.key);
     copy.boot = this.boot;
@@ -134,7 +134,7 @@ export class PowerCutFs implements LogFs {
     return copy;
   }
 
-  /** What the disk holds when the power fails after so many steps. `unsynced` says what becomes of what was not synced. */
+  /** The disk after a power cut at step `steps`. `unsynced` decides which unsynced changes survive. */
   cutAfter(steps: number, unsynced: 'lost' | 'kept' | 'some', random: Random): PowerCutFs {
     const files = new Map(this.#before.files);
     const changes = new Map<number, Change[]>();
@@ -221,7 +221,7 @@ export class PowerCutFs implements LogFs {
   }
 
   #change(change: Change): void {
-    // The writer may use its buffer again.
+    // Copy the bytes, because the writer may reuse its buffer.
     const own = change.kind === 'write' ? { ...change, bytes: Buffer.from(change.bytes) } : change;
     this.#record(own);
     const files = new Map([[change.file, this.#files[change.file]!]]);

@@ -13,29 +13,29 @@ import { ShiftedClock } from './shifted-clock.ts';
 
 const HOME = { site: 'home', siteKey: 'the key of a site, for tests' };
 
-/** One gateway's part in the group of a site, on a real disk and real sockets, in this process. */
+/** One gateway's Raft member in this process, with a real disk and real sockets. */
 export interface SiteMember {
   name: string;
   group: GroupNode;
   machine: GroupMachine;
   coordinator: RaftCoordinator;
   transport: TcpTransport;
-  /** The connections end and the port refuses, as when the process is killed; nothing is written any more. */
+  /** Simulates a crash: connections close, the port refuses new ones, and writing stops. */
   kill(): Promise<void>;
 }
 
 export type SiteOptions = Partial<Omit<GroupNodeOptions, 'name' | 'directory' | 'initialMembers'>> & {
-  /** The disk of a member; the real one unless given. */
+  /** A member's file system, by default the real one. */
   fsOf?: (name: string) => LogFs | undefined;
-  /** How far the wall clock of a member is ahead, as its transport sees it; 0 unless given. */
+  /** Offset of a member's wall clock as its transport sees it. Default 0. */
   aheadMsOf?: (name: string) => number;
 };
-/** Which site it is, and the key of its own. */
+/** A site's name and key. */
 export type SiteIdentity = typeof HOME;
 
 const DISKS = 'disks/';
 
-/** A site of some gateways that agree by their own Raft group. */
+/** A site of gateways that form a Raft group. */
 export class RaftSite {
   readonly folder: string;
   readonly members = new Map<string, SiteMember>();
@@ -56,14 +56,14 @@ export class RaftSite {
     site.#initial = Array.from({ length: count }, (_, at) => `gateway-${at + 1}`);
     const transports = await Promise.all(site.#initial.map((name) => site.#openTransport(name)));
     await Promise.all(site.#initial.map((name, at) => site.#startMember(name, transports[at] as TcpTransport)));
-    // All of a new group begin once they have heard of each other.
+    // A new group bootstraps once its members have contacted each other.
     await eventually(() => {
       if (!site.all.every(({ group }) => group.status?.leader !== undefined)) throw new Error('Not all know a leader.');
     });
     return site;
   }
 
-  /** Starts a member again on what it left, or a new one that waits to be taken in. */
+  /** Restarts a member on its data, or starts a new one that waits to be added. */
   async startMember(name: string): Promise<SiteMember> {
     const transport = await this.#openTransport(name);
     return this.#startMember(name, transport);
@@ -89,7 +89,7 @@ export class RaftSite {
     });
   }
 
-  /** Frames and streams between the two are lost, both ways, and nobody is told. */
+  /** Silently drops frames and streams between the two members, in both directions. */
   cut(one: string, other: string): void {
     this.#cuts.add(`${one} ${other}`).add(`${other} ${one}`);
   }
@@ -98,7 +98,7 @@ export class RaftSite {
     this.#cuts.clear();
   }
 
-  /** Lets all know the disk of a member, as the gateways do. */
+  /** Registers a member's disk id with the group, as gateways do. */
   async registerDisk({ group, coordinator }: SiteMember): Promise<void> {
     await eventually(() => coordinator.put(`${DISKS}${group.status?.id ?? 0}`, group.disk as string));
   }

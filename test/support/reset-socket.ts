@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 
 /**
- * Ends the connection by a reset (RST). Where the socket's FIN is just on its way, it waits for that: Node 24's resetAndDestroy()
- * would fail there with EINVAL, keep the socket for ever, and let the process spin at its exit and never end.
+ * Resets the connection (RST), after waiting for a FIN that is being sent. In that state Node 24's resetAndDestroy() fails with
+ * EINVAL, leaks the socket, and makes the process spin forever at exit.
  */
 export function resetSocket(socket: Socket): void {
   const isShuttingDown = socket.writableEnded && !socket.writableFinished && socket.writableLength === 0;

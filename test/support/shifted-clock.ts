@@ -1,6 +1,6 @@
 import { type Clock, systemClock, type Timer } from '../../core/time/index.ts';
 
-/** A clock whose wall time, and nothing else, is wrong by aheadMs. */
+/** A clock whose wall time is off by aheadMs. Monotonic time and timers are unchanged. */
 export class ShiftedClock implements Clock {
   readonly #clock: Clock;
   aheadMs: number;

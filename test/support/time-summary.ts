@@ -5,7 +5,7 @@ const FILES_MIN = 50;
 const SLOWEST = 15;
 const MS_PER_S = 1_000;
 
-/** Says where the time of a whole run went: by project, and the slowest files. Files run side by side, so the sums exceed the clock. */
+/** Reports a full run's time by project, and the slowest files. Files run in parallel, so the sums exceed the elapsed time. */
 export default class TimeSummary implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     if (modules.length < FILES_MIN) return;

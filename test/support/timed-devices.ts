@@ -22,7 +22,7 @@ export interface StoredPoint {
   atMs: number;
 }
 
-/** The readings that a node's store gives for the site, or those that it has itself. */
+/** The site's readings according to a node's store, or with `isOwn` only those stored on that node. */
 export async function storedPoints({ endpoints }: TestMesh, { isOwn = false } = {}): Promise<StoredPoint[]> {
   const { store, username, password } = endpoints;
   const parameters = { db: store.db, epoch: 'ms', own: String(isOwn), q: 'SELECT device, id FROM reading' };
@@ -102,7 +102,7 @@ export class TimedDevices {
     );
   }
 
-  /** Each reading is among the points once, at its true time, and there is no other. */
+  /** Asserts that the points are exactly the readings sent, each at its true time. */
   assertStored(points: readonly StoredPoint[]): void {
     const wrong = points.filter(({ device, id, atMs }) => {
       const sent = this.#sent[id];

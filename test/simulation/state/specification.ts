@@ -18,13 +18,13 @@ interface Write {
   stampMs: number;
   epoch: number;
   value: StateValue | undefined;
-  /** What its writer knew, without this write itself. */
+  /** The writer's version vector before this write. */
   knew: VersionVector;
 }
 
 /**
- * What a state has to be: every write with what its writer knew, from which it follows what stands at a place with a replica that knows so and
- * so much. None of the state's own means are used.
+ * Independent model of the state. It records every write with its writer's version vector, and derives the values that a replica
+ * with a given vector must hold.
  */
 export class Specification {
   readonly #writes = new Map<string, { place: Place; writes: Write[] }>();
@@ -34,11 +34,11 @@ export class Specification {
     return [...this.#writes.values()].map(({ place }) => place);
   }
 
-  /** A write was made: `entry` stands now. `others`: the states of everybody else. */
+  /** Records a write. `others` are the states of all other replicas. */
   note(place: Place, entry: Entry, knew: VersionVector, others: Iterable<State>): void {
     const { replica, counter, stampMs, epoch, value } = entry;
     const dot = `${counter} ${replica}`;
-    // Its number may have been another write's that was lost before anybody heard of it.
+    // The counter may be reused from a write that was lost before it was replicated.
     const lost = this.#byDot.get(dot);
     if (lost !== undefined) {
       for (const state of others) {
@@ -58,7 +58,7 @@ export class Specification {
     this.#writes.set(name, found);
   }
 
-  /** Who has the same deltas is the same, byte for byte. */
+  /** Checks that replicas with equal version vectors are byte-identical. */
   compare(states: readonly State[]): void {
     const known = new Map<string, State>();
     for (const state of states) {
@@ -71,13 +71,13 @@ export class Specification {
     }
   }
 
-  /** When all is known to all, a state holds what stands and nothing else, however much was written. */
+  /** Checks that a converged state holds only live entries, however much was written. */
   checkSize(state: State): void {
     let live = 0;
     const known = state.vector();
     const docs = new Set<string>();
     for (const { place, writes } of this.#writes.values()) {
-      // Some were lost with their writer before anybody heard of them.
+      // Some writes were lost with their writer before they were replicated.
       const count = standing(
         place.leaf,
         writes.filter((write) => covers(known, write)),
@@ -113,14 +113,14 @@ export class Specification {
   }
 }
 
-/** All that lives in a state, in bytes. Removals are left out: who has dropped them is the same as who has not. */
+/** Encodes the live entries. Tombstones are omitted, so that pruning makes no difference. */
 function liveBytes(state: State): Buffer {
   const { to, entries } = state.since(new Map());
   const live = entries.filter(({ value }) => value !== undefined).map((entry) => ({ ...entry, beside: [] }));
   return encodeDelta({ from: new Map(), to, floor: NO_FLOOR, entries: live });
 }
 
-/** The values of the writes that no other one has seen; at a last-writer leaf of the last of these. */
+/** The values of the causally latest writes. A last-writer-wins leaf keeps only the newest of them. */
 function standing(leaf: string, there: readonly Write[]): string[] {
   const maximal = there.filter((write) => !there.some((other) => other !== write && covers(other.knew, write)));
   if (keepsSiblings(leaf)) return maximal.flatMap(({ value }) => (value === undefined ? [] : [String(value)])).sort();

@@ -1,14 +1,14 @@
-/** Troubles of one kind that come and go, and may overlap: the worst of those that are present counts. */
+/** Overlapping faults of one kind. The most severe active one applies. */
 export class ActiveFaults {
   readonly #active: number[] = [];
   #current = 0;
 
-  /** 0 while there is none. */
+  /** The current severity, or 0 if no fault is active. */
   get current(): number {
     return this.#current;
   }
 
-  /** Returns what ends it. */
+  /** Starts a fault and returns a function that ends it. */
   begin(severity: number): () => void {
     this.#active.push(severity);
     this.#current = Math.max(...this.#active);

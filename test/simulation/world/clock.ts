@@ -1,18 +1,18 @@
 import { ActiveFaults } from './active-faults.ts';
 
-/** 2025-01-01, the true time at which every world begins. */
+/** 2025-01-01, the start time of every simulation. */
 const WALL_START_MS = 1_735_689_600_000;
 
 /**
- * The two clocks of one machine, which run too fast or too slow by the same rate, as they come from one crystal. Nobody in
- * the world sees true time, which is passed in.
+ * One machine's monotonic and wall clocks, which share an oscillator and so drift alike. Methods take true time, which simulated
+ * programs never see.
  */
 export class SimClock {
   #driftPpm = 0;
-  /** What comes on top for a while; of several that overlap the worst in each direction. */
+  /** Temporary extra drift. The largest active fault in each direction applies. */
   readonly #fast = new ActiveFaults();
   readonly #slow = new ActiveFaults();
-  /** True time, and what the clocks said then. */
+  /** A true time and the clock readings at that time. */
   #anchorMs = 0;
   #monotonicAtAnchorMs = 0;
   #wallAtAnchorMs = WALL_START_MS;
@@ -29,7 +29,7 @@ export class SimClock {
     return this.#wallAtAnchorMs + this.#passedMs(nowMs);
   }
 
-  /** How much true time passes while the clock goes on by so much. */
+  /** Converts a duration on this clock to true time. */
   trueMs(clockMs: number): number {
     return clockMs / (1 + this.driftPpm / 1e6);
   }
@@ -39,7 +39,7 @@ export class SimClock {
     this.#driftPpm = ppm;
   }
 
-  /** Drifts by so much more; returns what ends it. */
+  /** Adds drift, and returns a function that removes it. */
   drift(nowMs: number, ppm: number): (nowMs: number) => void {
     this.#anchor(nowMs);
     const end = ppm < 0 ? this.#slow.begin(-ppm) : this.#fast.begin(ppm);
@@ -49,12 +49,11 @@ export class SimClock {
     };
   }
 
-  /** Somebody sets the wall clock. */
   stepWall(byMs: number): void {
     this.#wallAtAnchorMs += byMs;
   }
 
-  /** Monotonic time counts from the start of a process. */
+  /** Restarts monotonic time at 0, for a new process. */
   startOver(nowMs: number): void {
     this.#anchor(nowMs);
     this.#monotonicAtAnchorMs = 0;

@@ -2,14 +2,13 @@ import type { Random } from '../../../core/random/index.ts';
 import { ActiveFaults } from './active-faults.ts';
 import type { DiskContents, Kept } from './types.ts';
 
-/** How long an fsync takes: at least minMs, on average meanMs, and longer by the bytes. */
+/** Fsync latency: at least minMs, meanMs on average, plus transfer time. */
 export interface DiskSpeed {
   minMs: number;
   meanMs: number;
   bytesPerMs: number;
 }
 
-/** An SSD. */
 export const SSD: DiskSpeed = { minMs: 0.2, meanMs: 1, bytesPerMs: 200_000 };
 
 const SYNC_MS_MAX = 2_000;
@@ -23,11 +22,11 @@ type Request<Stored> = { ticket: number; bytes: number } & (
 export type DiskOutcome = { upTo: number; failed?: 'ENOSPC' | 'EIO' };
 
 /**
- * The disk of one process: a log of records and one checkpoint. Requests that come while an fsync is under way share the
- * next one. The owner calls finish() when the time that begin() gave is over.
+ * One process's disk: a log of records and one checkpoint. Requests made during an fsync share the next one. The owner calls
+ * finish() after the duration that begin() returned.
  */
 export class SimDisk<Stored> {
-  /** Factor on the time of an fsync; no space; errors of the device. */
+  /** Faults: a factor on fsync time, ENOSPC, and EIO. */
   readonly slowness = new ActiveFaults();
   readonly fullness = new ActiveFaults();
   readonly errors = new ActiveFaults();
@@ -39,7 +38,7 @@ export class SimDisk<Stored> {
   #tickets = 0;
   #waiting: Request<Stored>[] = [];
   #syncing: Request<Stored>[] = [];
-  /** The device failed the last time. */
+  /** Whether the last fsync failed with EIO. */
   #hasFailed = false;
 
   constructor(random: Random, speed: DiskSpeed) {
@@ -47,7 +46,7 @@ export class SimDisk<Stored> {
     this.#speed = speed;
   }
 
-  /** As they are now: a copy. */
+  /** A copy of the current contents. */
   get contents(): DiskContents<Stored> {
     return { checkpoint: this.#checkpoint, firstRecord: this.#firstRecord, records: [...this.#records] };
   }
@@ -70,7 +69,7 @@ export class SimDisk<Stored> {
     return this.#tickets;
   }
 
-  /** Begins an fsync of what waits; returns how many ms it takes, undefined when one is under way or nothing waits. */
+  /** Starts an fsync of the waiting requests and returns its duration in ms. Returns undefined if one is running or nothing waits. */
   begin(): number | undefined {
     if (this.#syncing.length > 0 || this.#waiting.length === 0) return undefined;
     this.#syncing = this.#waiting;
@@ -87,7 +86,7 @@ export class SimDisk<Stored> {
     this.#syncing = [];
     const failed = this.#refusalOf(done);
     this.#hasFailed = failed === 'EIO';
-    // Nothing is written behind what the device has failed to do, though a paused process is told of it late.
+    // Later requests fail too, even if a paused process learns of the error late.
     if (this.#hasFailed) done.push(...this.#waiting.splice(0));
     const upTo = done.at(-1)!.ticket;
     if (failed !== undefined) return { upTo, failed };
@@ -96,8 +95,8 @@ export class SimDisk<Stored> {
   }
 
   /**
-   * The process ends, the machine goes on: what was handed over to it reaches the disk, what waited in the process does not. One that ends of a failure of
-   * the device had not handed over what came behind that.
+   * Simulates a process crash: submitted writes still reach the disk, and writes queued in the process are lost. After an EIO,
+   * nothing further was submitted.
    */
   kill(): void {
     if (!this.#hasFailed && this.#refusalOf(this.#syncing) === undefined)
@@ -105,7 +104,7 @@ export class SimDisk<Stored> {
     this.#forget();
   }
 
-  /** Of what was not synced some part is there, from the front; the record after it may be torn. A checkpoint is there whole or not at all. */
+  /** A random prefix of the unsynced requests survives, and the next record may be torn. Checkpoints are atomic. */
   cutPower(): void {
     const unsynced = [...this.#syncing, ...this.#waiting];
     const kept = this.#random.below(unsynced.length + 1);
@@ -116,7 +115,7 @@ export class SimDisk<Stored> {
     this.#forget();
   }
 
-  /** An image that was taken of it earlier is put back. */
+  /** Restores an earlier image of the disk. */
   restore({ checkpoint, firstRecord, records }: DiskContents<Stored>): void {
     this.#checkpoint = checkpoint;
     this.#firstRecord = firstRecord;
@@ -124,7 +123,7 @@ export class SimDisk<Stored> {
     this.#forget();
   }
 
-  /** A sector rots that was synced long ago; false when there is none. Not in the newest record, which would be taken for one that was torn. */
+  /** Corrupts synced data, or returns false if there is none. Spares the newest record, where damage would look like a torn write. */
   corrupt(what: 'record' | 'checkpoint'): boolean {
     if (what === 'checkpoint') {
       if (this.#checkpoint === undefined) return false;
@@ -137,7 +136,7 @@ export class SimDisk<Stored> {
     return true;
   }
 
-  /** Cutting off takes no room, so a full disk does it. */
+  /** Truncation needs no space, so it succeeds on a full disk. */
   #refusalOf(requests: readonly Request<Stored>[]): DiskOutcome['failed'] {
     if (this.errors.current > 0) return 'EIO';
     const needsRoom = requests.some(({ kind }) => kind !== 'truncate');

@@ -1,10 +1,10 @@
-/** An entry of the queue. Entries of one instant come in the order in which they were put in. */
+/** A queue entry. Entries with the same time keep their insertion order. */
 export interface Queued {
   atMs: number;
   sequence: number;
 }
 
-/** A binary heap by time. Its order is total, so the same entries always come out in the same order. */
+/** A binary heap ordered by time. The order is total, so it is deterministic. */
 export class EventQueue<Entry extends Queued> {
   readonly #heap: Entry[] = [];
 

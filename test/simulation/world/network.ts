@@ -2,16 +2,16 @@ import type { Random } from '../../../core/random/index.ts';
 import { ActiveFaults } from './active-faults.ts';
 import type { ProcessId } from './types.ts';
 
-/** How long a message takes: at least minMs, on average meanMs, and now and then a tail on top. */
+/** Message latency: at least minMs, meanMs on average, plus an occasional tail delay. */
 export interface Delay {
   minMs: number;
   meanMs: number;
-  /** Share of the messages that are delayed by tailMs more, on average. */
+  /** Fraction of messages that get an extra delay with mean tailMs. */
   tailRate: number;
   tailMs: number;
 }
 
-/** A wired LAN with the hiccups of its hosts. */
+/** A wired LAN with occasional host stalls. */
 export const LAN: Delay = { minMs: 0.1, meanMs: 0.4, tailRate: 0.005, tailMs: 8 };
 
 interface Link<Message> {
@@ -20,9 +20,9 @@ interface Link<Message> {
   delay: Delay;
   cut: ActiveFaults;
   clogged: ActiveFaults;
-  /** What waits while the link is clogged. */
+  /** Messages held while the link is clogged. */
   held: Message[];
-  /** When the last message arrives that keeps its place. */
+  /** Arrival time of the last in-order message. */
   lastArrivalMs: number;
 }
 
@@ -34,17 +34,17 @@ export interface NetworkCounts {
   held: number;
 }
 
-/** What the network needs of its world. */
+/** The network's interface to the World. */
 export interface Wires<Message> {
   nowMs(): number;
-  /** A copy of the message is to arrive at that time. */
+  /** Schedules the arrival of a message. */
   arrive(atMs: number, from: ProcessId, to: ProcessId, message: Message): void;
 }
 
-/** Puts messages on their way. */
+/** Delivers messages with simulated latency and faults. */
 export class Network<Message> {
   readonly counts: NetworkCounts = { sent: 0, dropped: 0, duplicated: 0, reordered: 0, held: 0 };
-  /** Of all links: share of messages that are lost, that come twice, that overtake others; and ms on top of the delay, on average. */
+  /** Faults on all links: the fractions of messages lost, duplicated and reordered, and the mean extra delay in ms. */
   readonly loss = new ActiveFaults();
   readonly duplication = new ActiveFaults();
   readonly reordering = new ActiveFaults();
@@ -79,17 +79,17 @@ export class Network<Message> {
     }
   }
 
-  /** Whether what was sent before the link was cut still arrives. */
+  /** Whether the link is up. In-flight messages are lost if it has been cut. */
   isOpen(from: ProcessId, to: ProcessId): boolean {
     return this.#link(from, to).cut.current === 0;
   }
 
-  /** Takes messages from `from` to `to` away, in this direction only; returns what mends it. */
+  /** Drops messages from `from` to `to`. Returns a function that restores the link. */
   cut(from: ProcessId, to: ProcessId): () => void {
     return this.#link(from, to).cut.begin(1);
   }
 
-  /** Messages wait; returns what lets them go. */
+  /** Holds messages back. Returns a function that releases them. */
   clog(from: ProcessId, to: ProcessId): () => void {
     const link = this.#link(from, to);
     const end = link.clogged.begin(1);
@@ -111,7 +111,7 @@ export class Network<Message> {
     if (this.slowness.current > 0) atMs += this.#exponential(this.slowness.current);
     if (atMs < link.lastArrivalMs && this.#happens(this.reordering)) this.counts.reordered += 1;
     else {
-      // A connection keeps the order: what was sent later waits for what was sent before.
+      // Keep messages in order, as a connection does.
       atMs = Math.max(atMs, link.lastArrivalMs);
       link.lastArrivalMs = atMs;
     }

@@ -5,22 +5,22 @@ import { SimClock } from './clock.ts';
 import type { SimDisk } from './disk.ts';
 import type { Boot, Machine, ProcessEvent, ProcessId, Program } from './types.ts';
 
-/** What a process needs of its world. */
+/** A process's interface to the World. */
 export interface Surroundings<Message> {
   nowMs(): number;
-  /** Calls back at that time, unless the entry is cancelled before. */
+  /** Calls back at true time `atMs`, unless cancelled. */
   schedule(atMs: number, process: ProcessId, callback: () => void): Timer;
   send(from: ProcessId, to: ProcessId, message: Message): void;
-  /** A process ended itself. */
+  /** Called when a process exits by itself. */
   exited(process: ProcessId): void;
   mark(first: number, second: number): void;
   trace(process: ProcessId, text: () => string): void;
 }
 
-/** Room for the rounding of clock readings, so that a timer is never early by the clock of its own machine. */
+/** Margin for rounding, so that a timer never fires early by its own machine's clock. */
 const CLOCK_STEP_MS = 1e-6;
 
-/** A process and its machine: clocks, a disk, and a program that lives between a start and a crash. */
+/** A process and its machine: clocks, a disk, and a program that runs from a start until a crash. */
 export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
   readonly id: ProcessId;
   readonly random: Random;
@@ -29,10 +29,10 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
   readonly #boot: Boot<Message, Stored>;
   readonly #world: Surroundings<Message>;
   #pauses = new ActiveFaults();
-  /** What came while it was paused. */
+  /** Events that arrived during a pause. */
   #backlog: ProcessEvent<Message>[] = [];
   #program: Program<Message> | undefined;
-  /** How often it has been started; what was on its way for an earlier life is dropped. */
+  /** Boot count. Events meant for an earlier boot are dropped. */
   #life = 0;
 
   constructor(
@@ -61,7 +61,7 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
     this.#life += 1;
     this.clock.startOver(this.#world.nowMs());
     this.trace(() => `starts, life ${this.#life}`);
-    // A program may act, even exit, while it is made.
+    // A program may act, or even exit, during construction.
     this.#program = STARTING;
     const program = this.#boot(this, this.disk.contents);
     if (this.#program === STARTING) this.#program = program;
@@ -77,7 +77,7 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
     this.#pauses = new ActiveFaults();
   }
 
-  /** Nothing reaches the program until the pause ends; then all of it at once. Its clocks go on. */
+  /** Queues all events until the returned function is called. The clocks keep running. */
   pause(): () => void {
     this.trace(() => 'is paused');
     const pauses = this.#pauses;
@@ -86,12 +86,12 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
       end();
       if (this.isPaused || pauses !== this.#pauses) return;
       this.trace(() => `goes on, ${this.#backlog.length} events late`);
-      // One by one: each may cancel a timer that is among the rest, or end this life.
+      // Deliver one at a time, since each event may cancel a queued timer or end the process.
       for (let event = this.#backlog.shift(); event !== undefined; event = this.#backlog.shift()) this.deliver(event);
     };
   }
 
-  /** To the program of the present life; false when there is none. */
+  /** Delivers an event to the running program. Returns false if the process is down. */
   deliver(event: ProcessEvent<Message>): boolean {
     if (this.#program === undefined) return false;
     if (this.isPaused) this.#backlog.push(event);
@@ -180,7 +180,7 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
   }
 }
 
-/** Stands for a program that is being made: it is up, and nothing can reach it yet. */
+/** Placeholder for a program under construction, which is up but cannot receive events yet. */
 const STARTING: Program<never> = {
   onEvent() {
     throw new Error('an event came in the middle of a start');

@@ -1,7 +1,4 @@
-/**
- * What happened: a hash of every event, always, and lines for people when somebody reads them. Two runs with the same hash
- * did the same things at the same times.
- */
+/** A hash of all events, and optional readable lines. Two runs with the same hash did the same things at the same times. */
 export class Trace {
   readonly #onLine: ((line: string) => void) | undefined;
   readonly #float = new Float64Array(1);
@@ -27,7 +24,7 @@ export class Trace {
     this.#onLine?.(`${atMs.toFixed(3).padStart(11)} ${who.padEnd(4)} ${text()}`);
   }
 
-  /** Two multiplicative hashes over the bits of the number, each with the other's state in it. */
+  /** Two cross-coupled multiplicative hashes over the number's bits. */
   #mix(value: number): void {
     this.#float[0] = value;
     this.#high = Math.imul(this.#high ^ this.#words[0]!, 0x0100_0193) ^ (this.#low >>> 15);

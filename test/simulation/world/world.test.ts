@@ -5,7 +5,7 @@ import { type Boot, type Machine, type ProcessEvent, World } from './index.ts';
 
 type ChatMachine = Machine<string, string>;
 
-/** Counts on its disk, and tells the others each number once it is there. */
+/** Counts on its disk, and broadcasts each number once it is durable. */
 const chatter: Boot<string, string> = (machine, { records }) => {
   let count = records.filter(({ isIntact }) => isIntact).length;
   machine.setTimer(machine.random.below(20), 0);
@@ -40,7 +40,7 @@ function chat(seed: string, profile: FaultProfile, onLine?: (line: string) => vo
   return world;
 }
 
-/** One process whose program is this function. */
+/** A world with one process that runs these callbacks. */
 function single(
   onEvent: (event: ProcessEvent<string>, machine: ChatMachine) => void,
   onStart: (machine: ChatMachine, records: string[]) => void = () => {},
@@ -127,7 +127,7 @@ describe('a process', () => {
     world.runUntil(2_000);
     expect(early).toHaveLength(1);
     expect(early[0]).toBeGreaterThanOrEqual(1_000);
-    // What the rate changed by is not made up for: it is within the drift.
+    // The timer may be slightly late after a rate change, within the drift.
     expect(early[0]).toBeLessThan(1_000.6);
   });
 

@@ -10,23 +10,23 @@ import type { Boot, ProcessId } from './types.ts';
 export interface WorldOptions<Message> {
   seed: string | number;
   delay?: Delay;
-  /** After which a process that ended itself is started again. Default 100. */
+  /** Delay before restarting a process that exited by itself. Default 100. */
   restartDelayMs?: number;
-  /** Called with each line of the trace; without it no line is made. */
+  /** Receives each trace line. Without it, no lines are built. */
   onLine?: (line: string) => void;
   describe?: (message: Message) => string;
-  /** After every event, with the process that it happened to; here invariants are checked. */
+  /** Hook for invariant checks, called after every event with the affected process. */
   afterEvent?: (process: ProcessId) => void;
 }
 
 class Entry<Message> implements Timer {
   readonly atMs: number;
   readonly sequence: number;
-  /** Whom it happens to; 0 for the world itself. */
+  /** The affected process, or 0 for the World itself. */
   readonly process: ProcessId;
   /** Undefined once it is cancelled. */
   callback: (() => void) | undefined;
-  /** Of the arrival of a message, instead of a callback: they are most of all events. */
+  /** Message arrivals use these fields instead of a callback, because they are most of the events. */
   readonly from: ProcessId;
   readonly message: Message | undefined;
 
@@ -51,14 +51,14 @@ class Entry<Message> implements Timer {
   }
 }
 
-/** Drift and offset that clocks have without any fault. */
+/** Baseline clock drift and offset, without any fault. */
 const DRIFT_PPM_MAX = 50;
 const OFFSET_MS_MAX = 20;
 const RESTART_DELAY_MS = 100;
 
 /**
- * Processes, their network, clocks and disks, in virtual time and one thread. Everything follows from the seed: the same
- * programs and the same faults in a world of the same seed do the same things, and the trace has the same hash.
+ * Processes with their network, clocks and disks, in virtual time on one thread. It is deterministic: the same seed, programs and
+ * faults give the same trace hash.
  */
 export class World<Message, Stored> {
   readonly random: Random;
@@ -94,7 +94,7 @@ export class World<Message, Stored> {
     });
   }
 
-  /** True time since the beginning of the world. */
+  /** True time since the start of the simulation. */
   get nowMs(): number {
     return this.#nowMs;
   }
@@ -103,7 +103,7 @@ export class World<Message, Stored> {
     return this.#events;
   }
 
-  /** The process gets the next id, and starts at once. */
+  /** Adds a process with the next id and starts it. */
   add(boot: Boot<Message, Stored>, diskSpeed: DiskSpeed = SSD): SimProcess<Message, Stored> {
     const id = this.processes.length + 1;
     const random = this.random.fork(`process ${id}`);
@@ -122,18 +122,21 @@ export class World<Message, Stored> {
     return process;
   }
 
-  /** Calls back after so much true time. */
+  /** Calls back after `delayMs` of true time. */
   after(delayMs: number, callback: () => void): Timer {
     return this.#push(this.#nowMs + delayMs, 0, callback, 0, undefined);
   }
 
-  /** Goes on until that time, or until the condition, asked after every event, holds; returns whether it held. */
+  /** Runs until `endMs`, or until `isDone` holds after an event. Returns whether it held. */
   runUntil(endMs: number, isDone?: () => boolean): boolean {
     while (this.#goOn(endMs)) if (isDone?.()) return true;
     return false;
   }
 
-  /** By one event, or to that time and false when none is left until then. Apart from the loop, which runs long and is entered too seldom to be compiled well. */
+  /**
+   * Runs one event, or advances to `endMs` and returns false. Kept out of the loop, which is entered too rarely for V8 to
+   * optimize well.
+   */
   #goOn(endMs: number): boolean {
     const entry = this.#queue.peek();
     if (entry === undefined || entry.atMs > endMs) {

@@ -1,7 +1,7 @@
 import type { World } from '../world.ts';
 import type { Fault } from './types.ts';
 
-/** Has every fault of the schedule happen at its time, and end. */
+/** Schedules the start and end of every fault. */
 export function scheduleFaults<Message, Stored>(world: World<Message, Stored>, faults: readonly Fault[]): void {
   for (const fault of faults) {
     world.after(fault.atMs - world.nowMs, () => {
@@ -17,7 +17,7 @@ export function describeFault({ kind, atMs: _, ...rest }: Fault): string {
   return [kind, ...Object.entries(rest).map(([name, value]) => `${name}=${value}`)].join(' ');
 }
 
-/** Returns what ends it, if it has an end. */
+/** Starts a fault. Returns a function that ends it, unless it is instantaneous. */
 function begin<Message, Stored>(world: World<Message, Stored>, fault: Fault): (() => void) | undefined {
   const { network } = world;
   switch (fault.kind) {
@@ -62,7 +62,7 @@ function begin<Message, Stored>(world: World<Message, Stored>, fault: Fault): ((
   }
 }
 
-/** Every link between these and all others, both ways. */
+/** All links between `side` and the other processes, in both directions. */
 function pairsAcross<Message, Stored>(world: World<Message, Stored>, side: readonly number[]): [number, number][] {
   const others = world.processes.map(({ id }) => id).filter((id) => !side.includes(id));
   return side.flatMap((one) =>

@@ -1,18 +1,18 @@
 import type { FaultKind } from './types.ts';
 
-/** What a schedule is made of: kinds of faults, and some that come in company. */
+/** The building blocks of a schedule: single faults and combinations. */
 export type FaultPattern =
   | FaultKind
-  /** A process and all its links cut. */
+  /** Cuts all of one process's links. */
   | 'isolation'
-  /** A random subset is clogged one after the other and let go in another order (FoundationDB's "swizzle-clogging"). */
+  /** Clogs a random subset one by one, and unclogs it in another order (FoundationDB's "swizzle-clogging"). */
   | 'swizzle'
-  /** The power of the whole site. */
+  /** A site-wide power cut. */
   | 'blackout'
-  /** Some members see each other and some do not, as through a switch that half works. */
+  /** Cuts only some links between members, like a half-broken switch. */
   | 'partialPartition';
 
-/** How often each pattern comes, by its share of the sum. */
+/** Relative frequency of each pattern. */
 export type FaultWeights = Partial<Record<FaultPattern, number>>;
 
 const LOSSY: FaultWeights = { loss: 3, duplication: 2, reordering: 2, slowNetwork: 2 };
@@ -22,7 +22,7 @@ const PAUSES: FaultWeights = { pause: 1 };
 const CLOCKS: FaultWeights = { clockStep: 1, clockDrift: 2 };
 const DISKS: FaultWeights = { slowDisk: 3, fullDisk: 2, diskErrors: 1, crash: 2 };
 
-/** Corruption of what is synced is a profile of its own: a group promises nothing when a majority of its disks rot. */
+/** Corruption of synced data has its own profile, because a group cannot survive it on a majority of disks. */
 export const FAULT_PROFILES = {
   calm: {},
   lossy: LOSSY,

@@ -5,21 +5,21 @@ import type { Fault } from './types.ts';
 
 export interface ScheduleOptions {
   profile: FaultProfile;
-  /** Whom crashes, pauses and troubles of clocks and disks may hit. */
+  /** Targets of crashes, pauses, and clock and disk faults. */
   members: readonly ProcessId[];
-  /** Others, such as clients, which find themselves on one side of a partition. */
+  /** Other processes, such as clients, which are affected only by partitions. */
   others: readonly ProcessId[];
-  /** By then every fault has come and gone. */
+  /** All faults have ended by this time. */
   endMs: number;
 }
 
-/** Means between two faults, and lengths of one: from far below the time-outs of an election to far above. */
+/** Ranges for the mean gap between faults and for their length, from far below the election timeout to far above it. */
 const GAP_MS = { min: 30, max: 3_000 };
 const LENGTH_MS = { min: 5, max: 4_000 };
-/** With the 50 that every clock has no clock is wrong by more than 500, which is what leases allow for. */
+/** With the baseline of 50 ppm, drift stays within the 500 ppm that leases allow for. */
 const DRIFT_PPM_MAX = 450;
 
-/** A schedule from the stream alone. How much goes wrong differs from seed to seed by a factor of a hundred. */
+/** Derives a schedule from the random stream alone. Fault density varies a hundredfold between seeds. */
 export function faultSchedule(random: Random, options: ScheduleOptions): Fault[] {
   const weights = Object.entries(FAULT_PROFILES[options.profile]) as [FaultPattern, number][];
   if (weights.length === 0) return [];
@@ -96,7 +96,7 @@ function endingBy(fault: Fault, endMs: number): Fault {
   return 'forMs' in fault ? { ...fault, atMs, forMs: Math.min(fault.forMs, endMs - atMs) } : { ...fault, atMs };
 }
 
-/** As often between 1 and 10 as between 10 and 100. */
+/** Draws from a log-uniform distribution. */
 function between(random: Random, { min, max }: { min: number; max: number }): number {
   return min * (max / min) ** random.next();
 }
@@ -110,7 +110,7 @@ function other(random: Random, members: readonly ProcessId[], than: ProcessId): 
   return rest[random.below(rest.length)] ?? than;
 }
 
-/** Neither none nor all of them, unless there is but one. */
+/** A random non-empty subset, and a proper one unless there is only one id. */
 function subset(random: Random, ids: readonly ProcessId[]): ProcessId[] {
   const shuffled = [...ids];
   for (let index = shuffled.length - 1; index > 0; index--) {

@@ -1,9 +1,8 @@
 import type { Fault } from './types.ts';
 
 /**
- * A schedule that still fails, made as small as so many runs allow: first faults are left out, in halves, quarters and so on
- * down to single ones (Zeller and Hildebrandt 2002, "Simplifying and isolating failure-inducing input"), then those that
- * remain are made shorter.
+ * Minimizes a failing schedule within `runsMax` runs. First removes faults in halves, quarters and so on down to single ones
+ * (Zeller and Hildebrandt 2002, "Simplifying and isolating failure-inducing input"), then shortens the rest.
  */
 export function shrinkSchedule(
   faults: readonly Fault[],
@@ -28,7 +27,7 @@ function leaveOut(faults: Fault[], stillFails: (faults: readonly Fault[]) => boo
       if (stillFails(candidate)) rest = candidate;
       else start += size;
     }
-    // Single ones are tried again as long as some can go: one may have needed another.
+    // Repeat the single-fault pass while it makes progress, since one removal may enable another.
     if (size > 1) size = Math.ceil(size / 2);
     else if (rest.length === before) break;
   }

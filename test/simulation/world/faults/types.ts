@@ -1,8 +1,8 @@
 import type { ProcessId } from '../types.ts';
 
 /**
- * One thing that goes wrong at atMs. Those with forMs heal by themselves, so that any fault may be left out of a schedule, or
- * made shorter, and what remains is a schedule too.
+ * One fault, starting at atMs. Faults with forMs heal by themselves, so a schedule stays valid when any fault is removed or
+ * shortened.
  */
 export type Fault = {
   atMs: number;
@@ -11,19 +11,19 @@ export type Fault = {
   | { kind: 'pause'; process: ProcessId; forMs: number }
   /** In this direction only. */
   | { kind: 'cut'; from: ProcessId; to: ProcessId; forMs: number }
-  /** Nothing passes between these and all others. */
+  /** Separates `side` from all other processes. */
   | { kind: 'partition'; side: ProcessId[]; forMs: number }
-  /** What the process sends and is sent waits until the end, then all of it comes. */
+  /** Holds all messages to and from the process, and delivers them at the end. */
   | { kind: 'clog'; process: ProcessId; forMs: number }
-  /** Share of all messages, 0 to 1. */
+  /** `rate` is a fraction of all messages, 0 to 1. */
   | { kind: 'loss' | 'duplication' | 'reordering'; rate: number; forMs: number }
-  /** Every message takes so much longer, on average. */
+  /** `byMs` is the mean extra delay per message. */
   | { kind: 'slowNetwork'; byMs: number; forMs: number }
   | { kind: 'clockStep'; process: ProcessId; byMs: number }
   | { kind: 'clockDrift'; process: ProcessId; ppm: number; forMs: number }
   | { kind: 'slowDisk'; process: ProcessId; factor: number; forMs: number }
   | { kind: 'fullDisk' | 'diskErrors'; process: ProcessId; forMs: number }
-  /** Of what is synced; seen when the process starts again. */
+  /** Corrupts synced data. The process notices at its next start. */
   | { kind: 'corruption'; process: ProcessId; what: 'record' | 'checkpoint' }
 );
 
