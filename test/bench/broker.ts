@@ -11,11 +11,11 @@ import { barChart } from './broker/svg.ts';
 import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 
 /*
- * One Lattice broker against one Mosquitto, and our link against Mosquitto's bridge: the same machine, the same load, in turn.
- * See --help.
+ * Benchmarks a Lattice broker against Mosquitto, and a Lattice link against Mosquitto's bridge, alternating on the same machine
+ * with the same load. See --help.
  */
 const WHOLE: Extent & { rounds: number } = { rounds: 3, warmUpMs: 1_000, measureMs: 3_000, messages: 100_000 };
-/** Since the start of this process. A case that would most likely end later is left out, as on a machine that is busy otherwise. */
+/** Time budget from process start. A case that would probably overrun it is skipped. */
 const QUICK_MS_MAX = 44_000;
 const QUICK: typeof WHOLE = { rounds: 1, warmUpMs: 300, measureMs: 800, messages: 10_000 };
 
@@ -60,7 +60,7 @@ async function compare(folder: string): Promise<void> {
   const chosen = CASES.filter(({ name, isQuick }) => options.case?.includes(name) ?? (!options.quick || isQuick));
   const settings = settingsOf(rounds, extent);
   for (const line of settings) process.stdout.write(`${line}\n`);
-  // The proxy of some cases runs in this process.
+  // Some cases run a proxy in this process.
   pin(process.pid, LOAD_CORE);
   const done: CaseRounds[] = [];
   const endMs = options.quick ? QUICK_MS_MAX : Number.POSITIVE_INFINITY;
@@ -85,7 +85,7 @@ async function compare(folder: string): Promise<void> {
   if (missed.length > 0) process.exitCode = 1;
 }
 
-/** The contenders take turns, and who begins changes too, so that a machine that slows down slows both. */
+/** Alternates the contenders and their order, so that a slowing machine affects both equally. */
 async function roundsOf(the: Case, count: number, extent: Extent, folder: string): Promise<CaseRounds> {
   const ours: Round[] = [];
   const peers: Round[] = [];

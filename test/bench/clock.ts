@@ -11,13 +11,11 @@ import { lineCharts, type Panel } from './clock/svg.ts';
 import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 import { tellFigures } from './tell.ts';
 
-/*
- * How far the clocks of gateways are apart, on real processes whose true offset is known, and beside Debian's chrony. See --help.
- */
+/* Measures clock offsets between real gateway processes whose true offset is known, and compares with Debian's chrony. See --help. */
 const WHOLE: Extent = { settleMs: 20_000, measureMs: 60_000 };
-/** Cases that leave the processor idle then run at the same time. */
+/** With --quick, the idle cases run concurrently. */
 const QUICK: Extent = { settleMs: 4_000, measureMs: 4_000 };
-/** Since the start of this process. A case that would most likely end later is left out, as on a machine that is busy otherwise. */
+/** Time budget from process start. A case that would probably overrun it is skipped. */
 const QUICK_MS_MAX = 44_000;
 const MS_PER_S = 1_000;
 const SIMULATOR = { name: 'simulator' };
@@ -62,7 +60,7 @@ checkCases(
   [...PATH_CASES, ...PEER_CASES, SIMULATOR].map(({ name }) => name),
 );
 if (!isInstalled('chronyd')) refuse('chrony is missing: apt-get install chrony');
-// Each process that is started is ended with this one.
+// Each child process adds a listener that stops it on exit.
 process.setMaxListeners(100);
 await runIn(tmpdir(), 'bench-clock', (folder) => measureAll({ ...usual, measureMs }, folder));
 
@@ -96,7 +94,7 @@ interface Results {
 interface Means {
   extent: Extent;
   folder: string;
-  /** Since the start of this process. */
+  /** Deadline, measured from process start. */
   endMs?: number;
 }
 
@@ -125,7 +123,7 @@ async function measureInTurn(
   return results;
 }
 
-/** Those that are idle together, and then each that keeps the processor busy. */
+/** Runs the idle cases concurrently, then the CPU-bound ones one by one. */
 async function measureAtOnce(
   paths: readonly PathCase[],
   peers: readonly PeerCase[],
@@ -142,7 +140,7 @@ async function measureAtOnce(
   return { pathResults: [...idle, ...blocked.pathResults], peerResults };
 }
 
-/** On one line of a terminal, and only there. */
+/** Shows a progress line, only on a terminal. */
 function progress(text: string): void {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`);
 }

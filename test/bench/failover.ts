@@ -8,8 +8,8 @@ import { type Extent, measureRound, type Round } from './failover/round.ts';
 import { FLAG, readOptions, refuse, runIn, TEXT, wholeNumber } from './program.ts';
 
 /*
- * Three gateways that agree against three of etcd: how long nothing can be written after the leader's end, and how fast it is
- * while nothing happens. See --help.
+ * Benchmarks three gateways against three etcd members: the write outage after losing the leader, and steady-state speed. See
+ * --help.
  */
 const WHOLE = { rounds: 5, kills: 100, freezes: 20, warmUpMs: 500, measureMs: 3_000 };
 const QUICK = { rounds: 1, kills: 100, freezes: 20, warmUpMs: 200, measureMs: 500 };
@@ -67,7 +67,7 @@ async function compare(folder: string): Promise<void> {
   if (missed.length > 0) process.exitCode = 1;
 }
 
-/** The contenders take turns, so that a machine that slows down slows all. */
+/** Alternates the contenders, so that a slowing machine affects all equally. */
 async function measure(parent: string, extent: Extent): Promise<Results> {
   const random = seededRandom('failover');
   const results = { ours: [] as Round[], etcdFast: [] as Round[], etcdDefault: [] as Round[] };

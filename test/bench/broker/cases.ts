@@ -6,7 +6,7 @@ import type { LoadSpec } from './load/spec.ts';
 import { mosquittoSide } from './mosquitto.ts';
 import type { Route, Running, Side } from './side.ts';
 
-/** Who is measured. */
+/** A broker setup to measure. */
 export interface Contender {
   label: string;
   /** Default: 4. */
@@ -19,7 +19,7 @@ export interface Case {
   /** For --case. */
   name: string;
   title: string;
-  /** What is done: a steady load, a number of messages whose bytes are counted, or a backlog behind a link that is down. */
+  /** A steady load, a fixed number of messages whose bytes are counted, or a backlog behind a link that is down. */
   kind: 'steady' | 'wire' | 'backlog';
   load: Pick<LoadSpec, 'publishers' | 'window' | 'topicsPerPublisher' | 'subscribers' | 'qos' | 'payloadBytes'>;
   ours: Contender;
@@ -54,7 +54,7 @@ const fasterBy = (bound: number): Goal => ({ metric: 'perSecond', of: 'ratio', o
 const atLeastPerSecond = (bound: number): Goal => ({ metric: 'perSecond', of: 'value', op: '>=', bound });
 const atMost = (metric: MetricKey, of: Goal['of'], bound: number): Goal => ({ metric, of, op: '<=', bound });
 
-/** What FlashMQ 1.26 delivers of 64 B at QoS 0, pipelined, on a machine of this kind. */
+/** FlashMQ 1.26's rate for pipelined 64 B QoS 0 messages on a comparable machine. */
 const FLASHMQ_PER_SECOND = 486_000;
 
 /** A lower rate means that the load generator or the broker stalls. */

@@ -1,11 +1,10 @@
 import { type Figure, median, type Ratio, ratioOf, rounded } from '../figures.ts';
 
-/** One way in which a contender is measured. */
 export interface Metric {
   key: MetricKey;
   label: string;
   unit: string;
-  /** Decimals that are printed. */
+  /** Decimal places to print. */
   digits: number;
   better: 'more' | 'less';
 }
@@ -21,7 +20,7 @@ export type MetricKey =
   | 'drainPerSecond'
   | 'lost';
 
-/** What one contender did in one round, by metric. A round has a value for each metric of its case. */
+/** One contender's results in one round, with a value for each metric of the case. */
 export type Sample = Partial<Record<MetricKey, number>>;
 
 export const METRICS: Record<MetricKey, Metric> = {
@@ -40,7 +39,7 @@ function metric(key: MetricKey, label: string, unit: string, digits: number, bet
   return { key, label, unit, digits, better };
 }
 
-/** A bound on the median, or on the ratio of the medians (ours to the peer's). */
+/** A target for the median, or for the ratio of our median to the peer's. */
 export interface Goal {
   metric: MetricKey;
   of: 'value' | 'ratio';
@@ -48,7 +47,7 @@ export interface Goal {
   bound: number;
 }
 
-/** One figure of a case. `ours` and `peers` hold the metric's value of each round, in the same order; at least one round. */
+/** One figure of a case. `ours` and `peers` hold one value per round, in the same order, and must not be empty. */
 export function figureOf(
   { key, label, unit, digits }: Metric,
   {

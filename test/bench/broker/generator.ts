@@ -6,7 +6,7 @@ import { LOAD_CORE, pin } from './pin.ts';
 
 const ENTRY = fileURLToPath(new URL('load/main.ts', import.meta.url));
 
-/** What to do between the parts of a run; the next part begins when it is done. */
+/** Hooks between the phases of a run. The next phase waits for them. */
 export interface Between {
   /** Messages reach every subscriber; the load is about to begin. */
   ready?(): Promise<void> | void;
@@ -14,9 +14,9 @@ export interface Between {
   published?(): Promise<void> | void;
 }
 
-/** Runs the load generator once, in a process of its own. Rejects when it fails. */
+/** Runs the load generator once in a child process. Rejects if it fails. */
 export async function generate(spec: LoadSpec, between: Between = {}): Promise<LoadResult> {
-  // A young generation that holds the garbage of many reads keeps its pauses out of the latencies.
+  // A large young generation keeps GC pauses out of the latencies.
   const child = fork(ENTRY, { execArgv: ['--max-semi-space-size=64', '--disable-warning=ExperimentalWarning'] });
   pin(child.pid as number, LOAD_CORE);
   const exited = once(child, 'exit');

@@ -12,7 +12,7 @@ import { BROKER_CORE, pin } from './pin.ts';
 import { ACCOUNT, type Route, type Running, runningOf, type Side, type Started } from './side.ts';
 
 const ENTRY = fileURLToPath(new URL('../../../lattice.ts', import.meta.url));
-/** It is not waited for: what it would still write is removed with its folder. */
+/** No graceful stop is needed, since the data folder is deleted. */
 const STOP_TIMEOUT_MS = 0;
 const SITE_KEY = randomBytes(16).toString('hex');
 
@@ -28,7 +28,7 @@ export const latticeSide: Side = {
     return runningOf(broker, broker);
   },
   link: async (folder, route) => {
-    // Port 1, where nobody answers: the first broker is the one that dials, so that all bytes take the route.
+    // b dials a dummy port, so the only link is the one that a opens through the route.
     const peers = [{ id: 'a', host: '127.0.0.1', port: 1 }];
     const second = await start(folder, 'b', { listen: { port: 0 }, peers });
     const port = await route(second.linkPort);
@@ -37,7 +37,7 @@ export const latticeSide: Side = {
   },
 };
 
-/** One broker with a link to another that wants nothing, for what the link costs. Publishers and subscribers at the first. */
+/** A broker linked to a peer with no subscriptions, to measure the link's overhead. All clients use the first broker. */
 export async function latticeWithIdlePeer(folder: string): Promise<Running> {
   const direct: Route = async (port) => port;
   const { publishPort, subscribePort, pids, stop } = await latticeSide.link(folder, direct);
@@ -45,7 +45,7 @@ export async function latticeWithIdlePeer(folder: string): Promise<Running> {
   return { publishPort, subscribePort: publishPort, pids: pids.slice(0, 1), stop };
 }
 
-/** Resolves when a message has crossed from the one broker to the other; whoever wanted it has left by then. */
+/** Resolves once a probe message has crossed the link and its subscriber has left. */
 async function untilLinked(fromPort: number, toPort: number): Promise<void> {
   const topic = 'mesh/v1/bench/probe/state';
   const from = await connectAsync(`mqtt://127.0.0.1:${fromPort}`, { ...ACCOUNT });

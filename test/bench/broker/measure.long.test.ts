@@ -17,7 +17,7 @@ describeWithPeers('measure', ['mosquitto'], () => {
     const the = caseOf('link-wire');
     const { sample } = await measure(the, the[who], EXTENT, tmpdir());
     expect(sample.lost).toBe(0);
-    // With compression less than the payload alone; with every acknowledgement twice as much at most.
+    // Compression can bring this below the payload size; acknowledgements at most double it.
     expect(sample.wireBytes).toBeGreaterThan(5);
     expect(sample.wireBytes).toBeLessThan(300);
   });
@@ -26,7 +26,7 @@ describeWithPeers('measure', ['mosquitto'], () => {
     const the = caseOf('link-backlog');
     const { sample } = await measure(the, the.ours, EXTENT, tmpdir());
     expect(sample.lost).toBe(0);
-    // It waited for the link, not the other way round.
+    // The drain time includes the wait for the link to reconnect.
     expect(sample.drainS).toBeGreaterThan(EXTENT.messages / (sample.drainPerSecond as number));
   });
 

@@ -8,27 +8,27 @@ import { generate } from './generator.ts';
 import type { LoadResult, LoadSpec } from './load/spec.ts';
 import { ACCOUNT, type Route } from './side.ts';
 
-/** How long and how much; --quick takes less of both. */
+/** The size of a run. --quick reduces it. */
 export interface Extent {
   warmUpMs: number;
   measureMs: number;
-  /** Of a backlog, and of the run in which bytes are counted. */
+  /** Message count for the backlog and wire cases. */
   messages: number;
 }
 
 export interface Round {
   sample: Sample;
-  /** Who used the processor, in cores; see LoadResult. */
+  /** CPU use in cores; see LoadResult. */
   busy: Pick<LoadResult, 'brokersBusy' | 'generatorBusy' | 'foreignBusy'>;
 }
 
 const BYTES_PER_MB = 1024 * 1024;
 const US_PER_MS = 1_000;
 const MS_PER_S = 1_000;
-/** After the last delivery its acknowledgement is still to cross the link. */
+/** Time for the last delivery's acknowledgement to cross the link. */
 const LAST_ACK_MS = 300;
 
-/** Measures one contender once, with fresh brokers in a folder of their own below the one given. */
+/** Measures one contender once, with fresh brokers in a new folder under `parent`. */
 export async function measure(
   the: Case,
   { open, protocolVersion }: Contender,
@@ -38,7 +38,7 @@ export async function measure(
   const folder = await mkdtemp(join(parent, 'lattice-bench-broker-'));
   const proxies: FaultProxy[] = [];
   const route: Route = async (port) => {
-    // A proxy costs processor time, so it is there only when it is needed.
+    // A proxy costs CPU time, so use one only when needed.
     if (the.kind === 'steady') return port;
     const proxy = await FaultProxy.open(port);
     proxies.push(proxy);

@@ -12,8 +12,8 @@ import { ACCOUNT, runningOf, type Side, type Started, TOPICS, untilListening } f
 const ENVIRONMENT = { ...process.env, PATH: PEER_PATH };
 
 /**
- * Mosquitto with nothing in its way: no persistence, no bounds on what is in flight or queued, no delay on its sockets, and
- * the same checks as ours: a password, and rights to the topic. Its bridge dials again after the shortest wait it can be told.
+ * Mosquitto tuned for speed: no persistence, no in-flight or queue limits, and TCP_NODELAY. Like Lattice, it checks a password
+ * and a topic ACL. Its bridge uses the shortest possible reconnect delay.
  */
 export const mosquittoSide: Side = {
   name: 'Mosquitto',
@@ -57,7 +57,7 @@ async function start(folder: string, id: string, more: readonly string[]): Promi
   const file = join(folder, `${id}.conf`);
   const lines = [
     `listener ${port} 127.0.0.1`,
-    // Started by root it would become a user who may not read the files above.
+    // Started as root, Mosquitto would switch to a user who cannot read the files above.
     `user ${userInfo().username}`,
     'allow_anonymous false',
     `password_file ${passwords}`,

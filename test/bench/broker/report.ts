@@ -4,17 +4,17 @@ import { figureOf, METRICS, type MetricKey } from './figures.ts';
 import type { Round } from './measure.ts';
 import type { Bar } from './svg.ts';
 
-/** The rounds of one case, of both contenders in the same order; at least one. */
+/** Both contenders' rounds of one case, in the same order. Never empty. */
 export interface CaseRounds {
   the: Case;
   ours: readonly Round[];
   peers: readonly Round[];
 }
 
-/** Cores in use at which one core counts as used up. */
+/** Utilization at which a core counts as saturated. */
 const SATURATED = 0.9;
 const FOREIGN_BUSY_MAX = 0.15;
-/** What the chart shows of a case; the rest is in the text. */
+/** The metrics in the chart. The rest appear only in the text. */
 const CHARTED: ReadonlySet<MetricKey> = new Set(['perSecond', 'cpuUs', 'wireBytes', 'drainS']);
 const LABEL_WIDTH = 30;
 const VALUE_WIDTH = 18;
@@ -32,7 +32,7 @@ export function figuresOf({ the, ours, peers }: CaseRounds): Figure[] {
   });
 }
 
-/** A case as a table, and what puts its figures in doubt. */
+/** A case as a table, followed by caveats. */
 export function caseText(rounds: CaseRounds): string {
   const { the } = rounds;
   const head = [the.ours.label, the.peer.label].map((label) => label.padStart(VALUE_WIDTH)).join('');
@@ -49,7 +49,7 @@ export function caseText(rounds: CaseRounds): string {
     .concat('\n');
 }
 
-/** The proxy of the other kinds would count as foreign. */
+/** Only for steady cases, because the other kinds' proxy would count as foreign CPU use. */
 function doubts({ the, ours, peers }: CaseRounds): string[] {
   if (the.kind !== 'steady') return [];
   const notes: string[] = [];
@@ -69,7 +69,7 @@ function doubts({ the, ours, peers }: CaseRounds): string[] {
   return notes;
 }
 
-/** What the chart shows of a case: how many times better than the peer. Nothing of a case that compares us with ourselves. */
+/** A case's bars, as multiples of the peer's result. Cases that compare Lattice with itself have none. */
 export function barsOf(rounds: CaseRounds): Bar[] {
   const { the } = rounds;
   if (the.name === 'federation' || the.ours.protocolVersion !== the.peer.protocolVersion) return [];

@@ -3,10 +3,10 @@ import { connect } from 'node:net';
 import { eventually } from '../../support/eventually.ts';
 
 export const ACCOUNT = { username: 'bench', password: 'the load generator' };
-/** Below it the account may publish and subscribe; both brokers check that for each message. */
+/** The account's ACL, which both brokers check for each message. */
 export const TOPICS = 'mesh/v1/#';
 
-/** Brokers that run, for one measurement. */
+/** The running brokers of one measurement. */
 export interface Running {
   publishPort: number;
   subscribePort: number;
@@ -16,10 +16,10 @@ export interface Running {
   stop(): Promise<void>;
 }
 
-/** How the first of two brokers reaches the second: the port that it should dial, given the one that the other listens on. */
+/** Maps the second broker's listening port to the port that the first should dial. */
 export type Route = (targetPort: number) => Promise<number>;
 
-/** What is compared: ours or the peer's, each made of fresh processes with empty folders below the one given. */
+/** One side of the comparison. It starts fresh processes with empty folders under `folder`. */
 export interface Side {
   name: 'Lattice' | 'Mosquitto';
   /** `pemFile` has the certificate and the key of a TLS listener. */
@@ -28,14 +28,14 @@ export interface Side {
   link(folder: string, route: Route): Promise<Running>;
 }
 
-/** One broker that runs. */
+/** One running broker. */
 export interface Started {
   port: number;
   pid: number;
   stop(): Promise<void>;
 }
 
-/** Publishers at the first, subscribers at the second; of a single broker, both are the same. */
+/** Publishers use `first` and subscribers `second`. Pass the same broker twice for a single one. */
 export function runningOf(first: Started, second: Started): Running {
   const all = [...new Set([first, second])];
   return {
@@ -48,7 +48,7 @@ export function runningOf(first: Started, second: Started): Running {
   };
 }
 
-/** Resolves when somebody listens on the port. */
+/** Resolves once the port accepts connections. */
 export async function untilListening(port: number): Promise<void> {
   await eventually(async () => {
     const socket = connect(port, '127.0.0.1');

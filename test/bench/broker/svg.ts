@@ -1,12 +1,12 @@
-/** One bar: how many times better than the peer, more is better; the whisker goes from the worst round to the best. */
+/** One bar: how many times better than the peer. The whisker spans the worst and best rounds. */
 export interface Bar {
   group: string;
   label: string;
-  /** All above 0. */
+  /** All three are positive. */
   times: number;
   min: number;
   max: number;
-  /** Where the bar should reach; none without a goal. */
+  /** The target value, if any. */
   goal?: number | undefined;
 }
 
@@ -18,10 +18,7 @@ const TOP = 64;
 const FOOT_LINE_HEIGHT = 16;
 const COLOURS = { better: '#2a7d4f', worse: '#b4462f', goal: '#1f3b73', grid: '#d5d5d5', text: '#222222' };
 
-/**
- * A chart of bars as one SVG document, on a logarithmic scale, since twice as fast and half as fast are the same distance from
- * equal. The foot is what a reader has to know to judge it.
- */
+/** An SVG bar chart. The scale is logarithmic, so that twice and half as fast are equally far from 1. `foot` holds the footnotes. */
 export function barChart(title: string, bars: readonly Bar[], foot: readonly string[]): string {
   const scale = logScale(bars.flatMap(({ times, min, max, goal = times }) => [times, min, max, goal]));
   const rows = bars.map((bar, at) => rowOf(bar, bars[at - 1]?.group !== bar.group, TOP + at * ROW_HEIGHT, scale.x));
@@ -49,7 +46,7 @@ export function barChart(title: string, bars: readonly Bar[], foot: readonly str
   ].join('\n');
 }
 
-/** From a power of two at or below the least to one at or above the most, with 1 between them. */
+/** A scale between powers of two that covers all values and 1. */
 function logScale(values: readonly number[]): { ticks: number[]; x: (value: number) => number } {
   const low = Math.floor(Math.log2(Math.min(0.5, ...values)));
   const high = Math.ceil(Math.log2(Math.max(2, ...values)));

@@ -12,28 +12,28 @@ import { type ClockError, errorsOf } from './errors.ts';
 import type { Extent } from './measure.ts';
 import { ClockSite, type Member } from './site.ts';
 
-/** One gateway and one chrony that followed the same master, at the same time, through proxies that delay alike. */
+/** Results of a gateway and a chrony that followed the same master at the same time, through equal delay proxies. */
 export interface PeerResult {
   the: PeerCase;
   ours: ClockError[];
   chrony: ClockError[];
-  /** Questions through the proxies for each second. */
+  /** Requests per second through the proxies. */
   oursPerS: number;
   chronyPerS: number;
-  /** By how much what chrony follows moved against the clock that it follows it by: that it has to find out. */
+  /** How far the master's time moved against chrony's local clock, which chrony must track. */
   movedMs: number;
 }
 
 const MASTER = 'gw-1';
 const FOLLOWER = 'gw-2';
 const SAMPLE_MS = 500;
-/** Less narrow readings of the wall clock, of a process that was held up, are taken again. */
+/** Wall clock readings with a larger uncertainty, as after a preemption, are repeated. */
 const WALL_UNCERTAINTY_MS_MAX = 0.006;
 const MS_PER_S = 1_000;
 const SYNCHRONISE_TIMEOUT_MS = 30_000;
 /**
- * Eight times a second, as often as our master asks each member, if the round trip stays below 10 ms; else each second. Each eight make one
- * sample: of what it can be told, that served it best here.
+ * Poll eight times a second, like our master, provided the round trip is below 10 ms; otherwise chrony polls once a second. Eight
+ * polls make one sample, which was chrony's best setting here.
  */
 const POLLING = 'minpoll -3 maxpoll -3 filter 8';
 
@@ -86,8 +86,8 @@ export async function measureBesideChrony(the: PeerCase, extent: Extent, parent:
 }
 
 /**
- * chrony says how far the machine's wall clock is behind the time that it follows. How far it truly is follows from the master's clock and
- * the wall clock at the same moment.
+ * chrony reports how far the wall clock is behind its source. The true offset comes from reading the master's clock and the wall
+ * clock at the same moment.
  */
 async function chronyErrors(chronyd: Chronyd, master: Member, untilMs: number) {
   const errors: ClockError[] = [];
@@ -113,7 +113,7 @@ function narrowWallReading(): WallReading {
   }
 }
 
-/** Of `chronyc -c tracking`. Its bound of the error is half the root delay and the root dispersion, as its manual says. */
+/** Parses `chronyc -c tracking`. Per its manual, the error bound is half the root delay plus the root dispersion. */
 export function trackingOf(line: string): { offsetMs: number; uncertaintyMs: number; isSynchronised: boolean } {
   const texts = line.trim().split(',');
   const fields = texts.map(Number);

@@ -8,7 +8,7 @@ import { GatewayTopics } from '../../../gateway/clock-sync/time-topics.ts';
 import { MeshClient } from '../../../gateway/pipeline/ingest/index.ts';
 import { SITE, SITE_KEY } from './member-spec.ts';
 
-/** A gateway's connection to its broker, as it has it for readings, for messages about time alone. Resolves when it is subscribed. */
+/** A gateway's broker connection, used here only for time messages. Resolves once it has subscribed. */
 export async function brokerTopics(
   brokerUrl: string,
   name: string,

@@ -7,10 +7,10 @@ import { endWithParent } from '../processes.ts';
 import { SITE, SITE_KEY } from './member-spec.ts';
 
 const ENTRY = fileURLToPath(new URL('../../../lattice.ts', import.meta.url));
-/** It is not waited for: what it would still write is removed with its folder. */
+/** No graceful stop is needed, since the data folder is deleted. */
 const STOP_TIMEOUT_MS = 0;
 
-/** One of our brokers, as a process of its own. */
+/** Starts a Lattice broker in a child process. */
 export async function startBroker(folder: string): Promise<{ url: string; stop(): Promise<void> }> {
   const dataDir = join(folder, 'broker');
   await mkdir(dataDir, { recursive: true });

@@ -1,19 +1,19 @@
 import type { Delay } from './delay-proxy.ts';
 import type { Path } from './site.ts';
 
-/** Three gateways on this machine, and over which path they measure their clocks. */
+/** Three local gateways, and the path over which they measure their clocks. */
 export interface PathCase {
   name: string;
   title: string;
   path: Path;
-  /** Whether the main threads of all of them are busy for half of the time. */
+  /** Whether every main thread is busy half of the time. */
   isBlocked: boolean;
-  /** Of the errors' 99th percentile. */
+  /** Target for the p99 error. */
   goalP99Us?: number;
   isQuick: boolean;
 }
 
-/** One of our gateways and Debian's chrony that follow the same gateway, each through a delay proxy of the same kind. */
+/** A gateway and Debian's chrony that follow the same master through equal delay proxies. */
 export interface PeerCase {
   name: string;
   title: string;

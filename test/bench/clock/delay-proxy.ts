@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 
 export interface Delay {
-  /** Every datagram, in each direction. */
+  /** Fixed delay per datagram, in each direction. */
   baseMs: number;
-  /** Mean of what comes on top, drawn exponentially for each by itself: datagrams overtake each other. */
+  /** Mean of an exponential extra delay, drawn per datagram, so datagrams can be reordered. */
   jitterMs: number;
 }
 
@@ -13,15 +13,15 @@ export interface DelaySettings extends Delay {
   seed: string;
 }
 
-/** What the thread is given. */
+/** The worker thread's input. */
 export interface DelayWorkerData extends DelaySettings {
-  /** Datagrams that came from clients. */
+  /** Shared counter of datagrams received from clients. */
   asked: Int32Array;
 }
 
 const WORKER = new URL('./delay-worker.ts', import.meta.url);
 
-/** A UDP proxy of this machine that delays: what answers come, go back to who asked. */
+/** A local UDP proxy that delays requests and responses. */
 export class DelayProxy {
   readonly port: number;
   readonly #worker: Worker;
@@ -40,7 +40,7 @@ export class DelayProxy {
     return new DelayProxy(port, worker, asked);
   }
 
-  /** Datagrams that came from clients so far. */
+  /** Number of datagrams received from clients. */
   get asked(): number {
     return Atomics.load(this.#asked, 0);
   }

@@ -1,4 +1,4 @@
-/** The thread of a DelayProxy: datagrams wait here, to a few microseconds, for their time to go on. */
+/** A DelayProxy's worker thread, which delays datagrams with an accuracy of a few microseconds. */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
@@ -7,9 +7,9 @@ import { systemClock } from '../../../core/time/index.ts';
 import type { DelayWorkerData } from './delay-proxy.ts';
 
 const HOST = '127.0.0.1';
-/** Timers come up to so late; for the rest the loop is watched. */
+/** Timers can be this late, so the end of each delay is polled. */
 const TIMER_MS = 2;
-/** Clients that are remembered; for a new one the oldest is forgotten, and its answers are lost. */
+/** Beyond this many clients the oldest is evicted, and its responses are lost. */
 const CLIENTS_MAX = 64;
 
 interface Waiting {
@@ -21,7 +21,7 @@ const main = parentPort as MessagePort;
 const { targetPort, baseMs, jitterMs, seed, asked } = workerData as DelayWorkerData;
 const random = seededRandom(`delay/${seed}`);
 const draws = { toTarget: random.fork('toTarget'), fromTarget: random.fork('fromTarget') };
-/** The next one first. */
+/** Sorted by due time. */
 const waiting: Waiting[] = [];
 let isArmed = false;
 
@@ -52,7 +52,7 @@ function onDue(): void {
 }
 
 const front = createSocket('udp4');
-/** A socket for each client, so that answers find back. */
+/** One upstream socket per client, to route responses back. */
 const backs = new Map<number, Socket>();
 
 function backOf(clientPort: number): Socket {

@@ -1,16 +1,16 @@
 import { percentile } from '../figures.ts';
 import type { Sample } from './member-spec.ts';
 
-/** A member's clock beside the one that is right, at one moment. */
+/** A member's clock error at one moment. */
 export interface ClockError {
   atMs: number;
-  /** Ahead of it, in ms. */
+  /** Positive if the member is ahead. */
   errorMs: number;
-  /** What the member itself says that it may be wrong by. */
+  /** The member's stated uncertainty. */
   uncertaintyMs: number;
 }
 
-/** Of absolute errors. */
+/** Statistics of the absolute errors. */
 export interface ErrorSummary {
   samples: number;
   p50Us: number;
@@ -18,11 +18,11 @@ export interface ErrorSummary {
   maxUs: number;
   uncertaintyP50Us: number;
   uncertaintyMaxUs: number;
-  /** Errors beyond what was said. */
+  /** Number of errors larger than the stated uncertainty. */
   violations: number;
 }
 
-/** What a member showed beside what the master showed at the same moments of the machine's monotonic clock, from one on. */
+/** Compares a member's samples with the master's at the same monotonic times, from `fromMs` on. */
 export function errorsOf(member: readonly Sample[], master: readonly Sample[], fromMs: number): ClockError[] {
   const truth = new Map(master.map(([atMs, shownMs]) => [atMs, shownMs]));
   return member.flatMap(([atMs, shownMs, uncertaintyMs]) => {
@@ -31,7 +31,7 @@ export function errorsOf(member: readonly Sample[], master: readonly Sample[], f
   });
 }
 
-/** Throws RangeError of no errors. */
+/** Throws RangeError if `errors` is empty. */
 export function summaryOf(errors: readonly ClockError[]): ErrorSummary {
   const absolute = errors.map(({ errorMs }) => Math.abs(errorMs) * 1_000);
   const stated = errors.map(({ uncertaintyMs }) => uncertaintyMs * 1_000);

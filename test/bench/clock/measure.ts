@@ -8,22 +8,22 @@ import type { ClockFaults } from './member-spec.ts';
 import { ClockSite } from './site.ts';
 
 export interface Extent {
-  /** From when all members know mesh time. */
+  /** Counted from when all members are synchronised. */
   settleMs: number;
   measureMs: number;
 }
 
-/** What the members of one case were off by, all together. */
+/** The errors of all members in one case. */
 export interface PathResult {
   the: PathCase;
   errors: ClockError[];
   faults: ClockFaults[];
 }
 
-/** Members tell what they have once a second. */
+/** Members report their samples once a second. */
 const TOLD_MS = 1_100;
 const MASTER = 'gw-1';
-/** Wall clocks of machines that nobody has set well. */
+/** Slightly wrong wall clocks, as on unsynchronised machines. */
 const MEMBERS = [
   { name: MASTER, wallAheadMs: 6 },
   { name: 'gw-2', wallAheadMs: -5 },

@@ -2,44 +2,43 @@ import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 
 export const SITE = 'bench';
 export const SITE_KEY = 'the site key of a benchmark';
-/** Members say what their mesh clock showed at each multiple of this on their monotonic clock. */
+/** Members sample their mesh clock at each multiple of this interval on the monotonic clock. */
 export const SAMPLE_MS = 100;
 
-/** What member.ts is told, as JSON in its argument. */
+/** The JSON argument of member.ts. */
 export interface MemberSpec {
   name: string;
-  /** Of all members, this one among them. */
+  /** All members' names, including this one. */
   members: string[];
   dataDir: string;
-  /** Where it answers probes. */
+  /** The port on which it answers probes. */
   probePort: number;
-  /** Where the others answer probes, UDP. A port where nobody answers leaves the next path: TCP, or without a transport MQTT. */
+  /** The peers' UDP probe ports. A dead port forces the next path: TCP, or MQTT if there is no transport. */
   probePeers: { name: string; port: number }[];
-  /** Connections with the others; without them everything goes through the broker. */
+  /** TCP connections to the peers. Without them, all traffic goes through the broker. */
   transport?: { port: number; peers: { name: string; port: number }[] };
   brokerUrl?: string;
-  /** Answers NTP, as often as anybody asks. */
+  /** Serves NTP with no practical rate limit. */
   ntpPort?: number;
-  /** How far its wall clock is ahead. */
+  /** Offset of the member's wall clock. */
   wallAheadMs: number;
   seed: string;
 }
 
-/** What the clock showed at a moment, in ms: of its monotonic clock, of the mesh's time, and how far that may be wrong. */
+/** Monotonic time, mesh time and its uncertainty, in ms. */
 export type Sample = [atMs: number, shownMs: number, uncertaintyMs: number];
 
 export type ToMember =
   | { type: 'role'; term: number; leader: string }
-  /** Whether its main thread is busy for half of the time. */
+  /** Makes the main thread busy half of the time. */
   | { type: 'block'; isOn: boolean }
-  /** Its mesh time now, or at those moments of its monotonic clock. */
+  /** Reads mesh time now, or at these monotonic times. */
   | { type: 'read'; id: number; atMs: number[] };
 
 export type FromMember =
   | { type: 'ready' }
-  /** Mesh time is known from now on. */
   | { type: 'synchronised' }
-  /** Of the last second. */
+  /** The last second's samples. */
   | { type: 'samples'; samples: Sample[]; faults: ClockFaults }
   | { type: 'reading'; id: number; readings: MemberReading[] };
 
@@ -47,15 +46,15 @@ export interface MemberReading extends MeshReading {
   atMs: number;
   /** The machine's own wall clock. */
   wallMs: number;
-  /** How much faster the mesh's time goes than its monotonic clock, in ppm, as far as it knows. */
+  /** Estimated rate of mesh time relative to the monotonic clock, in ppm. */
   frequencyPpm: number;
 }
 
-/** What must not be, counted since mesh time is known, over all readings of this member. */
+/** Violations counted over all of a member's readings since it synchronised. */
 export interface ClockFaults {
   backwards: number;
-  /** Faster or slower than mesh time may go over its monotonic clock. */
+  /** Readings that exceeded the allowed rate against the monotonic clock. */
   offRate: number;
-  /** By how much it went backwards at most, or beyond what its rate allows. */
+  /** The largest backward step or excess over the allowed rate. */
   worstMs: number;
 }

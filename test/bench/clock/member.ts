@@ -10,8 +10,8 @@ import { Sampler } from './sampler.ts';
 import { StaticConsensus } from './static-consensus.ts';
 
 /*
- * The clock of one gateway, with nothing else in the process. Its argument is a MemberSpec as JSON; its parent tells it over IPC who
- * leads, and is told what the mesh clock shows. It ends with its parent; what it logs goes to stderr.
+ * A process that runs only one gateway's clock. Its argument is a MemberSpec as JSON. Over IPC it receives the leader's name and
+ * reports mesh time. It exits with its parent and logs to stderr.
  */
 const SEND_INTERVAL_MS = 1_000;
 const BLOCK_MS = { min: 10, max: 200 };
@@ -88,7 +88,7 @@ function onMessage(message: ToMember): void {
   }
 }
 
-/** Busy loops that read the clock, as a gateway does that stamps what it is busy with. */
+/** Busy loops that read the clock, like a gateway that timestamps its work. */
 async function blockHalfOfTheTime(signal: AbortSignal): Promise<void> {
   const lengths = seededRandom(`blocked/${spec.seed}/${name}`);
   const draw = (): number => BLOCK_MS.min + lengths.next() * (BLOCK_MS.max - BLOCK_MS.min);
@@ -99,7 +99,7 @@ async function blockHalfOfTheTime(signal: AbortSignal): Promise<void> {
   }
 }
 
-/** Without peers all goes through the broker. */
+/** Without peers, all traffic goes through the broker. */
 async function openTransport(): Promise<TcpTransport> {
   const { port, peers } = spec.transport ?? { port: 0, peers: [] };
   const opened = new TcpTransport({ own, siteKey: SITE_KEY, listen: { host: HOST, port }, clock, random, log });
@@ -108,13 +108,13 @@ async function openTransport(): Promise<TcpTransport> {
   return opened;
 }
 
-/** Most members have no broker, and start sooner without a client for it. */
+/** Imported lazily, since most members have no broker and start faster without the client. */
 async function openTopics(brokerUrl: string): Promise<TimeTopics> {
   const { brokerTopics } = await import('./broker-topics.ts');
   return brokerTopics(brokerUrl, name, { clock, random, log });
 }
 
-/** With no bound on how often one address may ask: who is compared with us asks as often as we do. */
+/** The rate limit is lifted, because chrony polls as often as our gateways do. */
 async function serveNtp(port: number): Promise<void> {
   const server = new NtpServer({
     host: HOST,

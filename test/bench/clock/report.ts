@@ -3,7 +3,7 @@ import type { PeerResult } from './beside-chrony.ts';
 import { type ClockError, type ErrorSummary, summaryOf } from './errors.ts';
 import type { PathResult } from './measure.ts';
 
-/** A figure that may have nothing beside it. */
+/** A figure with an optional peer value. */
 export type ClockFigure = Omit<Figure, 'peer'> & { peer: number | null };
 
 const LABEL_WIDTH = 34;
@@ -91,7 +91,7 @@ function columns(texts: readonly string[]): string {
   return texts.map((text) => text.padStart(VALUE_WIDTH)).join('');
 }
 
-/** Something that must not be at all. */
+/** A figure whose goal is zero. */
 function none(name: string, value: number): ClockFigure {
   return { name, value, unit: '', goal: '= 0', ok: value === 0, peer: null, ratio: null };
 }

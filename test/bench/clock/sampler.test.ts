@@ -24,7 +24,7 @@ describe('a sampler of a mesh clock', () => {
     const sampler = new Sampler(() => reading, 0);
     sampler.look(150);
     expect([sampler.isSynchronised, sampler.take()]).toEqual([false, []]);
-    // To be set for the first time is no step.
+    // The first synchronisation does not count as a step.
     reading = { ms: 5_000, uncertaintyMs: 1, kind: 'relative' };
     sampler.look(200);
     expect([sampler.isSynchronised, sampler.take()]).toEqual([true, [[200, 5_000, 1]]]);

@@ -2,12 +2,12 @@ import { SLEW_DEFAULTS } from '../../../core/clock-sync/mesh-time/index.ts';
 import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 import { type ClockFaults, SAMPLE_MS, type Sample } from './member-spec.ts';
 
-/** Doubles of today's time in ms are a quarter of a microsecond apart. */
+/** A double resolves current dates to about 0.25 µs. */
 const ROUNDING_MS = 0.001;
 
 /**
- * Reads a mesh clock whenever it is called: takes a sample for each multiple of SAMPLE_MS that has passed, and watches that the clock
- * goes forwards and at a rate that it may have.
+ * On each call, samples a mesh clock at every elapsed multiple of SAMPLE_MS, and checks that it moves forwards within the allowed
+ * rate.
  */
 export class Sampler {
   readonly #meshAt: (monotonicMs: number) => MeshReading;
@@ -25,7 +25,7 @@ export class Sampler {
     return this.#last !== undefined;
   }
 
-  /** How long until there is a sample to take. */
+  /** Time until the next sample is due. */
   waitMs(nowMs: number): number {
     return Math.max(0, this.#nextMs - nowMs);
   }
@@ -41,7 +41,7 @@ export class Sampler {
     }
   }
 
-  /** The samples since the last time. */
+  /** Returns and clears the samples. */
   take(): Sample[] {
     const taken = this.#samples;
     this.#samples = [];

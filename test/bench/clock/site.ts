@@ -8,20 +8,19 @@ import { endWithParent } from '../processes.ts';
 import type { ClockFaults, FromMember, MemberReading, MemberSpec, Sample, ToMember } from './member-spec.ts';
 
 const MEMBER = fileURLToPath(new URL('./member.ts', import.meta.url));
-/** Nobody answers there: port 9, discard, of a machine that has no such service. */
+/** The discard port, on which nothing listens. */
 const NOBODY = 9;
 const TIMEOUT_MS = 30_000;
 
-/** Over which path the clocks of a site are measured. */
+/** The path over which clocks are measured. */
 export type Path = 'udp' | 'tcp' | 'mqtt';
 
-/** One member of a site that is started. */
 export interface MemberOptions {
   name: string;
-  /** Ahead of this machine's wall clock. */
+  /** Offset from this machine's wall clock. */
   wallAheadMs?: number;
   ntpPort?: number;
-  /** What runs Node, as faketime does: program and arguments before it. */
+  /** A command that wraps Node, such as faketime with its arguments. */
   wrapper?: readonly string[];
   env?: Record<string, string>;
 }
@@ -32,11 +31,11 @@ export interface SiteOptions {
   members: readonly MemberOptions[];
   brokerUrl?: string;
   seed?: string;
-  /** Where members send the probes for one that answers at this port, over UDP. Default: there. */
+  /** Maps a member's UDP probe port to the port that its peers should use. Default: the same port. */
   route?: (port: number) => Promise<number>;
 }
 
-/** A member that runs as a process of its own. */
+/** A member in a child process. */
 export class Member {
   readonly name: string;
   readonly samples: Sample[] = [];
@@ -71,12 +70,12 @@ export class Member {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Rejects when it ends before that. */
+  /** Rejects if the process exits first. */
   get ready(): Promise<void> {
     return this.#ready.promise;
   }
 
-  /** Mesh time is known. */
+  /** Resolves once the member knows mesh time. */
   get synchronised(): Promise<void> {
     return this.#synchronised.promise;
   }
@@ -85,7 +84,7 @@ export class Member {
     if (this.isUp) this.#child.send(message);
   }
 
-  /** Its mesh time at those moments of its monotonic clock. Rejects when it ends before it answers. */
+  /** The member's mesh time at these monotonic times. Rejects if the process exits first. */
   readAt(atMs: number[]): Promise<MemberReading[]> {
     if (!this.isUp) return Promise.reject(new Error(`${this.name} has ended.`));
     const id = ++this.#asks;
@@ -95,7 +94,7 @@ export class Member {
     return asked.promise;
   }
 
-  /** Its mesh time at a moment between asking and the answer. */
+  /** The member's mesh time at some moment during the call. */
   async read(): Promise<MemberReading> {
     const [reading] = await this.readAt([]);
     return reading as MemberReading;
@@ -126,7 +125,7 @@ export class Member {
   }
 }
 
-/** The clocks of some gateways, each a process, whose agreement is what it is told. */
+/** Gateway clocks in separate processes, with a leader chosen by the caller. */
 export class ClockSite {
   readonly members: readonly Member[];
   #term = 0;
@@ -136,7 +135,7 @@ export class ClockSite {
     this.members = members;
   }
 
-  /** Nobody leads yet. */
+  /** Starts the members, with no leader yet. */
   static async start(options: SiteOptions): Promise<ClockSite> {
     const specs = await specsOf(options);
     const site = new ClockSite(specs.map((spec, at) => new Member(spec, options.members[at] as MemberOptions)));
@@ -159,7 +158,7 @@ export class ClockSite {
     return this.#master;
   }
 
-  /** One leads from now on, in a new term. */
+  /** Makes a member the leader, in a new term. */
   lead(name: string): void {
     this.#term += 1;
     this.#master = name;

@@ -1,15 +1,15 @@
 export interface Series {
   label: string;
   colour: string;
-  /** Seconds, and the value then. */
+  /** Pairs of seconds and value. */
   points: readonly (readonly [number, number])[];
 }
 
-/** One chart below the other, each with a scale of its own. */
+/** One of several stacked charts, each with its own scale. */
 export interface Panel {
   title: string;
   unit: string;
-  /** One or more, each with a point or more. */
+  /** At least one series, each with at least one point. */
   series: readonly Series[];
 }
 
@@ -22,7 +22,7 @@ const TITLE_HEIGHT = 40;
 const TEXT = '#222222';
 const GRID = '#d5d5d5';
 
-/** Lines over time around zero, as one SVG document. */
+/** An SVG document of time series centred on zero. */
 export function lineCharts(title: string, panels: readonly Panel[]): string {
   const height = TITLE_HEIGHT + panels.length * (PANEL_TOP + PANEL_HEIGHT) + 40;
   return [
@@ -57,7 +57,7 @@ function panelOf({ title, unit, series }: Panel, top: number): string {
   return [text(LEFT, top + 30, title, 13), ...legend, ...grid, ...lines, ticks].join('\n');
 }
 
-/** The least of 1, 2 and 5 times a power of ten that is not below the value. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 export function niceCeiling(value: number): number {
   if (!(value > 0)) return 1;
   const power = 10 ** Math.floor(Math.log10(value));

@@ -2,8 +2,8 @@ import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 
 /**
- * Blocks the event loop half of the time, for lengths between the two, until the signal aborts. It sleeps rather than computes, so that
- * members on few cores are blocked for as long as they should be, and not each other's time taken.
+ * Blocks the event loop half of the time, for random durations, until the signal aborts. It sleeps rather than spins, so that
+ * members sharing a core do not slow each other.
  */
 export async function blockHalfOfTheTime(
   { msMin, msMax }: { msMin: number; msMax: number },

@@ -2,17 +2,17 @@ import { Agent, request } from 'node:http';
 
 export interface MemberStatus {
   id: string;
-  /** Id of the leader, '0' while it knows none. */
+  /** The leader's id, or '0' if unknown. */
   leader: string;
   term: number;
   applied: number;
 }
 
-/** A client of etcd's JSON gateway, which our members answer too. It keeps its connections. */
+/** A keep-alive client for etcd's JSON gateway, which the benchmark's Lattice members also serve. */
 export class KvClient {
   readonly #agent = new Agent({ keepAlive: true });
 
-  /** Resolves when the write is agreed on. */
+  /** Resolves when the write is committed. */
   async put(port: number, key: string, value: string, signal?: AbortSignal): Promise<void> {
     await this.#call(port, '/v3/kv/put', { key: encoded(key), value: encoded(value) }, signal);
   }
@@ -56,7 +56,7 @@ export class KvClient {
 
 interface StatusAnswer {
   header: { member_id: string };
-  /** Left out while there is none. */
+  /** Omitted while there is no leader. */
   leader?: string;
   raftTerm: string;
   raftAppliedIndex: string;

@@ -10,10 +10,10 @@ import { type Contender, type Place, placesIn } from './places.ts';
 const HEAL_TIMEOUT_MS = 60_000;
 const STATUS_TIMEOUT_MS = 1_000;
 const ENVIRONMENT = { ...process.env, PATH: PEER_PATH };
-/** The others say a lot of a member that is killed. */
+/** Survivors log heavily about a killed member. */
 const STDERR = process.env['LATTICE_BENCH_LOG'] === undefined ? 'ignore' : 'inherit';
 
-/** A member that runs as a process of its own. */
+/** A member in a child process. */
 export interface Member {
   place: Place;
   child: ChildProcess;
@@ -53,19 +53,19 @@ export class Cluster {
     return this.ports.filter((port) => port !== place.clientPort);
   }
 
-  /** Starts a member that was killed again, on what it left on disk. */
+  /** Restarts a killed member on its existing data. */
   async restart({ place, child }: Member): Promise<void> {
     if (child.exitCode === null && child.signalCode === null) await once(child, 'exit');
     this.#run(place);
   }
 
-  /** What each member says of itself; undefined for one that does not answer. */
+  /** Each member's status, or undefined if it does not respond. */
   async statuses(): Promise<(MemberStatus | undefined)[]> {
     const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
     return Promise.all(this.ports.map((port) => this.#client.status(port, signal).catch(() => undefined)));
   }
 
-  /** Resolves with the leader once all members follow it, have applied what it has, and take writes. */
+  /** Resolves with the leader once all members follow it, have caught up, and accept writes. */
   async healed(): Promise<Member> {
     const leader = await eventually(() => this.#agreed(), HEAL_TIMEOUT_MS);
     for (const port of this.ports) {
@@ -83,7 +83,7 @@ export class Cluster {
         await exited;
       }),
     );
-    // Connections that the client kept end too.
+    // Let the client's keep-alive connections close.
     await delay(systemClock, 0);
   }
 

@@ -6,10 +6,10 @@ import type { Contender } from './places.ts';
 
 const MEMBER = fileURLToPath(new URL('./member.ts', import.meta.url));
 
-/** Our gateways' group, with its defaults. */
+/** Lattice's Raft group with its defaults. */
 export const LATTICE: Contender = latticeWith({});
 
-/** The same with event loops that are blocked; see blocked.ts. */
+/** Lattice with blocked event loops; see blocked.ts. */
 export function latticeWith(faults: Pick<MemberSpec, 'blocked'>): Contender {
   return {
     label: 'Lattice',
@@ -22,7 +22,7 @@ export function latticeWith(faults: Pick<MemberSpec, 'blocked'>): Contender {
 }
 
 export const ETCD_DEFAULT: Contender = etcdWith('etcd, default timers', []);
-/** The timers of ours: a heartbeat each 30 ms, elections from 150 ms on. */
+/** etcd with Lattice's timers: 30 ms heartbeats and a 150 ms election timeout. */
 export const ETCD_FAST: Contender = etcdWith('etcd, 30/150 ms', ['--heartbeat-interval=30', '--election-timeout=150']);
 
 export function etcdVersion(): string {

@@ -4,10 +4,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { GroupNode } from '../../../gateway/cluster/consensus/index.ts';
 import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
 
-/**
- * The two calls of etcd's JSON gateway that the benchmarks make, answered by one of our members, so that one client drives both.
- * Resolves once it listens.
- */
+/** Serves the two etcd JSON gateway calls that the benchmarks use, so that one client drives both systems. Resolves once it listens. */
 export async function listenAsEtcd(port: number, coordinator: Coordinator, group: GroupNode): Promise<void> {
   const answer = async (url: string, text: string, signal: AbortSignal): Promise<object> => {
     if (url === '/v3/maintenance/status') return statusOf(group);

@@ -1,10 +1,10 @@
 import type { Place } from './places.ts';
 
-/** What member.ts is told, as JSON in its argument. */
+/** The JSON argument of member.ts. */
 export interface MemberSpec {
   place: Place;
-  /** All that the group begins with, this one among them. */
+  /** All initial members, including this one. */
   members: { name: string; address: string }[];
-  /** Lengths of the blocks of the event loop, drawn evenly; as much time passes between two. Not blocked when left out. */
+  /** If set, blocks the event loop for uniformly drawn durations, with equal gaps in between. */
   blocked?: { msMin: number; msMax: number; seed: string };
 }

@@ -9,8 +9,8 @@ import { listenAsEtcd } from './front.ts';
 import type { MemberSpec } from './member-spec.ts';
 
 /*
- * One gateway's part in the group of its site, with nothing else in the process: for benchmarks that kill it. Its argument is a
- * MemberSpec as JSON. It runs until it is killed; what it logs goes to stderr.
+ * A process that runs only one gateway's Raft member, for benchmarks that kill it. Its argument is a MemberSpec as JSON. It logs
+ * to stderr.
  */
 const { place, members, blocked } = JSON.parse(process.argv[2] ?? '') as MemberSpec;
 const { name, folder: directory } = place;

@@ -15,7 +15,7 @@ describe('firstWriteMs', () => {
     for (const end of ends.splice(0)) end();
   });
 
-  /** A member that does with each request what it is told to. */
+  /** A fake member that handles requests with `onRequest`. */
   async function member(onRequest: (response: ServerResponse) => void): Promise<number> {
     const server = createServer((request, response) => request.resume().once('end', () => onRequest(response)));
     server.listen(0, '127.0.0.1');
@@ -34,7 +34,7 @@ describe('firstWriteMs', () => {
     let firstAttemptMs: number | undefined;
     const recovering = await member((response) => {
       firstAttemptMs ??= performance.now();
-      // The early ones are never answered.
+      // Early requests never get a response.
       if (performance.now() - firstAttemptMs > OUTAGE_MS) good(response);
     });
     const outageMs = await firstWriteMs(client, [refusing, recovering]);

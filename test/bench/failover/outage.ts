@@ -1,14 +1,14 @@
 import type { KvClient } from './client.ts';
 
-/** A client tries each survivor so often, whatever has become of the attempts before. */
+/** Interval between attempts at each survivor, regardless of pending ones. */
 const ATTEMPT_EVERY_MS = 5;
-/** Of one survivor; beyond it the oldest is given up. */
+/** Pending attempts per survivor. Beyond this, the oldest is aborted. */
 const ATTEMPTS_MAX = 64;
 const OUTAGE_MS_MAX = 60_000;
 
 /**
- * Milliseconds from now to the first write that is acknowledged by one of the ports, by a client that keeps trying all of them. An
- * attempt may hang at a member that still waits for the dead leader, so a new one does not wait for those before it. Throws after a minute.
+ * Milliseconds until any of the ports acknowledges a write. Attempts overlap, because one may hang at a member that still waits
+ * for the dead leader. Throws after a minute.
  */
 export async function firstWriteMs(client: KvClient, ports: readonly number[]): Promise<number> {
   const startMs = performance.now();

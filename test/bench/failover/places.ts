@@ -1,23 +1,22 @@
 import { join } from 'node:path';
 import { freePorts } from '../../support/free-port.ts';
 
-/** Where one member of a group runs. */
+/** One member's ports and folder. */
 export interface Place {
   name: string;
-  /** For clients, on 127.0.0.1: HTTP, in the words of etcd's JSON gateway. */
+  /** HTTP on 127.0.0.1, with etcd's JSON gateway API. */
   clientPort: number;
-  /** For the other members. */
   peerPort: number;
   folder: string;
 }
 
-/** The program that is one member, given where it and all others run. */
+/** The command that runs one member. */
 export interface Command {
   file: string;
   args: readonly string[];
 }
 
-/** Who is measured. */
+/** A system to measure. */
 export interface Contender {
   label: string;
   commandOf(place: Place, all: readonly Place[]): Command;

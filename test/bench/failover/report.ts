@@ -1,7 +1,7 @@
 import { type Figure, median, percentile, type Ratio, ratioOf, rounded } from '../figures.ts';
 import { MANY_WRITERS, type Round } from './round.ts';
 
-/** The rounds of each contender, in the same order, one or more. */
+/** Each contender's rounds, in the same order. Never empty. */
 export interface Results {
   ours: readonly Round[];
   etcdFast: readonly Round[];
@@ -13,7 +13,7 @@ interface Measure {
   unit: string;
   digits: number;
   of: (rounds: readonly Round[]) => number;
-  /** The most that it may be, and whether it also has to be less than that of etcd at 30/150 ms. */
+  /** The upper limit, and whether the value must also beat etcd at 30/150 ms. */
   goal?: { atMost: number; beatsPeer: boolean };
 }
 
@@ -39,7 +39,7 @@ const MEASURES: readonly Measure[] = [
 export function figuresOf({ ours, etcdFast, etcdDefault }: Results): Figure[] {
   return MEASURES.flatMap((measure) => [
     figureOf(measure, WITH_SHORT_TIMERS, ours, etcdFast),
-    // A goal counts once.
+    // Count each goal only once.
     figureOf({ ...measure, goal: undefined }, WITH_DEFAULTS, ours, etcdDefault),
   ]);
 }

@@ -12,20 +12,20 @@ export interface ConnectionOptions {
   protocolVersion?: 4 | 5 | undefined;
   /** Connects with TLS, and trusts this CA. */
   ca?: string | undefined;
-  /** Called once with PUBLISH and PUBACK packets found in each read; `other` is the connection's own. */
+  /** Handles the PUBLISH and PUBACK packets of each read. The connection handles other packets itself. */
   handler: Pick<PacketHandler, 'publish' | 'puback'>;
-  /** After every packet of a read was told of. */
+  /** Called after all packets of a read were handled. */
   onRead(): void;
-  /** The connection ended, which no run survives. */
+  /** Called when the connection closes, which fails the run. */
   onClose(reason: string): void;
 }
 
 const CONNACK = 2;
 const SUBACK = 9;
-/** One for all: a read is used up before the next one begins. */
+/** Shared by all connections, since each read is consumed before the next. */
 const READ_BUFFER = Buffer.alloc(256 * 1024);
 
-/** An MQTT client down to its socket: it knows when it is connected and subscribed, and hands the rest on. */
+/** A minimal MQTT client that handles CONNACK and SUBACK, and passes the other packets on. */
 export class Connection {
   readonly socket: Socket;
   readonly #awaited = new Map<number, (code: number) => void>();

@@ -1,6 +1,4 @@
-/*
- * The load generator: a process of its own, so that it has a core of its own, told what to do over IPC (see spec.ts).
- */
+/* The load generator. It runs in its own process to get its own core, and is controlled over IPC (see spec.ts). */
 import { once } from 'node:events';
 import { runLoad } from './run.ts';
 import type { FromLoad, ToLoad } from './spec.ts';

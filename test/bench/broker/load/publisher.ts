@@ -5,12 +5,12 @@ export interface PublisherOptions
   extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion' | 'ca'> {
   sheet: Omit<SheetOptions, 'slots'>;
   window: number;
-  /** There may be room to send again. */
+  /** Called when the window may have room again. */
   onRoom(): void;
   onClose(reason: string): void;
 }
 
-/** One client that publishes as fast as its window and the caller let it. */
+/** A client that publishes as fast as its window and the caller allow. */
 export class Publisher {
   readonly connection: Connection;
   readonly #options: PublisherOptions;
@@ -21,7 +21,7 @@ export class Publisher {
 
   constructor(options: PublisherOptions) {
     this.#options = options;
-    // Acknowledgements come in order, so with a slot more than the window none is taken before its last write has left.
+    // Acknowledgements come in order, so with more slots than the window, no slot is reused while it is being written.
     this.#sheet = new PacketSheet({
       ...options.sheet,
       slots: Math.max(2 * options.window, options.sheet.topics.length),
@@ -41,7 +41,7 @@ export class Publisher {
     return this.#inFlight;
   }
 
-  /** Sends as many messages as the window has room for, at most so many; returns how many. */
+  /** Sends up to `max` messages, as the window allows, and returns the count. */
   send(max: number, elapsedUs: number): number {
     const total = Math.min(max, this.#options.window - this.#inFlight);
     for (let left = total; left > 0; ) {

@@ -6,12 +6,12 @@ import { Traffic } from './traffic.ts';
 
 const MEMORY_INTERVAL_MS = 100;
 const US_PER_MS = 1_000;
-/** Deliveries that do not come for so long will not come. */
+/** After this long without a delivery, the remaining messages count as lost. */
 const GIVE_UP_MS = 3_000;
-/** As long as a bridge may take to find that its peer is back. */
+/** Long enough for a bridge to reconnect. */
 const BACKLOG_GIVE_UP_MS = 40_000;
 
-/** Tells the parent where the run is, and waits for its go-ahead. */
+/** Reports a phase to the parent process and waits for its go-ahead. */
 export type Checkpoint = (type: 'ready' | 'published') => Promise<void>;
 
 /** One run, from the first CONNECT to the last delivery. Rejects when a client is refused or cut off. */
@@ -94,7 +94,7 @@ export async function runLoad(spec: LoadSpec, checkpoint: Checkpoint): Promise<L
   }
 }
 
-/** Waits until everything is delivered, or until nothing more has come for so long. */
+/** Waits until everything is delivered, or nothing has arrived for `giveUpMs`. */
 async function settled(traffic: Traffic, giveUpMs: number, pollMs = 20): Promise<void> {
   let delivered = traffic.delivered;
   let changedMs = performance.now();

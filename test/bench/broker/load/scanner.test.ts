@@ -13,7 +13,7 @@ function scanned(chunks: readonly Buffer[]): string[] {
     puback: () => found.push('puback'),
     other: (type, buffer, at) => found.push(`${type} ${buffer[at + 1]}`),
   });
-  // The chunk's memory is used again, as a connection does it.
+  // Reuse the chunk's memory, as a connection does.
   const memory = Buffer.alloc(4096);
   for (const chunk of chunks) {
     chunk.copy(memory);

@@ -2,15 +2,15 @@ const PUBACK = 4;
 const PUBLISH = 3;
 const EMPTY = Buffer.alloc(0);
 
-/** What a scan tells of, packet by packet. The buffer is only good during the call. */
+/** Callbacks for scanned packets. The buffer is valid only during the call. */
 export interface PacketHandler {
   publish(buffer: Buffer, payloadAt: number, qos: number, idAt: number): void;
   puback(): void;
-  /** Every other packet: its type (1 to 15), and where what follows its fixed header begins. */
+  /** Any other packet: its type (1 to 15) and the offset after its fixed header. */
   other(type: number, buffer: Buffer, at: number): void;
 }
 
-/** Finds MQTT packets in a stream without making an object of each. */
+/** Finds MQTT packets in a stream without allocating an object per packet. */
 export class PacketScanner {
   readonly #handler: PacketHandler;
   #rest = EMPTY;
@@ -27,11 +27,11 @@ export class PacketScanner {
       if (end === undefined) break;
       at = end;
     }
-    // A copy: the chunk's memory is used again by the next read.
+    // Copy, because the next read reuses the chunk's memory.
     this.#rest = at === data.length ? EMPTY : Buffer.from(data.subarray(at));
   }
 
-  /** Tells of the packet that begins here; where it ends, or undefined when it is not whole yet. */
+  /** Handles the packet at `at`. Returns its end offset, or undefined if it is incomplete. */
   #packet(data: Buffer, at: number): number | undefined {
     let body = at + 1;
     let length = 0;

@@ -3,7 +3,7 @@ import { type Random, seededRandom } from '../../../../core/random/index.ts';
 import { STAMP_DIGITS, telemetry, writeStamp } from './telemetry.ts';
 
 export interface SheetOptions {
-  /** All of one length. */
+  /** All must have the same length. */
   topics: readonly string[];
   qos: 0 | 1;
   /** Default: 4. */
@@ -13,7 +13,7 @@ export interface SheetOptions {
   random: Random;
 }
 
-/** Random decimals, copied from here since drawing them for each message would cost more than sending it. */
+/** Precomputed random digits, since drawing them per message would cost more than sending it. */
 const DIGITS = Uint8Array.from(
   { length: 65_521 },
   (
@@ -23,8 +23,8 @@ const DIGITS = Uint8Array.from(
 );
 
 /**
- * PUBLISH packets made ready side by side, so that sending n of them is one write. A slot has its packet id for good; it is
- * written anew (stamp and values) each time, so it must not be taken again before its last write has left.
+ * Prebuilt, contiguous PUBLISH packets, so that sending n of them is one write. Each slot has a fixed packet id. Its timestamp
+ * and values are rewritten on each use, so a slot must not be reused while it is being written.
  */
 export class PacketSheet {
   readonly slots: number;
@@ -52,7 +52,7 @@ export class PacketSheet {
     this.#digitsAt = digitsAt.map((at) => payloadAt + at);
   }
 
-  /** The packets of these slots, stamped now. They stay valid until a slot of them is taken again. */
+  /** Timestamps and returns the packets of these slots. They stay valid until a slot is reused. */
   take(slot: number, count: number, elapsedUs: number): Buffer {
     writeStamp(this.#stamp, elapsedUs);
     const from = slot * this.packetBytes;

@@ -1,19 +1,16 @@
-/** What one run of the load generator does. */
+/** The parameters of one load generator run. */
 export interface LoadSpec {
-  /** Where publishers connect, and where subscribers do. On one broker they are the same. */
+  /** The two ports are equal for a single broker. */
   publishPort: number;
   subscribePort: number;
   username: string;
   password: string;
   /** Default: 4. */
   protocolVersion?: 4 | 5 | undefined;
-  /** Clients then use TLS. */
+  /** If set, clients use TLS. */
   ca?: string | undefined;
   publishers: number;
-  /**
-   * Messages that one publisher may have under way: unacknowledged at QoS 1, not yet taken by its socket at QoS 0, which
-   * has no acknowledgement.
-   */
+  /** In-flight limit per publisher: unacknowledged messages at QoS 1, and unflushed ones at QoS 0. */
   window: number;
   topicsPerPublisher: number;
   /** Every subscriber gets every message. */
@@ -21,7 +18,7 @@ export interface LoadSpec {
   qos: 0 | 1;
   payloadBytes: number;
   shape: { kind: 'steady'; warmUpMs: number; measureMs: number } | { kind: 'backlog'; messages: number };
-  /** Processes whose processor time and memory are measured. */
+  /** Processes whose CPU time and memory are measured. */
   pids: readonly number[];
   seed: string;
 }
@@ -29,23 +26,23 @@ export interface LoadSpec {
 export interface LoadResult {
   published: number;
   delivered: number;
-  /** Published and not delivered to a subscriber, summed over subscribers; below 0 when more came twice than were lost. */
+  /** Undelivered messages, summed over subscribers. Negative if duplicates outnumber losses. */
   lost: number;
-  /** Deliveries of the measured part, and how long it took. */
+  /** Deliveries in the measured phase, and its duration. */
   measured: number;
   measuredMs: number;
-  /** Of the measured part, from just before the write to just after the read. */
+  /** From just before the write to just after the read, in the measured phase. */
   latencyMs: { p50: number; p99: number };
-  /** Processor time of the processes in the measured part, user and system. */
+  /** The brokers' user and system CPU time in the measured phase. */
   cpuMs: number;
-  /** Resident memory of the processes together, the most that was seen. */
+  /** Peak combined resident memory of the brokers. */
   residentBytesMax: number;
-  /** Cores that the processes used in the measured part, and the generator. */
+  /** Cores used by the brokers and by the generator in the measured phase. */
   brokersBusy: number;
   generatorBusy: number;
-  /** Cores that other programs used in the measured part: above some hundredths, the figures are too low. */
+  /** Cores used by other programs in the measured phase. More than a few hundredths lowers the results. */
   foreignBusy: number;
-  /** From the beginning of the measured part to the first delivery in it; of interest for a backlog. */
+  /** Time from the start of the measured phase to its first delivery. Relevant for a backlog. */
   firstMs: number;
 }
 
@@ -55,5 +52,5 @@ export type FromLoad =
   | { type: 'published' }
   | { type: 'result'; result: LoadResult }
   | { type: 'failed'; reason: string };
-/** To it: 'go' answers 'ready' and 'published'. */
+/** To the generator: 'go' responds to 'ready' and 'published'. */
 export type ToLoad = { type: 'run'; spec: LoadSpec } | { type: 'go' };

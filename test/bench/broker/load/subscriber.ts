@@ -3,23 +3,23 @@ import { readStamp } from './telemetry.ts';
 
 export interface SubscriberOptions
   extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion' | 'ca'> {
-  /** Where the stamp is in a payload. */
+  /** Offset of the timestamp in a payload. */
   stampAt: number;
-  /** The stamp of every so many messages is read. */
+  /** Latency is sampled from every nth message. */
   sampleEvery: number;
   onSample(stampUs: number): void;
-  /** Messages came, all that one read brought. */
+  /** Called with the number of messages in one read. */
   onDelivered(messages: number): void;
   onClose(reason: string): void;
 }
 
 const PUBACK_HEADER = 0x40_02;
 
-/** One client that takes and acknowledges whatever comes, all of a read with one write. */
+/** A client that receives messages and acknowledges each read's batch with one write. */
 export class Subscriber {
   readonly connection: Connection;
   readonly #options: SubscriberOptions;
-  /** Packet ids of this read. */
+  /** Packet ids in the current read. */
   readonly #ids: number[] = [];
   #messages = 0;
   #total = 0;

@@ -6,17 +6,17 @@ import { Subscriber } from './subscriber.ts';
 import { telemetry } from './telemetry.ts';
 
 const FILTER = 'mesh/v1/bench/+/state';
-/** A prime, so that the sample does not fall in step with the windows. */
+/** A prime, so that sampling does not align with the windows. */
 const SAMPLE_EVERY = 17;
 /**
- * Messages that may be on their way to subscribers, all together. A broker that acknowledges faster than it delivers is thus
- * measured at what it delivers, and not at how much it can pile up.
+ * Limit on undelivered messages. A broker that acknowledges faster than it delivers is thus measured by its delivery rate, not by
+ * how much it can queue.
  */
 const UNDELIVERED_MAX = 10_000;
 const LOGINS_AT_ONCE = 20;
 const PROBE_INTERVAL_MS = 50;
 const PROBES_MAX = 200;
-/** When nothing has come for so long, no probe is under way any more. */
+/** After this much silence, no probe is still in flight. */
 const QUIET_MS = 200;
 
 export interface TrafficOptions {
@@ -26,7 +26,7 @@ export interface TrafficOptions {
   onFailure(reason: string): void;
 }
 
-/** The clients of one run, and the messages among them. */
+/** The clients and messages of one run. */
 export class Traffic {
   readonly #options: TrafficOptions;
   readonly #publishers: Publisher[];
@@ -34,7 +34,7 @@ export class Traffic {
   readonly #startedMs = performance.now();
   #isSending = false;
   #isPumpDue = false;
-  /** The publisher whose turn it is when not all of them may send. */
+  /** Round-robin position among the publishers. */
   #turn = 0;
   /** Messages still to be sent. */
   #budget = Number.POSITIVE_INFINITY;
@@ -74,11 +74,11 @@ export class Traffic {
     });
   }
 
-  /** Connects everybody, and sends single messages until they reach every subscriber and no more of them are under way. */
+  /** Connects all clients, probes until messages reach every subscriber, and waits for the probes to drain. */
   async open(): Promise<void> {
     const { qos } = this.#options.spec;
     const connections = [...this.#subscribers, ...this.#publishers].map(({ connection }) => connection);
-    // The first alone: brokers hash a password at length once and remember the outcome.
+    // Connect one client first: brokers run the slow password hash once and cache the result.
     await connections[0]?.open();
     for (let at = 1; at < connections.length; at += LOGINS_AT_ONCE) {
       await Promise.all(connections.slice(at, at + LOGINS_AT_ONCE).map((connection) => connection.open()));
@@ -97,7 +97,7 @@ export class Traffic {
     this.published = 0;
   }
 
-  /** Sends without end, or so many messages regardless of how many of them are delivered. */
+  /** Sends indefinitely, or exactly `messages` without waiting for deliveries. */
   start(messages?: number): void {
     this.#isSending = true;
     this.#isBounded = messages === undefined;
@@ -127,7 +127,7 @@ export class Traffic {
     return (performance.now() - this.#startedMs) * 1_000;
   }
 
-  /** Once all reads of this turn of the event loop are handled, so that one write carries what they made room for. */
+  /** Defers sending until this event-loop turn's reads are handled, to batch the writes. */
   #pumpSoon(): void {
     if (this.#isPumpDue || !this.#isSending) return;
     this.#isPumpDue = true;
