@@ -13,7 +13,7 @@ import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
 import { addDecodeCommand } from './commands/decode/command.ts';
 import { addDetectCommand } from './commands/detect/command.ts';
 import { addDeviceCommands } from './commands/device/command.ts';
-import type { Entered } from './commands/device/lock-out.ts';
+import type { Audited } from './commands/device/lock-out.ts';
 import { addDoctorCommand } from './commands/doctor/command.ts';
 import { addDrainCommand } from './commands/drain/command.ts';
 import { addEncryptionCommands } from './commands/encryption/command.ts';
@@ -60,7 +60,7 @@ Examples:
 Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
 4 refused for safety or lock held, 5 lock lost or card partly written.`;
 
-const entered: Entered = async (data, act, operation) =>
+const audited: Audited = async (data, act, operation) =>
   (await import('./clients/audit-log.ts')).auditedOrDeferred(data, act, operation);
 
 /** The command tree; implementations load on demand. `entry` is the script that `up` spawns. */
@@ -75,7 +75,7 @@ export function createProgram(entry: string): Command {
   addUpCommand(program, entry);
   addServeCommand(program);
   addStatusCommand(program);
-  addDeviceCommands(program, entered);
+  addDeviceCommands(program, audited);
   addInputCommands(program);
   addAlertCommands(program);
   addSubCommand(program);
@@ -87,7 +87,7 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Devices and updates:');
   addSimCommand(program);
-  addFlashCommand(program, entered);
+  addFlashCommand(program, audited);
   addShimCommand(program);
   addShadowCommands(program);
   addFleetCommands(program);
@@ -97,7 +97,7 @@ export function createProgram(entry: string): Command {
   program.commandsGroup('Data:');
   addQueryCommand(program);
   addStoreCommands(program);
-  addGrafanaCommands(program, entered);
+  addGrafanaCommands(program, audited);
   addDeadLetterCommands(program);
   addGapCommands(program);
   addDetectCommand(program);
@@ -109,14 +109,14 @@ export function createProgram(entry: string): Command {
   addLoginCommands(program);
   addBackupCommands(program);
   addEncryptionCommands(program);
-  addUserCommands(program, entered);
+  addUserCommands(program, audited);
   addCaCommands(program);
   addKeyCommands(program);
   addAuditCommands(program);
   addJobsCommands(program);
   addTimeCommands(program);
   addShardsCommands(program);
-  addDrainCommand(program, entered);
+  addDrainCommand(program, audited);
   addChaosCommand(program, entry);
 
   program.commandsGroup('Coordination:');

@@ -148,7 +148,7 @@ class Gateway {
       deps,
       site: this.#site,
       publish: (topic, payload) => this.#topics.publish(topic, payload),
-      publishSurely: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
+      publishQos1: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
       buffer,
       takenPosition: () => {
         // Syncs the buffer with the statistics; otherwise counted readings lost in a crash would be counted again on redelivery.
@@ -226,7 +226,7 @@ class Gateway {
     if (this.#fleet.shared !== undefined) this.#declarations.open(this.#fleet.shared);
     this.#fleet.followClockSteps(this.#readings.registry);
     await this.#openShards();
-    this.#site.duties?.start();
+    this.#site.leaderTasks?.start();
     this.#alerts = createAlerts({
       config: this.#config,
       deps: this.#deps,
@@ -348,7 +348,7 @@ class Gateway {
       shards: this.#shards?.service,
       delivery: this.#readings,
       alerts: this.#alerts,
-      jobs: this.#site.duties,
+      jobs: this.#site.leaderTasks,
       artifacts: this.#site.artifacts,
       keys: this.#config,
       rollouts: this.#fleet.rollouts,
@@ -463,7 +463,7 @@ class Gateway {
         ...this.#problems(),
         ...this.#readings.retimer.problems(),
         ...damageProblems(this.#config.dataDir),
-        ...(this.#site.duties?.problems ?? []),
+        ...(this.#site.leaderTasks?.problems ?? []),
       ],
       alerts: this.#alerts?.engine.status(),
     };
@@ -478,7 +478,7 @@ class Gateway {
     const state = this.#fleet.status();
     this.#readings.noteDrained();
     const sharding = this.#shards?.status();
-    const repairs = this.#site.duties?.repairs ?? [];
+    const repairs = this.#site.leaderTasks?.repairs ?? [];
     const { refusal } = this.#readings;
     const account =
       sharding === undefined

@@ -1,4 +1,4 @@
-import type { AgreementStatus } from '../core/protocol/index.ts';
+import type { ConsensusStatus } from '../core/protocol/index.ts';
 import type { MemberChange } from '../gateway/cluster/consensus/index.ts';
 import { activeNodes, type Roster, raftMember, removedParts } from './roster.ts';
 
@@ -12,7 +12,7 @@ const LAG_MAX = 64;
  */
 export function nextMemberChanges(
   roster: Roster,
-  { members, leader, commit = 0 }: Pick<AgreementStatus, 'members' | 'leader' | 'commit'>,
+  { members, leader, commit = 0 }: Pick<ConsensusStatus, 'members' | 'leader' | 'commit'>,
 ): MemberChange[] {
   const gone = members.filter(({ name }) => removedParts(roster, 'gateway').includes(name));
   if (gone.length > 0) return gone.map(({ name }) => ({ change: 'remove', name }));

@@ -21,7 +21,11 @@ import { callSite } from './gateway-api.ts';
 import { openSite, type Site } from './site.ts';
 
 /** Errors that mean that no gateway, or no quorum, responded. */
-const UNHEARD: ReadonlySet<ErrorCode> = new Set(['UNREACHABLE', 'COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
+const UNAVAILABLE: ReadonlySet<ErrorCode> = new Set([
+  'UNREACHABLE',
+  'COORDINATION_UNAVAILABLE',
+  'COORDINATION_TIMEOUT',
+]);
 
 /** Holds one file for each operation that was carried out while the gateways had no quorum. */
 const PENDING_DIRECTORY = 'audit-pending';
@@ -33,17 +37,17 @@ export function callAudited<Op extends Operation & { audit: string }>(
   call: Call<Op>,
   details: Act['details'],
 ) {
-  return entered(openSite({ data, json: false }), { act: op.audit, details }, () => callSite({ data }, op, call));
+  return audited(openSite({ data, json: false }), { act: op.audit, details }, () => callSite({ data }, op, call));
 }
 
 /** Writes the audit entry first, so that no action goes unrecorded, and a second entry if the action fails. */
-export async function entered<T>(site: Site, act: Act, operation: (entry: number) => Promise<T>): Promise<T> {
-  return carriedOut(site, act, await enter(site, act), operation);
+export async function audited<T>(site: Site, act: Act, operation: (entry: number) => Promise<T>): Promise<T> {
+  return auditFailureOf(site, act, await enter(site, act), operation);
 }
 
 /**
  * Audits an action that must work while the gateways are down, such as locking out a stolen device or draining a broker. The
- * entry then waits in the data folder for enterPending.
+ * entry then waits in the data folder for flushDeferredAudit.
  */
 export async function auditedOrDeferred<T>(data: string, act: Act, operation: () => Promise<T>): Promise<T> {
   // A mesh without gateways has no audit log.
@@ -54,7 +58,7 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
     await assertAnyOnline(site);
     sequence = await enter(site, act);
   } catch (error) {
-    if (!UNHEARD.has(codeOf(error))) throw error;
+    if (!UNAVAILABLE.has(codeOf(error))) throw error;
     process.stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
     const result = await operation();
     const performedMs = Math.round(systemClock.wallMs());
@@ -66,7 +70,7 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
     );
     return result;
   }
-  return carriedOut(site, act, sequence, operation);
+  return auditFailureOf(site, act, sequence, operation);
 }
 
 /** A revocation should not wait out the coordinator's retries when every gateway is down. Throws UNREACHABLE. */
@@ -78,7 +82,7 @@ async function assertAnyOnline({ target }: Site): Promise<void> {
 }
 
 /** Appends the deferred entries, oldest first and at least once each. */
-export async function enterPending(site: Site): Promise<void> {
+export async function flushDeferredAudit(site: Site): Promise<void> {
   const directory = join(site.dataDir, PENDING_DIRECTORY);
   if (!existsSync(directory)) return;
   for (const name of (await readdir(directory)).filter((each) => each.endsWith('.json')).sort()) {
@@ -88,7 +92,7 @@ export async function enterPending(site: Site): Promise<void> {
 }
 
 async function enter(site: Site, act: Act): Promise<number> {
-  await enterPending(site);
+  await flushDeferredAudit(site);
   return append(site, act);
 }
 
@@ -99,7 +103,7 @@ async function append(site: Site, act: Act): Promise<number> {
   return standing.succeeded ? standing.entry.sequence : 0;
 }
 
-async function carriedOut<T>(
+async function auditFailureOf<T>(
   site: Site,
   act: Act,
   sequence: number,

@@ -48,7 +48,7 @@ export function engineAdvice(store: StoreEndpoint, task: StoreTask): string {
   return `${(engine && engine !== 'line-protocol' && HOW[engine][task]) || 'Use its own tools'}.`;
 }
 
-export function leftToEngine(store: StoreEndpoint, task: StoreTask): LatticeError {
+export function externalStoreError(store: StoreEndpoint, task: StoreTask): LatticeError {
   return new LatticeError('STORE_EXTERNAL', `The site's store is ${storeTitle(store)}. ${engineAdvice(store, task)}`);
 }
 

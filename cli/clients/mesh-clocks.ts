@@ -5,7 +5,7 @@ import type { Clock } from '../../core/time/index.ts';
 import { gatewayTime } from './gateway-api.ts';
 
 /** A gateway's clock status, which it read between `askedMs` and `answeredMs` on our monotonic clock. */
-export interface AskedClock {
+export interface ClockSample {
   id: string;
   askedMs: number;
   answeredMs: number;
@@ -15,9 +15,9 @@ export interface AskedClock {
 }
 
 /** Queries all gateways concurrently, so that their readings are comparable. */
-export async function askClocks(endpoints: Endpoints, clock: Clock): Promise<AskedClock[]> {
+export async function sampleClocks(endpoints: Endpoints, clock: Clock): Promise<ClockSample[]> {
   return Promise.all(
-    endpoints.gateways.map(async (gateway): Promise<AskedClock> => {
+    endpoints.gateways.map(async (gateway): Promise<ClockSample> => {
       const { id } = gateway;
       const askedMs = clock.monotonicMs();
       try {
@@ -38,7 +38,7 @@ interface Interval {
 }
 
 /** Pairs of gateways whose times disagree by more than network delay and uncertainty explain. */
-export function contradictions(asked: readonly AskedClock[]): [string, string][] {
+export function contradictions(asked: readonly ClockSample[]): [string, string][] {
   const intervals = asked.flatMap((clock) => intervalOf(clock) ?? []);
   return intervals.flatMap((one, index) =>
     intervals
@@ -58,7 +58,7 @@ export interface MeshNow {
 }
 
 /** Converts our monotonic time to mesh time; undefined if no reachable gateway is synchronized. */
-export function meshNow(asked: readonly AskedClock[], nowMs: number): MeshNow | undefined {
+export function meshNow(asked: readonly ClockSample[], nowMs: number): MeshNow | undefined {
   const master = masterOf(asked);
   const known = asked.flatMap((clock) => {
     const interval = intervalOf(clock);
@@ -76,7 +76,7 @@ export function meshNow(asked: readonly AskedClock[], nowMs: number): MeshNow | 
   };
 }
 
-function intervalOf({ id, askedMs, answeredMs, time }: AskedClock): Interval | undefined {
+function intervalOf({ id, askedMs, answeredMs, time }: ClockSample): Interval | undefined {
   if (time?.uncertaintyMs === undefined || time.kind === 'none') return undefined;
   return { id, fromMs: time.ms - time.uncertaintyMs - answeredMs, toMs: time.ms + time.uncertaintyMs - askedMs };
 }

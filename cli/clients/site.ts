@@ -48,7 +48,7 @@ function targetIn(dataDir: string, gateway: string[] | undefined): HttpTarget {
 }
 
 /** Aborts on SIGINT, SIGTERM or a stdout error, so that a command can exit cleanly. */
-export function untilToldToEnd(): AbortSignal {
+export function shutdownSignal(): AbortSignal {
   const told = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => told.abort());
   process.stdout.on('error', () => told.abort());

@@ -4,7 +4,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
 import { isContext } from '../clients/contexts.ts';
-import type { Entered } from './device/lock-out.ts';
+import type { Audited } from './device/lock-out.ts';
 
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
 const hexDigest = (text: string): string => {
@@ -12,7 +12,7 @@ const hexDigest = (text: string): string => {
   return text;
 };
 
-export function addFlashCommand(program: Command, entered: Entered): void {
+export function addFlashCommand(program: Command, audited: Audited): void {
   program
     .command('flash')
     .description('write an SD card for a Raspberry Pi sensor node')
@@ -89,7 +89,7 @@ Examples:
           ...(isContext(options.data) && {
             remoteKeys: (await import('../clients/site-keys.ts')).siteKeysOf(options.data),
           }),
-          lockOut: (device, issuedSince) => lockOut(device, issuedSince, entered),
+          lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
         };
         return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);
       }),

@@ -1,18 +1,18 @@
 import { count, duration, table } from '../../core/command/output.ts';
-import type { AgreementStatus } from '../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../core/protocol/index.ts';
 
 /** The most informed status: the leader's, or else the one with the newest term. */
-export function bestAgreement<T extends AgreementStatus>(statuses: readonly T[]): T | undefined {
+export function bestConsensusStatus<T extends ConsensusStatus>(statuses: readonly T[]): T | undefined {
   return statuses.toSorted((a, b) => rank(b) - rank(a) || b.term - a.term)[0];
 }
 
-function rank({ role, leader }: AgreementStatus): number {
+function rank({ role, leader }: ConsensusStatus): number {
   return (role === 'leader' ? 2 : 0) + (leader === undefined ? 0 : 1);
 }
 
 /** The leader and a table of members; undefined if no gateway reports a consensus status. */
-export function agreementText(statuses: readonly AgreementStatus[]): string | undefined {
-  const best = bestAgreement(statuses);
+export function consensusText(statuses: readonly ConsensusStatus[]): string | undefined {
+  const best = bestConsensusStatus(statuses);
   if (best === undefined) return undefined;
   const { driver, leader, term, revision, members, found = [] } = best;
   const who = leader === undefined ? 'NO LEADER: changes cannot commit' : `${leader} is the leader`;
@@ -35,7 +35,7 @@ export function agreementText(statuses: readonly AgreementStatus[]): string | un
   ].join('\n');
 }
 
-type Member = AgreementStatus['members'][number];
+type Member = ConsensusStatus['members'][number];
 
 /** Uses the failure detector's verdict, or the connection state if the member is considered alive. */
 function stateOf({ name, isUp, seems = 'alive' }: Member, leader: string | undefined): string {
@@ -68,7 +68,9 @@ function roomLine(members: readonly Member[], leader: string | undefined): strin
 }
 
 /** One line for each gateway that is not participating in consensus, with the reason. */
-export function absences(gateways: readonly { id: string; agreement?: AgreementStatus | undefined }[]): string[] {
+export function consensusWarnings(
+  gateways: readonly { id: string; agreement?: ConsensusStatus | undefined }[],
+): string[] {
   return gateways.flatMap(({ id, agreement }) => {
     if (agreement?.role === 'failed') {
       const reason = (agreement.reason ?? 'unknown failure').replace(/\.$/, '');

@@ -1,5 +1,5 @@
-import type { AgreementStatus } from '../../core/protocol/index.ts';
-import { bestAgreement } from './cluster-table.ts';
+import type { ConsensusStatus } from '../../core/protocol/index.ts';
+import { bestConsensusStatus } from './cluster-table.ts';
 
 /**
  * Advice for when the running gateways differ from the Raft membership, as after `--force-layout`. Startup never changes the
@@ -7,9 +7,9 @@ import { bestAgreement } from './cluster-table.ts';
  */
 export function memberWarnings(
   gateways: readonly { id: string; address: string }[],
-  statuses: readonly AgreementStatus[],
+  statuses: readonly ConsensusStatus[],
 ): string[] {
-  const best = bestAgreement(statuses);
+  const best = bestConsensusStatus(statuses);
   if (best?.leader === undefined) return [];
   const members = new Set(best.members.map(({ name }) => name));
   const running = new Set(gateways.map(({ id }) => id));

@@ -6,12 +6,12 @@ import {
   type TimeReferenceStatus,
   timeReferenceSchema,
 } from '../../core/protocol/index.ts';
-import type { AskedClock, MeshNow } from '../clients/mesh-clocks.ts';
+import type { ClockSample, MeshNow } from '../clients/mesh-clocks.ts';
 
 const HEADINGS = ['GATEWAY', 'ROLE', 'KIND', 'BEHIND', '±', 'PPM', 'RTT', 'SAMPLES', 'VERDICT', 'REJECTED'] as const;
 
 /** Mesh time, its source, and each gateway's clock. */
-export function timeText(asked: readonly AskedClock[], now: MeshNow | undefined): string {
+export function timeText(asked: readonly ClockSample[], now: MeshNow | undefined): string {
   const rows = new Map(clockRows(asked).map((row) => [row.id, cellsOf(row)]));
   return [
     nowLine(asked, now),
@@ -27,7 +27,7 @@ export function timeText(asked: readonly AskedClock[], now: MeshNow | undefined)
   ].join('\n');
 }
 
-function nowLine(asked: readonly AskedClock[], now: MeshNow | undefined): string {
+function nowLine(asked: readonly ClockSample[], now: MeshNow | undefined): string {
   const master = masterOf(asked);
   const by = master === undefined ? 'no master' : `${master.id} is the master, term ${master.time.term}`;
   const round = master === undefined ? '' : `, round ${count(master.time.round)}`;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { agreementStatusSchema } from './agreement-status.ts';
 import { alertsStatusSchema } from './alert-rules.ts';
 import { clockStatusSchema } from './clock-status.ts';
+import { consensusStatusSchema } from './consensus-status.ts';
 import { deliveryStatusSchema } from './delivery.ts';
 import { membershipStatusSchema } from './membership-status.ts';
 import { SHARD_COUNT } from './shards.ts';
@@ -145,7 +145,7 @@ export const gatewayStatusSchema = z.object({
   /** From device timestamp to stored, over the last one to two minutes. */
   latencyMs: z.object({ p50: count, p99: count }),
   /** The consensus cluster. This and the next two are absent if the gateway does not participate. */
-  agreement: agreementStatusSchema.optional(),
+  agreement: consensusStatusSchema.optional(),
   membership: membershipStatusSchema.optional(),
   time: clockStatusSchema.optional(),
   /** The shared state (CRDTs). */

@@ -1,4 +1,3 @@
-export { type AgreementStatus, agreementStatusSchema } from './agreement-status.ts';
 export { type Alert, alertSchema } from './alert.ts';
 export {
   type ActiveAlert,
@@ -54,6 +53,7 @@ export {
   masterOf,
   type NamedClock,
 } from './clock-table.ts';
+export { type ConsensusStatus, consensusStatusSchema } from './consensus-status.ts';
 export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './dead-letter.ts';
 export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './decoded.ts';
 export {

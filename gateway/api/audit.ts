@@ -25,7 +25,7 @@ export function actorOf({ identity, delegation }: FastifyRequest): Record<string
  * Writes a request's audit event before the operation runs. Resolves with a function that records a failure, or undefined on a
  * gateway without consensus.
  */
-export async function enterRequest(parts: AuditParts, request: FastifyRequest, details: Act['details']) {
+export async function beginAudit(parts: AuditParts, request: FastifyRequest, details: Act['details']) {
   const [log, act] = [auditLogOf(parts), request.routeOptions.config.operation?.audit];
   if (log === undefined || act === undefined) return undefined;
   const who = actorOf(request);
@@ -45,9 +45,9 @@ export async function auditedRequest<T>(
   details: Act['details'],
   action: () => Promise<T>,
 ): Promise<T> {
-  const enterFailure = await enterRequest(parts, request, details);
+  const auditFailure = await beginAudit(parts, request, details);
   return action().catch(async (error: unknown) => {
-    await enterFailure?.(error);
+    await auditFailure?.(error);
     throw error;
   });
 }

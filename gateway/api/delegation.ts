@@ -9,7 +9,7 @@ import {
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
-import { type AuditParts, enterRequest } from './audit.ts';
+import { type AuditParts, beginAudit } from './audit.ts';
 import { describeError } from './errors.ts';
 
 declare module 'fastify' {
@@ -26,7 +26,7 @@ const IDS_LISTED_MAX = 100;
 
 /** Lets the console act for its users, on the routes that it may use. Add it after the hook that authenticates. */
 export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts: Parts): void {
-  const failures = new WeakMap<FastifyRequest, Awaited<ReturnType<typeof enterRequest>>>();
+  const failures = new WeakMap<FastifyRequest, Awaited<ReturnType<typeof beginAudit>>>();
   app.decorateRequest('delegation', undefined);
   app.addHook('onRequest', async (request, reply) => {
     const header = request.headers[DELEGATION_HEADER];
@@ -51,7 +51,7 @@ export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts:
   app.addHook('preHandler', async (request) => {
     const { audit, isSelfAudited } = request.routeOptions.config.operation ?? {};
     if (!request.delegation || audit === undefined || isSelfAudited) return;
-    failures.set(request, await enterRequest(parts, request, detailsOf(request)));
+    failures.set(request, await beginAudit(parts, request, detailsOf(request)));
   });
   app.addHook('onError', async (request, _reply, error) => failures.get(request)?.(error));
 }

@@ -8,13 +8,13 @@ const MEASUREMENT = 'lattice_probe';
 const NS_PER_MS = 1_000_000n;
 
 /** A test point in a unique series, written twice with different values. */
-export interface TwicePoint {
+export interface ProbePoints {
   run: string;
   first: Point;
   second: Point;
 }
 
-export function twicePoint(clock: Clock): TwicePoint {
+export function probePoints(clock: Clock): ProbePoints {
   const run = randomUUID();
   const timeNs = BigInt(Math.round(clock.wallMs())) * NS_PER_MS;
   const point = (v: number): Point => ({ measurement: MEASUREMENT, tags: { run }, fields: { v }, timeNs });
@@ -24,7 +24,7 @@ export function twicePoint(clock: Clock): TwicePoint {
 /** False if the store rejects the point, so that the probe is inconclusive. */
 export async function writeTwice(
   store: Pick<TimeSeriesStore, 'write'>,
-  { first, second }: TwicePoint,
+  { first, second }: ProbePoints,
   signal?: AbortSignal,
 ): Promise<boolean> {
   for (const point of [first, second]) {
@@ -40,7 +40,7 @@ export async function probeByQuery(
   clock: Clock,
   signal?: AbortSignal,
 ): Promise<Rewrites> {
-  const twice = twicePoint(clock);
+  const twice = probePoints(clock);
   if (!(await writeTwice(store, twice, signal))) return 'unknown';
   const name = quoteIdentifier(MEASUREMENT);
   const where = `WHERE "run" = '${twice.run}'`;
@@ -52,4 +52,4 @@ export async function probeByQuery(
 }
 
 /** VictoriaMetrics appends the field to the metric name. */
-export const exportMatch = ({ run }: TwicePoint): string => `{__name__="${MEASUREMENT}_v",run="${run}"}`;
+export const exportMatch = ({ run }: ProbePoints): string => `{__name__="${MEASUREMENT}_v",run="${run}"}`;

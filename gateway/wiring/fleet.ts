@@ -28,7 +28,7 @@ export interface FleetPartsOptions {
   /** QoS 0; lost messages are requested again. */
   publish: (topic: string, payload: Buffer) => void;
   /** QoS 1; rejects while the broker is unreachable. */
-  publishSurely: (topic: string, payload: string) => Promise<void>;
+  publishQos1: (topic: string, payload: string) => Promise<void>;
   /** For recovering the statistics after a crash. */
   buffer: Pick<DurableLog, 'read' | 'durablePosition'>;
   takenPosition: () => number;
@@ -192,7 +192,7 @@ export class FleetParts implements DeviceNotes {
   }
 
   #startShadows({ shared, devices }: FleetState): void {
-    const { config, deps, site, publishSurely, owns } = this.#options;
+    const { config, deps, site, publishQos1, owns } = this.#options;
     const isOwner = (ofSite: string, device: string): boolean => owns(shardOf(ofSite, device));
     const { agreement, author, meshClock } = site;
     if (agreement === undefined || author === undefined) return;
@@ -202,7 +202,7 @@ export class FleetParts implements DeviceNotes {
       agreement,
       author,
       isOwner,
-      publish: publishSurely,
+      publish: publishQos1,
       otherSites: otherSitesOf(config).map((other) => other.site),
       isOffline: (of, device) => devices.get(of, device)?.availability === 'offline',
       clock: meshClock,

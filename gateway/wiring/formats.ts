@@ -9,7 +9,7 @@ import { PROGRESS_VERSIONS } from '../pipeline/checkpoint/index.ts';
 import { unknownLetterFormat } from '../pipeline/dead-letters/index.ts';
 import { unknownProvisionalFormat } from '../pipeline/retime/index.ts';
 import { unknownMirroredFormat } from '../pipeline/shards/index.ts';
-import { bufferDirectoryOf } from './buffer-care.ts';
+import { bufferDirectoryOf } from './buffer-maintenance.ts';
 import { progressFileOf } from './readings.ts';
 
 /** Checks a gateway's data before anything is written; the buffer's records are checked as it opens. Rejects with FORMAT_UNSUPPORTED. */

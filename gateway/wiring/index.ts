@@ -1,5 +1,5 @@
 export { createAlerts } from './alerts.ts';
-export { bufferDirectoryOf } from './buffer-care.ts';
+export { bufferDirectoryOf } from './buffer-maintenance.ts';
 export type { GatewayDeps } from './deps.ts';
 export { FleetParts } from './fleet.ts';
 export { checkGatewayFormats } from './formats.ts';

@@ -81,9 +81,9 @@ export class LeaderTasks {
     const schedule = config.jobs.repair;
     const { missed } = options;
     // Repaired readings invalidate their rollups.
-    const onMadeUp = (atMs: number): void => touched.note(atMs);
+    const onRepaired = (atMs: number): void => touched.note(atMs);
     this.#repairs =
-      pairs.length === 0 ? undefined : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, onMadeUp });
+      pairs.length === 0 ? undefined : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, onRepaired });
     this.#runner = new JobRunner({
       ...shared,
       coordinator,

@@ -45,7 +45,7 @@ import {
 import type { Amendment, Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
 import { SeriesTable } from '../series/index.ts';
-import { BufferCare } from './buffer-care.ts';
+import { BufferMaintenance } from './buffer-maintenance.ts';
 import type { GatewayDeps } from './deps.ts';
 import { type DeviceNotes, decodeOptionsOf, liveStateSink } from './device-notes.ts';
 import { createRetimer } from './retiming.ts';
@@ -113,7 +113,7 @@ export class Readings {
   readonly #unstored: Unstored;
   readonly #decoded: DecodedPublisher;
   readonly #progress: ProgressSaver;
-  readonly #care: BufferCare;
+  readonly #maintenance: BufferMaintenance;
   readonly #rewrites: RewriteProbes;
   readonly #timers: Timer[] = [];
   #checkpoint = { atMs: 0, version: 0 };
@@ -206,7 +206,7 @@ export class Readings {
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         declarations: options.declarations,
-        assertRoom: () => this.#care.bounds.assertRoom(),
+        assertRoom: () => this.#maintenance.bounds.assertRoom(),
         // In an outage the broker may reach its limit first, and a buffer near its own may refuse a later write.
         mustSync: () => !this.replicator.isStoreUp || buffer.log.bytes > config.buffer.bytesMax / 2,
         waitForOutputs: (signal) => this.replicator.waitForRoom(signal),
@@ -260,7 +260,7 @@ export class Readings {
       current: () => this.#currentProgress(),
       isCheckpointAhead: recovered.isCheckpointAhead,
     });
-    this.#care = new BufferCare({
+    this.#maintenance = new BufferMaintenance({
       config,
       log: buffer.log,
       buffer,
@@ -329,7 +329,7 @@ export class Readings {
       this.#timers.push(repeat(clock, BEHIND_INTERVAL_MS, () => notices.look()));
     }
     for (const store of this.#options.stores) this.#rewrites.look(store);
-    this.#care.start();
+    this.#maintenance.start();
     this.retimer.start();
     this.#timers.push(
       repeat(clock, PROGRESS_CHECK_MS, () => this.#saveIfDue()),
@@ -343,7 +343,7 @@ export class Readings {
     this.discovery.stop();
     this.#decoded.stop();
     await this.retimer.stop();
-    await this.#care.stop();
+    await this.#maintenance.stop();
     await this.#rewrites.stop();
     await this.replicator.stop();
     await this.buffer.close();
@@ -364,7 +364,7 @@ export class Readings {
 
   /** Readings dropped at a buffer limit since startup. */
   get givenUp(): number {
-    return this.#care.bounds.givenUp;
+    return this.#maintenance.bounds.givenUp;
   }
 
   /** Why ingestion is blocked, if it is. */
@@ -374,7 +374,7 @@ export class Readings {
 
   /** The error behind `refusal`. */
   get fault(): unknown {
-    return this.#care.bounds.fault ?? this.buffer.refusal ?? this.intake.fault;
+    return this.#maintenance.bounds.fault ?? this.buffer.refusal ?? this.intake.fault;
   }
 
   delivery(): DeliveryStatus {
@@ -461,7 +461,7 @@ export class Readings {
       buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.replicator.position);
     const isPrompt = freesSegment || recovered.delivery.version !== this.#checkpoint.version;
     const ageMs = deps.clock.monotonicMs() - this.#checkpoint.atMs;
-    if (ageMs >= (isPrompt ? promptMs : checkpointMs)) await this.#progress.saveNowAndThen();
+    if (ageMs >= (isPrompt ? promptMs : checkpointMs)) await this.#progress.saveThrottled();
   }
 
   #noteTouched({ batch }: Slice, indexes: readonly number[]): void {

@@ -26,7 +26,7 @@ export class SiteParts {
   #agreement: Consensus | undefined;
   #author: AuditAuthor | undefined;
   #sites: Sites | undefined;
-  #duties: LeaderTasks | undefined;
+  #leaderTasks: LeaderTasks | undefined;
   #time: ClockService | undefined;
   #membership: Membership | undefined;
   #artifacts: Artifacts | undefined;
@@ -75,8 +75,8 @@ export class SiteParts {
     return this.#membership;
   }
 
-  get duties(): LeaderTasks | undefined {
-    return this.#duties;
+  get leaderTasks(): LeaderTasks | undefined {
+    return this.#leaderTasks;
   }
 
   get artifacts(): Artifacts | undefined {
@@ -108,7 +108,7 @@ export class SiteParts {
   }
 
   fillMetrics(registry: Registry): void {
-    this.#duties?.fillMetrics(registry);
+    this.#leaderTasks?.fillMetrics(registry);
     this.#artifacts?.fillMetrics(registry);
     const hlc = this.#agreement?.transport.hlc;
     if (hlc !== undefined) fillHlcMetrics(registry, hlc);
@@ -116,7 +116,7 @@ export class SiteParts {
 
   async stop(): Promise<void> {
     this.#stopped.abort();
-    await this.#duties?.stop();
+    await this.#leaderTasks?.stop();
     await this.#artifacts?.stop();
     await this.#sites?.stop();
     await this.#time?.stop();
@@ -156,7 +156,7 @@ export class SiteParts {
       agreement,
     });
     const suspicions = this.#membership;
-    this.#duties = new LeaderTasks({
+    this.#leaderTasks = new LeaderTasks({
       ...this.#deps,
       config: this.#config,
       agreement,

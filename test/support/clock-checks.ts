@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest';
-import { askClocks } from '../../cli/clients/mesh-clocks.ts';
+import { sampleClocks } from '../../cli/clients/mesh-clocks.ts';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
@@ -37,7 +37,7 @@ export async function expectReported(node: TestMesh, text: string, commands: str
 /** The time master's id and round, once there is one. */
 export function timeMaster(node: TestMesh): Promise<{ id: string; round: number }> {
   return soon(async () => {
-    const master = masterOf(await askClocks(loadEndpoints(node.dataDir), systemClock));
+    const master = masterOf(await sampleClocks(loadEndpoints(node.dataDir), systemClock));
     if (master === undefined) throw new Error('There is no time master.');
     return { id: master.id, round: master.time.round };
   });
@@ -48,7 +48,7 @@ export async function expectTimeStays(node: TestMesh, offsetMs: number): Promise
   const { round } = await timeMaster(node);
   await soon(async () => expect(Math.abs((await timeMaster(node)).round - round)).toBeGreaterThan(4));
   await soon(async () => {
-    for (const { time } of await askClocks(loadEndpoints(node.dataDir), systemClock))
+    for (const { time } of await sampleClocks(loadEndpoints(node.dataDir), systemClock))
       expect(Math.abs((time?.ms ?? 0) - offsetMs - Date.now())).toBeLessThan(NEAR_MS);
   });
 }

@@ -8,7 +8,7 @@ import {
   verifyAuditLogBytes,
   verifyAuditLogFile,
 } from '../../../gateway/cluster/audit-log/index.ts';
-import { enterPending, revokeAuthor } from '../../clients/audit-log.ts';
+import { flushDeferredAudit, revokeAuthor } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 
@@ -22,7 +22,7 @@ export interface AuditOptions extends SiteOptions {
 /** With --json, prints the entries as stored, which is the format that `audit verify --file` reads. */
 export async function auditList(options: AuditOptions): Promise<number> {
   if (options.file === undefined && options.gateway === undefined) {
-    await enterPending(openSite(options)).catch((error: unknown) => {
+    await flushDeferredAudit(openSite(options)).catch((error: unknown) => {
       process.stderr.write(`Deferred audit entries are still pending: ${messageOf(error)}\n`);
     });
   }

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { run, whole } from '../../../core/command/options.ts';
 import { CONVENTIONS } from '../../../core/inputs/index.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
-import type { Entered } from './lock-out.ts';
+import type { Audited } from './lock-out.ts';
 
 function withCertificate(command: Command): Command {
   return command
@@ -14,7 +14,7 @@ function withCertificate(command: Command): Command {
     );
 }
 
-export function addDeviceAccountCommands(device: Command, entered: Entered): void {
+export function addDeviceAccountCommands(device: Command, audited: Audited): void {
   withCertificate(
     withGrants(
       define(
@@ -38,9 +38,9 @@ Examples:
         "grant the firmware's topics and print its settings (default: Lattice's topics)",
       ).choices(CONVENTIONS),
     )
-    .action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, entered)));
+    .action(run(async (options, name) => (await import('./accounts.ts')).deviceAdd(name, options, audited)));
   defineAcl(device, 'plug').action(
-    run(async (options, name) => (await import('./accounts.ts')).deviceAcl(name, options, entered)),
+    run(async (options, name) => (await import('./accounts.ts')).deviceAcl(name, options, audited)),
   );
   define(
     device,
@@ -74,7 +74,7 @@ Examples:
       'issue a new password and revoke the earlier passwords and certificates',
       'The device is disconnected; its persistent session is kept.\n\nExamples:\n  $ lattice device rotate kitchen\n  $ lattice device rotate meter --certificate',
     ),
-  ).action(run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, entered)));
+  ).action(run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, audited)));
   define(
     device,
     'remove <name>',
@@ -86,5 +86,5 @@ Example:
   $ lattice device remove kitchen --yes`,
   )
     .addOption(yesOption())
-    .action(run(async (options, name) => (await import('./accounts.ts')).deviceRemove(name, options, entered)));
+    .action(run(async (options, name) => (await import('./accounts.ts')).deviceRemove(name, options, audited)));
 }

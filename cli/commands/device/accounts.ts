@@ -9,38 +9,38 @@ import { type CertificateOptions, type DeviceCertificate, requestCertificate } f
 import { writeCertificateFiles } from './certificate-files.ts';
 import { type DeviceCredentials, describeCredentials } from './credentials.ts';
 import { assertDevice } from './list.ts';
-import type { Entered } from './lock-out.ts';
+import type { Audited } from './lock-out.ts';
 
 export function deviceAdd(
   device: string,
   options: AccountOptions & CertificateOptions & Partial<Grants> & { kind?: Convention },
-  entered: Entered,
+  audited: Audited,
 ): Promise<number> {
   const { kind } = options;
   const acl = validGrants(options, kind ? kindGrants(kind, device) : {});
   return AccountAdmin.run(options, async (admin) => {
     const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
-    const issued = await addDevice(admin, device, { acl, ...issueOptions(admin, device, options, entered, act) });
+    const issued = await addDevice(admin, device, { acl, ...issueOptions(admin, device, options, audited, act) });
     return credentials(admin, `Added the device ${device}.${grantLines(acl)}`, { device, kind, ...issued });
   });
 }
 
-export function deviceAcl(device: string, options: AclOptions, entered: Entered): Promise<number> {
+export function deviceAcl(device: string, options: AclOptions, audited: Audited): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     await assertDevice(admin, device);
-    return changeAcl(admin, device, options, entered);
+    return changeAcl(admin, device, options, audited);
   });
 }
 
 export function deviceRotate(
   device: string,
   options: AccountOptions & CertificateOptions,
-  entered: Entered,
+  audited: Audited,
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     await assertDevice(admin, device);
     const act = { act: DEVICES.rotate.audit, details: {} };
-    const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, entered, act));
+    const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, audited, act));
     const headline = `${device} has a new password${issued.certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
     return credentials(admin, headline, { device, ...issued });
   });
@@ -49,7 +49,7 @@ export function deviceRotate(
 export function deviceRemove(
   device: string,
   options: AccountOptions & { yes: boolean },
-  entered: Entered,
+  audited: Audited,
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const { site } = admin.endpoints;
@@ -57,7 +57,7 @@ export function deviceRemove(
     if (admin.directory.records.get(device)?.role !== 'device') await assertDevice(admin, device);
     await confirmRemoval(device, options.yes);
     const act = { act: DEVICES.remove.audit, details: { site, device } };
-    await entered(options.data, act, () => removeDevice(admin, device));
+    await audited(options.data, act, () => removeDevice(admin, device));
     return { json: { site, device, isRemoved: true }, text: `Removed ${device}. Its history stays in the store.` };
   });
 }
@@ -66,11 +66,11 @@ function issueOptions(
   { endpoints }: AccountAdmin,
   device: string,
   options: CertificateOptions,
-  entered: Entered,
-  { act, details }: Parameters<Entered>[1],
+  audited: Audited,
+  { act, details }: Parameters<Audited>[1],
 ): IssueOptions<DeviceCertificate> {
   return {
-    audit: (more, action) => entered(options.data, { act, details: { ...more, ...details } }, action),
+    audit: (more, action) => audited(options.data, { act, details: { ...more, ...details } }, action),
     certify: (issue) => requestCertificate(options, endpoints, { device, issue }),
   };
 }

@@ -1,7 +1,7 @@
 import { type Grants, NO_GRANTS } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type AccountAdmin, type AccountOptions, validGrants } from '../../clients/account-admin.ts';
-import type { Entered } from './lock-out.ts';
+import type { Audited } from './lock-out.ts';
 
 export interface AclOptions extends AccountOptions, Partial<Grants> {
   revoke?: string[];
@@ -20,7 +20,7 @@ export async function changeAcl(
   admin: AccountAdmin,
   username: string,
   options: AclOptions,
-  entered: Entered,
+  audited: Audited,
 ): Promise<{ json: unknown; text: string }> {
   const { role = 'device', passwordHash } = admin.directory.users.get(username) ?? {};
   const before = admin.directory.records.get(username)?.acl ?? NO_GRANTS;
@@ -36,7 +36,7 @@ export async function changeAcl(
   const acl = validGrants({ publish: kept('publish'), subscribe: kept('subscribe'), deny: kept('deny') }, options);
   if (JSON.stringify(acl) !== JSON.stringify(before)) {
     const act = { act: role === 'device' ? 'device.acl' : 'user.acl', details: { username, ...auditedGrants(acl) } };
-    await entered(options.data, act, () => admin.write(username, { role, passwordHash, isRemoved: false, acl }));
+    await audited(options.data, act, () => admin.write(username, { role, passwordHash, isRemoved: false, acl }));
   }
   const lines = grantLines(acl);
   return {

@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander';
 import { connectionOptions, jsonOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 import { addDeviceAccountCommands } from './account-commands.ts';
-import type { Entered } from './lock-out.ts';
+import type { Audited } from './lock-out.ts';
 
-export function addDeviceCommands(program: Command, entered: Entered): void {
+export function addDeviceCommands(program: Command, audited: Audited): void {
   const device = program.command('device').description('add, inspect, call and remove devices');
-  addDeviceAccountCommands(device, entered);
+  addDeviceAccountCommands(device, audited);
   connectionOptions(device.command('call <device> <method> [arguments]'))
     .description('call a method on a device (RPC) and print the result')
     .option('--site <name>', 'site of the device (default: from the data folder)')
@@ -62,7 +62,7 @@ Examples:
     .action(
       run(async (options, name) => {
         const { deviceLockOut } = await import('./lock-out.ts');
-        return deviceLockOut(name, options, entered);
+        return deviceLockOut(name, options, audited);
       }),
     );
 }

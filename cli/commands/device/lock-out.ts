@@ -6,7 +6,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { pub } from '../pub/pub.ts';
 
 /** Runs an operation and records it in the audit log; see cli/clients/audit-log.ts. */
-export type Entered = <T>(
+export type Audited = <T>(
   data: string,
   act: { act: string; details: Record<string, string | number> },
   operation: () => Promise<T>,
@@ -19,10 +19,10 @@ export interface DeviceOfMesh {
 }
 
 /** Makes all brokers disconnect the device and refuse its credentials issued before `issuedSince` (Unix seconds). */
-export async function lockOut({ data, site, device }: DeviceOfMesh, issuedSince: number, entered: Entered) {
+export async function lockOut({ data, site, device }: DeviceOfMesh, issuedSince: number, audited: Audited) {
   const access: DeviceAccess = { issuedSince };
   const act = { act: 'device.lock-out', details: { site, device, issuedSince } };
-  await entered(data, act, () => tellAccess({ data, site, device }, JSON.stringify(access)));
+  await audited(data, act, () => publishAccess({ data, site, device }, JSON.stringify(access)));
 }
 
 export interface LockOutOptions {
@@ -35,15 +35,15 @@ export interface LockOutOptions {
   json: boolean;
 }
 
-export async function deviceLockOut(device: string, options: LockOutOptions, entered: Entered): Promise<number> {
+export async function deviceLockOut(device: string, options: LockOutOptions, audited: Audited): Promise<number> {
   const { data, undo, json, site = loadEndpoints(resolve(data)).site } = options;
   // The next second, so that a card flashed just now is locked out too.
   const { issuedSince = Math.floor(systemClock.wallMs() / 1_000) + 1 } = options;
   const target = { data, site, device };
   if (undo) {
-    await entered(data, { act: 'device.let-in', details: { site, device } }, () => tellAccess(target, ''));
+    await audited(data, { act: 'device.let-in', details: { site, device } }, () => publishAccess(target, ''));
   } else {
-    await lockOut(target, issuedSince, entered);
+    await lockOut(target, issuedSince, audited);
   }
   const told = undo
     ? `${device} may connect again with its existing passwords and certificates.`
@@ -52,6 +52,6 @@ export async function deviceLockOut(device: string, options: LockOutOptions, ent
   return EXIT.ok;
 }
 
-async function tellAccess({ data, site, device }: DeviceOfMesh, message: string): Promise<void> {
+async function publishAccess({ data, site, device }: DeviceOfMesh, message: string): Promise<void> {
   await pub({ data, topic: meshTopic(site, device, 'access'), message, qos: 1, retain: true });
 }

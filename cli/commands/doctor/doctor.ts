@@ -5,7 +5,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
-import { absences, bestAgreement } from '../../views/cluster-table.ts';
+import { bestConsensusStatus, consensusWarnings } from '../../views/cluster-table.ts';
 import { ranges } from '../../views/shards-table.ts';
 import { problemsOf } from '../status/findings.ts';
 import { meshStatus } from '../status/status.ts';
@@ -30,7 +30,7 @@ export async function doctor(options: DoctorOptions): Promise<number> {
     meshStatus(endpoints, systemClock),
   ]);
   const shards = shardFaults(map?.map);
-  const agreement = agreementFaults(mesh.gateways);
+  const agreement = consensusFaults(mesh.gateways);
   const time = clockFaults(mesh.gateways).map(({ text }) => `${text}; see \`lattice time\`.`);
   const problems = problemsOf(mesh);
   const faults = [...agreement, ...time, ...shards, ...problems];
@@ -41,9 +41,9 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   return ok ? EXIT.ok : EXIT.failed;
 }
 
-function agreementFaults(statuses: readonly GatewayStatus[]): string[] {
-  const faults = absences(statuses);
-  const best = bestAgreement(statuses.flatMap(({ agreement }) => agreement ?? []));
+function consensusFaults(statuses: readonly GatewayStatus[]): string[] {
+  const faults = consensusWarnings(statuses);
+  const best = bestConsensusStatus(statuses.flatMap(({ agreement }) => agreement ?? []));
   if (best !== undefined && best.leader === undefined) {
     const { what, remedy } = ERROR_CODES.COORDINATION_UNAVAILABLE;
     faults.unshift(`The gateways have no leader. COORDINATION_UNAVAILABLE: ${what} ${remedy}`);

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 
-export function addDrainCommand(program: Command, entered: Entered): void {
+export function addDrainCommand(program: Command, audited: Audited): void {
   meshOptions(program.command('drain <broker>'))
     .description('move clients off a broker for maintenance')
     .option('--undo', 'accept clients again', false)
@@ -22,7 +22,7 @@ Examples:
       run(async (options, broker) => {
         const { drain } = await import('./drain.ts');
         const act = { act: options.undo ? 'broker.undrain' : 'broker.drain', details: { broker } };
-        return entered(options.data, act, () => drain({ ...options, broker }));
+        return audited(options.data, act, () => drain({ ...options, broker }));
       }),
     );
 }

@@ -61,8 +61,8 @@ export async function fleetStatus({ data, json }: FleetOptions): Promise<number>
           pending.map(({ id, state, participants, heldAt }) => [id, state, participants.join(), heldAt.join()]),
         ),
   ]);
-  const isWell = sites.every(({ isReachable }) => isReachable) && pending.every(({ state }) => state !== 'inDoubt');
-  return isWell ? EXIT.ok : EXIT.failed;
+  const isHealthy = sites.every(({ isReachable }) => isReachable) && pending.every(({ state }) => state !== 'inDoubt');
+  return isHealthy ? EXIT.ok : EXIT.failed;
 }
 
 function settingsByDevice(pairs: string[]): Map<string, Settings> {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import type { MemberChange } from '../../../gateway/cluster/consensus/index.ts';
 import {
@@ -9,14 +9,14 @@ import {
   type StatusAnswer,
   statusAnswerSchema,
 } from '../../../gateway/cluster/coordination/drivers/http/index.ts';
-import { entered } from '../../clients/audit-log.ts';
+import { audited } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type Site, type SiteOptions } from '../../clients/site.ts';
-import { agreementText, bestAgreement } from '../../views/cluster-table.ts';
+import { bestConsensusStatus, consensusText } from '../../views/cluster-table.ts';
 
 /** Allows for a full snapshot transfer to a learner, and an election. */
 const CHANGE_TIMEOUT_MS = 15_000;
 const STATUS_TIMEOUT_MS = 3_000;
-const LOOK_EVERY_MS = 200;
+const POLL_MS = 200;
 
 interface NamedOptions extends SiteOptions {
   name: string;
@@ -25,9 +25,9 @@ interface NamedOptions extends SiteOptions {
 /** Exit code 1 if there is no leader. */
 export async function listMembers(options: SiteOptions): Promise<number> {
   const statuses = await statusesOf(openSite(options));
-  const best = bestAgreement(statuses) as StatusAnswer;
+  const best = bestConsensusStatus(statuses) as StatusAnswer;
   if (options.json) printJson(best);
-  else process.stdout.write(`${agreementText(statuses)}\n`);
+  else process.stdout.write(`${consensusText(statuses)}\n`);
   return best.leader === undefined ? EXIT.failed : EXIT.ok;
 }
 
@@ -54,7 +54,7 @@ async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
 
 /** Only the leader knows the replication progress of the other members. */
 async function leadersView(site: Site): Promise<StatusAnswer> {
-  return bestAgreement(await statusesOf(site)) as StatusAnswer;
+  return bestConsensusStatus(await statusesOf(site)) as StatusAnswer;
 }
 
 /**
@@ -100,7 +100,7 @@ async function caughtUp(site: Site, { name, address }: { name: string; address: 
     wanted ??= commit;
     const match = members.find((member) => member.name === name)?.match;
     if (match !== undefined && wanted !== undefined && match >= wanted) return;
-    await delay(DEPS.clock, LOOK_EVERY_MS);
+    await delay(DEPS.clock, POLL_MS);
   }
   const next = `lattice gateway promote ${name} once it catches up, or lattice gateway remove ${name}`;
   const detail = `${name} joined as a learner but has not caught up. Check that it is running at ${address}, then run ${next}.`;
@@ -115,7 +115,7 @@ export async function removeMember(options: NamedOptions): Promise<number> {
 /** Resolves when the named gateway is the leader. */
 export async function transferLead({ name, ...options }: NamedOptions): Promise<number> {
   const site = openSite(options);
-  await entered(site, { act: 'gateway.transfer', details: { name } }, (entry) =>
+  await audited(site, { act: 'gateway.transfer', details: { name } }, (entry) =>
     site.caller.call({ method: 'POST', path: 'members/transfer', body: { name }, kind: 'once', entry }, z.unknown(), {
       timeoutMs: CHANGE_TIMEOUT_MS,
     }),
@@ -128,11 +128,11 @@ export async function transferLead({ name, ...options }: NamedOptions): Promise<
 async function changeMembers(
   options: SiteOptions,
   { act, details, isTold = true }: { act: string; details: Record<string, string>; isTold?: boolean },
-  changeOf: (before: AgreementStatus) => MemberChange,
+  changeOf: (before: ConsensusStatus) => MemberChange,
 ): Promise<number> {
   const site = openSite(options);
   const change = changeOf(await leadersView(site));
-  const { members } = await entered(site, { act, details }, (entry) =>
+  const { members } = await audited(site, { act, details }, (entry) =>
     site.caller.call(
       { method: 'POST', path: 'members', body: { changes: [change] }, kind: 'once', entry },
       membersAnswerSchema,

@@ -15,7 +15,7 @@ import {
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { isContext } from '../../clients/contexts.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 import type { StoreOptions } from './data-source.ts';
 
 export interface Login {
@@ -43,11 +43,11 @@ const TIMEOUT_MS = 10_000;
 /** Runs a command with the accounts of the site's store, and prints its result. */
 export async function withAccounts(
   options: StoreOptions,
-  { endpoints, entered }: { endpoints: Endpoints; entered: Entered },
+  { endpoints, audited }: { endpoints: Endpoints; audited: Audited },
   command: (accounts: Accounts) => Promise<Result>,
 ): Promise<number> {
   if (options.storeUsername === undefined && endpoints.store.driver === undefined)
-    return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, entered)));
+    return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, audited)));
   const accounts =
     options.storeUsername === undefined
       ? await externalAccounts(endpoints, options.data)
@@ -63,7 +63,7 @@ function generatedLogin(previous: string | undefined, isAvailable: (username: st
   return { username: isOwn ? previous : `grafana-${randomBytes(4).toString('hex')}`, password: generatePassword() };
 }
 
-function siteAccounts(admin: AccountAdmin, data: string, entered: Entered): Accounts {
+function siteAccounts(admin: AccountAdmin, data: string, audited: Audited): Accounts {
   const isSuitable = (username: string): boolean => admin.directory.users.get(username)?.role === 'reader';
   return {
     isSuitable,
@@ -71,7 +71,7 @@ function siteAccounts(admin: AccountAdmin, data: string, entered: Entered): Acco
     async save({ username, password }) {
       const act = { act: isSuitable(username) ? 'user.passwd' : 'user.add', details: { username, role: 'reader' } };
       const passwordHash = await hashPassword(password);
-      await entered(data, act, () => admin.write(username, { role: 'reader', passwordHash, isRemoved: false }));
+      await audited(data, act, () => admin.write(username, { role: 'reader', passwordHash, isRemoved: false }));
     },
   };
 }

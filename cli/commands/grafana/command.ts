@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { run } from '../../../core/command/options.ts';
 import { define } from '../../arguments/account-options.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 
 function withStoreOptions(command: Command): Command {
   return command
@@ -13,7 +13,7 @@ function withStoreOptions(command: Command): Command {
     );
 }
 
-export function addGrafanaCommands(program: Command, entered: Entered): void {
+export function addGrafanaCommands(program: Command, audited: Audited): void {
   const grafana = program.command('grafana').description('set up Grafana with a data source and dashboards');
   withStoreOptions(
     define(
@@ -33,7 +33,7 @@ Examples:
       )
       .addOption(new Option('--token <token>', 'service account token').env('GRAFANA_TOKEN').makeOptionMandatory())
       .option('--name <name>', 'use a separate data source with this name, as for a second site'),
-  ).action(run(async (options) => (await import('./push.ts')).grafanaPush(options, entered)));
+  ).action(run(async (options) => (await import('./push.ts')).grafanaPush(options, audited)));
   withStoreOptions(
     define(
       grafana,
@@ -45,5 +45,5 @@ Examples:
   $ lattice grafana export grafana && docker compose --project-directory grafana up -d
   $ lattice grafana export grafana --store-url http://192.168.1.10:8086`,
     ),
-  ).action(run(async (options, dir) => (await import('./export.ts')).grafanaExport(dir, options, entered)));
+  ).action(run(async (options, dir) => (await import('./export.ts')).grafanaExport(dir, options, audited)));
 }

@@ -9,7 +9,7 @@ import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { DATA_SOURCES, type Language } from '../../../dashboards/grafana/data-source.ts';
 import { providers } from '../../../dashboards/grafana/provision.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 import { type Accounts, type Login, queryStatus, withAccounts } from './accounts.ts';
 import {
   accessTo,
@@ -33,7 +33,7 @@ const GRAFANA_VERSION = '13.2.3';
 /** Outside /var/lib/grafana, which is a volume. */
 const MOUNTED_DASHBOARDS = '/etc/grafana/lattice';
 
-export async function grafanaExport(path: string, options: StoreOptions, entered: Entered): Promise<number> {
+export async function grafanaExport(path: string, options: StoreOptions, audited: Audited): Promise<number> {
   const dir = resolve(path);
   const endpoints = loadEndpoints(resolve(options.data));
   const language = languageOf(endpoints);
@@ -46,7 +46,7 @@ export async function grafanaExport(path: string, options: StoreOptions, entered
       ? resolve(options.storeCa)
       : (options.storeCa ?? kept['LATTICE_EXPORT_STORE_CA']);
   const access = accessTo(endpoints, given ?? (storeUrlsOf(endpoints)[0] as string), storeCa);
-  return withAccounts(options, { endpoints, entered }, async (accounts) => {
+  return withAccounts(options, { endpoints, audited }, async (accounts) => {
     const { login, isNew } = await loginOf(endpoints, accounts, last);
     const environment = environmentFile({
       GF_SECURITY_ADMIN_PASSWORD: last['GF_SECURITY_ADMIN_PASSWORD'] ?? generatePassword(),

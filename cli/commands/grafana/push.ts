@@ -6,7 +6,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { FOLDER_TITLE } from '../../../dashboards/grafana/data-source.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 import { withAccounts } from './accounts.ts';
 import { GrafanaApi } from './api.ts';
 import { dashboardsOf, homePath, languageOf, type StoreOptions } from './data-source.ts';
@@ -25,13 +25,13 @@ const dashboardSchema = z.object({
   meta: z.object({ provisioned: z.boolean().optional(), folderUid: z.string().optional() }),
 });
 
-export async function grafanaPush(options: PushOptions, entered: Entered): Promise<number> {
+export async function grafanaPush(options: PushOptions, audited: Audited): Promise<number> {
   const grafana = new GrafanaApi(options.url, options.token);
   if (options.name !== undefined && !/^[^\p{Cc}]{1,100}$/u.test(options.name))
     throw new LatticeError('USAGE', '--name is one line of 1 to 100 characters.');
   const endpoints = loadEndpoints(resolve(options.data));
   const language = languageOf(endpoints);
-  return withAccounts(options, { endpoints, entered }, async (accounts) => {
+  return withAccounts(options, { endpoints, audited }, async (accounts) => {
     const { fault, ...dataSource } = await pushDataSource({ grafana, endpoints, accounts, options });
     const dashboards = await pushDashboards(grafana, dashboardsOf(language));
     if (fault !== undefined) throw noStore(dataSource, fault);

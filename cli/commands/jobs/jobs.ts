@@ -7,7 +7,7 @@ import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { hasPolicies } from '../../../core/store-client/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { type JobsView, jobsViewSchema } from '../../../gateway/jobs/scheduler/index.ts';
-import { engineAdvice, leftToEngine } from '../../clients/external-store.ts';
+import { engineAdvice, externalStoreError } from '../../clients/external-store.ts';
 import { printJson } from '../../clients/site.ts';
 
 interface Options {
@@ -33,7 +33,7 @@ export async function listJobs({ data, json }: Options): Promise<number> {
 export async function runJob({ data, json, name, timeoutS }: Options & { name: string; timeoutS: number }) {
   const endpoints = loadEndpoints(resolve(data));
   const engineJob = engineJobs(endpoints).find((job) => job === name);
-  if (engineJob !== undefined) throw leftToEngine(endpoints.store, engineJob);
+  if (engineJob !== undefined) throw externalStoreError(endpoints.store, engineJob);
   const { leader } = await readJobs(endpoints);
   const at = endpoints.gateways.find(({ id }) => id === leader);
   if (at === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The gateways have no leader.');

@@ -10,7 +10,7 @@ import type {
   Transaction,
   WatchEvent,
 } from '../../../gateway/cluster/coordination/index.ts';
-import { openSite, printJson, type SiteOptions, untilToldToEnd } from '../../clients/site.ts';
+import { openSite, printJson, type SiteOptions, shutdownSignal } from '../../clients/site.ts';
 
 interface RangeOptions extends SiteOptions {
   key: string;
@@ -101,7 +101,7 @@ export interface WatchOptions extends RangeOptions {
 
 /** Prints changes until Ctrl-C, surviving leader changes and gateway failovers. */
 export async function kvWatch({ from, ...options }: WatchOptions): Promise<number> {
-  const signal = untilToldToEnd();
+  const signal = shutdownSignal();
   const { coordinator } = openSite(options);
   const watch = coordinator.watch(rangeOf(options), { signal, ...(from === undefined ? {} : { fromRevision: from }) });
   for await (const batch of watch) {

@@ -8,7 +8,7 @@ import { DEPS, openSite, type SiteOptions } from '../../clients/site.ts';
 
 /** Grace period before SIGKILL for a command whose lock was lost. */
 const KILL_AFTER_MS = 5_000;
-const LOOK_EVERY_MS = 50;
+const POLL_MS = 50;
 /**
  * A process group lets signals reach the command's children too. Not used at a terminal, where the command would lose keyboard
  * input.
@@ -67,8 +67,8 @@ async function runHolding(held: HeldLock, name: string, command: string[], inter
   let killing: { cancel(): void } | undefined;
   const onLost = (): void => {
     lost = held.lost.reason;
-    tell(child, 'SIGTERM');
-    killing = DEPS.clock.setTimer(KILL_AFTER_MS, () => tell(child, 'SIGKILL'));
+    sendSignal(child, 'SIGTERM');
+    killing = DEPS.clock.setTimer(KILL_AFTER_MS, () => sendSignal(child, 'SIGKILL'));
   };
   held.lost.addEventListener('abort', onLost, { once: true });
   if (held.lost.aborted) onLost();
@@ -98,7 +98,7 @@ class Interrupts {
         this.#told.abort();
         this.#onNext();
         // A terminal sends Ctrl-C to the command itself, and many programs treat a second SIGINT differently.
-        if (this.#child !== undefined && (signal !== 'SIGINT' || HAS_OWN_GROUP)) tell(this.#child, signal);
+        if (this.#child !== undefined && (signal !== 'SIGINT' || HAS_OWN_GROUP)) sendSignal(this.#child, signal);
       });
     }
   }
@@ -116,7 +116,7 @@ class Interrupts {
 
   passOnTo(child: ChildProcess): void {
     this.#child = child;
-    if (this.#told.signal.aborted) tell(child, 'SIGTERM');
+    if (this.#told.signal.aborted) sendSignal(child, 'SIGTERM');
   }
 }
 
@@ -124,17 +124,17 @@ class Interrupts {
 async function groupEnds(child: ChildProcess): Promise<void> {
   if (!HAS_OWN_GROUP) return;
   const deadlineMs = DEPS.clock.monotonicMs() + KILL_AFTER_MS;
-  while (tell(child, 0)) {
+  while (sendSignal(child, 0)) {
     if (DEPS.clock.monotonicMs() >= deadlineMs) {
-      tell(child, 'SIGKILL');
+      sendSignal(child, 'SIGKILL');
       return;
     }
-    await delay(DEPS.clock, LOOK_EVERY_MS);
+    await delay(DEPS.clock, POLL_MS);
   }
 }
 
 /** False if no process is left to signal. */
-function tell(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+function sendSignal(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
   if (!HAS_OWN_GROUP || child.pid === undefined) return child.kill(signal);
   try {
     return process.kill(-child.pid, signal);

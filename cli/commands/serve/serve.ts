@@ -12,7 +12,7 @@ import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';
 import { nodeName } from '../../../server/roster.ts';
 import { SiteNode } from '../../../server/site-node.ts';
 import { banner } from '../up/banner.ts';
-import { inDataFolder, untilToldToEnd } from '../up/lifecycle.ts';
+import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
 
 interface ServeOptions extends NodeChoice {
   data: string;
@@ -45,7 +45,7 @@ async function runNode(dataDir: string, options: ServeOptions): Promise<void> {
   const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
   const setup = await prepareNode(dataDir, options, (text) => process.stderr.write(`${text}\n`));
   const ended = Promise.withResolvers<unknown>();
-  void untilToldToEnd().then(ended.resolve);
+  void waitForShutdown().then(ended.resolve);
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
   const api = await startNodeApi(node);
   try {

@@ -13,6 +13,6 @@ export async function shards(options: { data: string; each: boolean; json: boole
   } else {
     process.stdout.write(`${shardsText(mesh, options.each)}\n`);
   }
-  const isWell = mesh.map.members.length < 2 || mesh.map.shards.every(({ standBy }) => standBy !== undefined);
-  return isWell ? EXIT.ok : EXIT.failed;
+  const isHealthy = mesh.map.members.length < 2 || mesh.map.shards.every(({ standBy }) => standBy !== undefined);
+  return isHealthy ? EXIT.ok : EXIT.failed;
 }

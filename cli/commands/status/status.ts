@@ -28,7 +28,7 @@ import { storeDamage } from '../../clients/store-damage.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { isClosed, sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
-import { absences, agreementText } from '../../views/cluster-table.ts';
+import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
 import { intakeLines } from '../../views/intake-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
@@ -205,7 +205,7 @@ async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
     ]);
     const storeCount = Number(series[0]?.values[0]?.[1] ?? 0);
     const storePoints = Number(series[0]?.values[0]?.[2] ?? 0);
-    return { storeCount, storePoints, ...(letsGo(policies) && { storeLetsGo: true }) };
+    return { storeCount, storePoints, ...(hasRetention(policies) && { storeLetsGo: true }) };
   } catch (error) {
     return { storeError: messageOf(error) };
   }
@@ -228,7 +228,7 @@ async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promis
 }
 
 /** Whether the default retention policy expires readings; 0s means unlimited. */
-function letsGo(policies: readonly Series[]): boolean {
+function hasRetention(policies: readonly Series[]): boolean {
   return policies.some(({ columns, values }) =>
     values.some((row) => row[columns.indexOf('default')] === true && row[columns.indexOf('duration')] !== '0s'),
   );
@@ -263,7 +263,7 @@ export function statusText(mesh: MeshStatus): string {
   const links = linksTable(mesh.brokers);
   const stores = storesTable(mesh.gateways);
   const clocks = clockLines(mesh.gateways);
-  const agreement = agreementText(mesh.gateways.flatMap((gateway) => gateway.agreement ?? []));
+  const agreement = consensusText(mesh.gateways.flatMap((gateway) => gateway.agreement ?? []));
   return [
     table(['BROKER', 'STATE', 'CLIENTS', 'PUBLISHED', 'QUEUED', 'LINKS'], brokers),
     ...retainedLines(mesh.brokers),
@@ -281,7 +281,7 @@ export function statusText(mesh: MeshStatus): string {
     '',
     ...(stores === undefined ? [] : [stores, ...repairLines(mesh.gateways), '']),
     ...(clocks === undefined ? [] : [clocks, '']),
-    ...(agreement === undefined ? [] : [agreement, ...absences(mesh.gateways), '']),
+    ...(agreement === undefined ? [] : [agreement, ...consensusWarnings(mesh.gateways), '']),
     ...stateLines(mesh.gateways),
     ...(mesh.delivery === undefined ? [] : deviceLines(mesh.delivery)),
     `Readings ${deliveryLine(mesh.delivery)}`,

@@ -10,7 +10,7 @@ import { type StoreConfig, streamRequest } from '../../../core/store-client/inde
 import { systemClock } from '../../../core/time/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { isContext } from '../../clients/contexts.ts';
-import { externalTarget, leftToEngine, type StoreTask } from '../../clients/external-store.ts';
+import { externalStoreError, externalTarget, type StoreTask } from '../../clients/external-store.ts';
 
 const PING_TIMEOUT_MS = 10_000;
 const BAD_REQUEST = 400;
@@ -84,7 +84,7 @@ export async function withStores<T>(
     const { url, database, username, password, token } = externalTarget(dataDir, endpoints);
     return work([new StoreRemote(url, database, { username, password, token })]);
   }
-  if (driver !== undefined) throw leftToEngine(endpoints.store, task);
+  if (driver !== undefined) throw externalStoreError(endpoints.store, task);
   const { store, stores = [{ id: 'store', url: store.url }] } = endpoints;
   const remotes = stores.map(({ id, url }) => new StoreRemote(url, store.db, endpoints, id));
   const running = await Promise.all(remotes.map(isRunning));
@@ -97,7 +97,7 @@ export async function withStores<T>(
     throw new LatticeError('STORE_UNREACHABLE', `No store responded at ${stores.map(({ url }) => url).join(', ')}.`);
   const services: StoreService[] = [];
   try {
-    for (const { id } of stores) services.push(await startAside(dataDir, id));
+    for (const { id } of stores) services.push(await startTemporary(dataDir, id));
     return await work(
       services.map(({ detail }, at) => new StoreRemote(detail.url, store.db, endpoints, stores[at]?.id)) as never,
     );
@@ -120,7 +120,7 @@ async function isRunning(store: StoreRemote): Promise<boolean> {
   }
 }
 
-function startAside(dataDir: string, id: string): Promise<StoreService> {
+function startTemporary(dataDir: string, id: string): Promise<StoreService> {
   const config = loadConfig(join(dataDir, 'config', `${id}.yaml`), storeConfigSchema);
   // Replicated stores need their usual ports to find each other; a single store takes a random port.
   const listen = config.group === undefined ? { host: '127.0.0.1', port: 0 } : config.listen;

@@ -5,7 +5,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { masterOf, type TimeTarget, timeTargetSchema } from '../../../core/protocol/index.ts';
 import { callAudited } from '../../clients/audit-log.ts';
-import { askClocks } from '../../clients/mesh-clocks.ts';
+import { sampleClocks } from '../../clients/mesh-clocks.ts';
 import { DEPS, printJson } from '../../clients/site.ts';
 
 export interface SetTimeOptions {
@@ -28,7 +28,7 @@ export async function setTime(options: SetTimeOptions): Promise<number> {
     throw new LatticeError('REFUSED_FOR_SAFETY', what);
   }
   const endpoints = loadEndpoints(resolve(options.data));
-  const master = masterOf(await askClocks(endpoints, DEPS.clock));
+  const master = masterOf(await sampleClocks(endpoints, DEPS.clock));
   const at = endpoints.gateways.find(({ id }) => id === master?.id);
   if (at === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'No time master is reachable.');
   const clock = await callAudited(options, GATEWAY.setTime, { at, body: { to } }, { to: options.to });

@@ -4,7 +4,7 @@ import { EXIT } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, clockRows, masterOf } from '../../../core/protocol/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
-import { type AskedClock, askClocks, contradictions, meshNow } from '../../clients/mesh-clocks.ts';
+import { type ClockSample, contradictions, meshNow, sampleClocks } from '../../clients/mesh-clocks.ts';
 import { timeText } from '../../views/time-table.ts';
 
 export interface TimeOptions {
@@ -35,7 +35,7 @@ export async function time(options: TimeOptions): Promise<number> {
 }
 
 async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, isWatching = false): Promise<number> {
-  const asked = await askClocks(endpoints, clock);
+  const asked = await sampleClocks(endpoints, clock);
   const now = meshNow(asked, clock.monotonicMs());
   const faults = timeFaults(asked);
   if (isJson) {
@@ -59,7 +59,7 @@ async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, isWatch
 }
 
 /** The reasons why mesh time is unreliable, each without a final period. */
-export function timeFaults(asked: readonly AskedClock[]): string[] {
+export function timeFaults(asked: readonly ClockSample[]): string[] {
   const answered = asked.filter(({ failure }) => failure === undefined);
   return [
     ...asked.flatMap(({ id, failure }) => (failure === undefined ? [] : [`${id} is unreachable`])),

@@ -8,7 +8,7 @@ import { deviceId, type TracedMessage, type TraceView } from '../../../core/prot
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { gatewayDevices } from '../../clients/gateway-api.ts';
-import { printJson, untilToldToEnd } from '../../clients/site.ts';
+import { printJson, shutdownSignal } from '../../clients/site.ts';
 import { Selection } from './selection.ts';
 import { blockedText, isUnknown, messageText, rejectionsText, stateText } from './text.ts';
 
@@ -31,7 +31,7 @@ export async function trace({ data, json, device: name, count, timeout }: Option
   const device = deviceId(name);
   const endpoints = loadEndpoints(resolve(data));
   const poll = poller(endpoints, device);
-  const interrupted = untilToldToEnd();
+  const interrupted = shutdownSignal();
   const report = (event: object, text: () => string): void => {
     if (json) printJson(event);
     else process.stdout.write(`${text()}\n`);

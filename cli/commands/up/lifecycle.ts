@@ -35,7 +35,7 @@ async function takeDirectory(dataDir: string): Promise<() => Promise<void>> {
 }
 
 /** Resolves on Ctrl-C, SIGTERM or SIGHUP. A second Ctrl-C ends the process at once, and the children with it. */
-export function untilToldToEnd(): Promise<void> {
+export function waitForShutdown(): Promise<void> {
   return new Promise((resolveEnd) => {
     let times = 0;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {

@@ -21,7 +21,7 @@ import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
-import { inDataFolder, untilToldToEnd } from './lifecycle.ts';
+import { inDataFolder, waitForShutdown } from './lifecycle.ts';
 import { MeshRun } from './mesh-run.ts';
 
 /** Omitted counts default to those saved in the data folder. */
@@ -61,7 +61,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     throw new LatticeError('USAGE', '--stores counts embedded stores, and none runs with --store.');
   (await adoptEngines(dataDir, settings, options.keepDays)).forEach(tell);
   const fatal = Promise.withResolvers<never>();
-  const ended = Promise.race([untilToldToEnd(), fatal.promise]);
+  const ended = Promise.race([waitForShutdown(), fatal.promise]);
   const run = new MeshRun({
     ...options,
     ...counts,

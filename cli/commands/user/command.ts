@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { run } from '../../../core/command/options.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 
 function withPassword(command: Command): Command {
   return command
@@ -13,7 +13,7 @@ function withPassword(command: Command): Command {
     .option('--password-stdin', 'read the password from standard input, or prompt for it', false);
 }
 
-export function addUserCommands(program: Command, entered: Entered): void {
+export function addUserCommands(program: Command, audited: Audited): void {
   const user = program.command('user').description('manage user and integration accounts');
   withPassword(
     withGrants(
@@ -38,7 +38,7 @@ Examples:
         'client',
       ]),
     )
-    .action(run(async (options, name) => (await import('./users.ts')).userAdd(name, options, entered)));
+    .action(run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited)));
   define(
     user,
     'import <password-file>',
@@ -52,9 +52,9 @@ Examples:
     .option('--acl <file>', 'the acl_file (default: allow every topic except control topics)')
     .option('--skip-existing', 'skip names that are in use, instead of failing', false)
     .option('--dry-run', 'show the result without changing anything', false)
-    .action(run(async (options, file) => (await import('./import.ts')).userImport(file, options, entered)));
+    .action(run(async (options, file) => (await import('./import.ts')).userImport(file, options, audited)));
   defineAcl(user, 'node-red').action(
-    run(async (options, name) => (await import('./users.ts')).userAcl(name, options, entered)),
+    run(async (options, name) => (await import('./users.ts')).userAcl(name, options, audited)),
   );
   user
     .command('hash')
@@ -74,7 +74,7 @@ Examples:
       "change a user's password and close its connections",
       'Example:\n  $ lattice user passwd operator',
     ),
-  ).action(run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, entered)));
+  ).action(run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, audited)));
   define(
     user,
     'remove <name>',
@@ -82,5 +82,5 @@ Examples:
     'Example:\n  $ lattice user remove grafana --yes',
   )
     .addOption(yesOption())
-    .action(run(async (options, name) => (await import('./users.ts')).userRemove(name, options, entered)));
+    .action(run(async (options, name) => (await import('./users.ts')).userRemove(name, options, audited)));
 }

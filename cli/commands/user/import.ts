@@ -5,7 +5,7 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { AccountAdmin, type AccountOptions, isReservedName, validGrants } from '../../clients/account-admin.ts';
 import { grantLines } from '../device/acl.ts';
 import { deviceNames } from '../device/list.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 import { combine, type MosquittoAcl, parseAclFile, parsePasswordFile } from './mosquitto-files.ts';
 
 interface ImportOptions extends AccountOptions {
@@ -18,7 +18,7 @@ interface ImportOptions extends AccountOptions {
 const UNRESTRICTED: Grants = { publish: ['#'], subscribe: ['#', '$SYS/broker/#'], deny: [] };
 const PROGRESS_USERS = 100;
 
-export async function userImport(file: string, options: ImportOptions, entered: Entered): Promise<number> {
+export async function userImport(file: string, options: ImportOptions, audited: Audited): Promise<number> {
   const hashes = parsePasswordFile(await read(file), file);
   const aclFile = options.acl === undefined ? undefined : parseAclFile(await read(options.acl), options.acl);
   return AccountAdmin.run(options, async (admin) => {
@@ -50,7 +50,7 @@ export async function userImport(file: string, options: ImportOptions, entered: 
         });
       }
     };
-    if (!options.dryRun) await entered(options.data, { act: 'user.import', details: { users: users.length } }, write);
+    if (!options.dryRun) await audited(options.data, { act: 'user.import', details: { users: users.length } }, write);
     const lines = [
       ...users.map(({ username, acl }) => `${username}${grantLines(acl)}`),
       `\n${options.dryRun ? 'Would import' : 'Imported'} ${users.length} of ${hashes.size} users with the role client.`,

@@ -13,7 +13,7 @@ import {
 import { updateSavedPasswords } from '../../clients/saved-passwords.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from '../device/acl.ts';
 import { isDevice } from '../device/list.ts';
-import type { Entered } from '../device/lock-out.ts';
+import type { Audited } from '../device/lock-out.ts';
 
 interface PasswordOptions extends AccountOptions {
   password?: string | undefined;
@@ -25,7 +25,7 @@ type User = Pick<Account, 'username' | 'role'>;
 export function userAdd(
   username: string,
   options: PasswordOptions & Partial<Pick<User, 'role'> & Grants>,
-  entered: Entered,
+  audited: Audited,
 ): Promise<number> {
   const acl = validGrants(options);
   // A reader can subscribe to everything, which would make --subscribe meaningless.
@@ -34,18 +34,18 @@ export function userAdd(
     admin.assertAvailable(username);
     if (await isDevice(admin, username))
       throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
-    return setPassword(admin, 'user.add', { username, role, acl }, options, entered);
+    return setPassword(admin, 'user.add', { username, role, acl }, options, audited);
   });
 }
 
-export function userPasswd(username: string, options: PasswordOptions, entered: Entered): Promise<number> {
+export function userPasswd(username: string, options: PasswordOptions, audited: Audited): Promise<number> {
   return AccountAdmin.run(options, (admin) =>
-    setPassword(admin, 'user.passwd', userOf(admin, username), options, entered),
+    setPassword(admin, 'user.passwd', userOf(admin, username), options, audited),
   );
 }
 
-export function userAcl(username: string, options: AclOptions, entered: Entered): Promise<number> {
-  return AccountAdmin.run(options, (admin) => changeAcl(admin, userOf(admin, username).username, options, entered));
+export function userAcl(username: string, options: AclOptions, audited: Audited): Promise<number> {
+  return AccountAdmin.run(options, (admin) => changeAcl(admin, userOf(admin, username).username, options, audited));
 }
 
 export function userList(options: AccountOptions): Promise<number> {
@@ -59,7 +59,7 @@ export function userList(options: AccountOptions): Promise<number> {
 export function userRemove(
   username: string,
   options: AccountOptions & { yes: boolean },
-  entered: Entered,
+  audited: Audited,
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const user = userOf(admin, username);
@@ -68,7 +68,7 @@ export function userRemove(
       throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}. ${instead}`);
     }
     await confirmRemoval(username, options.yes);
-    await entered(options.data, { act: 'user.remove', details: user }, async () => {
+    await audited(options.data, { act: 'user.remove', details: user }, async () => {
       await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
       await updateSavedPasswords(resolve(options.data), username, { isRemoved: true });
     });
@@ -89,13 +89,13 @@ async function setPassword(
   act: 'user.add' | 'user.passwd',
   { acl, ...user }: User & { acl?: Grants },
   options: PasswordOptions,
-  entered: Entered,
+  audited: Audited,
 ): Promise<{ json: unknown; text: string }> {
   const { username, role } = user;
   const chosen = options.passwordStdin ? await readPassword() : options.password;
   const password = validPassword(chosen ?? generatePassword());
   const passwordHash = await hashPassword(password);
-  await entered(options.data, { act, details: { ...user, ...(acl && auditedGrants(acl)) } }, async () => {
+  await audited(options.data, { act, details: { ...user, ...(acl && auditedGrants(acl)) } }, async () => {
     const { updatedMs } = await admin.write(username, { role, passwordHash, isRemoved: false, ...(acl && { acl }) });
     await updateSavedPasswords(resolve(options.data), username, { password, passwordHash, updatedMs });
   });

@@ -1,7 +1,7 @@
 import type {
-  AgreementStatus,
   ClockFault,
   ClockRow,
+  ConsensusStatus,
   DeliveryCounts,
   DeviceOutcome,
   ReadingAccount,
@@ -67,7 +67,7 @@ export interface GatewayRow {
     latencyP99Ms: number;
     account: ReadingAccount;
     /** Consensus status; null if the gateway does not take part. */
-    agreement: AgreementStatus | null;
+    agreement: ConsensusStatus | null;
   } | null;
 }
 

@@ -17,7 +17,7 @@ export class Alerts {
   readonly #options: AlertsOptions;
   readonly #detector: Detector | undefined;
   /** Alerts dropped while the broker was unreachable. They are not queued, since they would be stale. */
-  #unsaid = 0;
+  #unpublished = 0;
 
   constructor(options: AlertsOptions) {
     this.#options = options;
@@ -45,7 +45,7 @@ export class Alerts {
     const { alerts, devices, unwatched } = this.#detector;
     const count = (name: string, help: string, value: number): void => addCounter(registry, name, help).inc(value);
     count('lattice_alerts_total', 'Anomaly alerts raised', alerts);
-    count('lattice_alerts_unsaid_total', 'Alert messages that could not be published', this.#unsaid);
+    count('lattice_alerts_unsaid_total', 'Alert messages that could not be published', this.#unpublished);
     count('lattice_alerts_unwatched_readings_total', 'Readings of devices beyond anomalies.devicesMax', unwatched);
     const help = 'Devices monitored for anomalies';
     addGauge(registry, 'lattice_alerts_devices', help).set(devices);
@@ -53,7 +53,7 @@ export class Alerts {
 
   #publish(site: string, device: string, alert: Alert): void {
     this.#options.publish(meshTopic(site, device, 'alert'), JSON.stringify(alert)).catch(() => {
-      this.#unsaid++;
+      this.#unpublished++;
     });
   }
 }

@@ -22,19 +22,19 @@ export interface Series extends Forecast {
 interface OpenAlert {
   fromMs: number;
   /** The last anomalous value. */
-  last: Unusual;
+  last: Anomaly;
   values: number;
   usualValues: number;
 }
 
-interface Unusual {
+interface Anomaly {
   tsMs: number;
   value: number;
   expected: number;
   deviations: number;
 }
 
-export interface SeriesEvent extends Unusual {
+export interface SeriesEvent extends Anomaly {
   state: 'open' | 'over';
   fromMs: number;
 }

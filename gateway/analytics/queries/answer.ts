@@ -12,7 +12,7 @@ import type { Aggregate, Condition, Group, Query } from './query.ts';
 
 const ROWS_MAX = 1_000;
 /** A gateway that has not written for this long is reported as offline. */
-const AWAY_MS = 4 * FLUSH_INTERVAL_MS;
+const OFFLINE_MS = 4 * FLUSH_INTERVAL_MS;
 
 /** A group's labels and its result. */
 export type Row = Partial<Record<Group, string>> & {
@@ -55,7 +55,7 @@ export function answerQuery(query: Query, fleet: Fleet, nowMs: number): Answer {
   const inOrder = query.top === undefined ? rows.sort(byLabels) : rows.sort(bySize).slice(0, query.top);
   const sources = fleet.statistics
     .sources()
-    .map((source) => ({ ...source, isAway: nowMs - source.writtenMs > AWAY_MS }));
+    .map((source) => ({ ...source, isAway: nowMs - source.writtenMs > OFFLINE_MS }));
   return {
     ...rest,
     atMs: nowMs,

@@ -15,7 +15,7 @@ const SILENT_MIN = 60;
 const PLACE = new Column<SeriesRow, number>(SeriesRow);
 
 /** A snapshot of all values, by array index. */
-interface Look {
+interface Snapshot {
   minute: number;
   values: Float64Array;
 }
@@ -31,7 +31,7 @@ export class DeviceChanges {
   readonly #heard: number[] = [];
   readonly #free: number[] = [];
   /** Oldest first. */
-  #looks: Look[] = [];
+  #snapshots: Snapshot[] = [];
   /** Values skipped because of FOLLOWED_MAX. */
   unfollowed = 0;
 
@@ -49,10 +49,12 @@ export class DeviceChanges {
   }
 
   /** Call once a minute. Takes a snapshot, and returns the largest changes by series. */
-  look(nowMs: number): Map<string, Changes> {
+  snapshot(nowMs: number): Map<string, Changes> {
     const minute = minuteOf(nowMs);
     this.#forgetIf((heard) => heard < (minute - SILENT_MIN) * SHARD_COUNT);
-    const begins = CHANGE_SPANS_MIN.map((span) => this.#looks.findLastIndex((look) => look.minute <= minute - span));
+    const begins = CHANGE_SPANS_MIN.map((span) =>
+      this.#snapshots.findLastIndex((snapshot) => snapshot.minute <= minute - span),
+    );
     const bySeries = new Map<string, Changes>();
     for (const [key, places] of this.#places) {
       bySeries.set(
@@ -60,8 +62,8 @@ export class DeviceChanges {
         begins.map((begin) => this.#greatest(places, Math.max(0, begin))),
       );
     }
-    this.#looks = this.#looks.filter((look) => isKept(look.minute, minute));
-    this.#looks.push({ minute, values: new Float64Array(this.#values) });
+    this.#snapshots = this.#snapshots.filter((snapshot) => isKept(snapshot.minute, minute));
+    this.#snapshots.push({ minute, values: new Float64Array(this.#values) });
     return bySeries;
   }
 
@@ -85,8 +87,8 @@ export class DeviceChanges {
 
   /** The first known value in or after snapshot `begin`. */
   #valueSince(place: number, begin: number): number | undefined {
-    for (let at = begin; at < this.#looks.length; at++) {
-      const value = this.#looks[at]?.values[place];
+    for (let at = begin; at < this.#snapshots.length; at++) {
+      const value = this.#snapshots[at]?.values[place];
       if (value !== undefined && !Number.isNaN(value)) return value;
     }
     return undefined;
@@ -114,7 +116,7 @@ export class DeviceChanges {
         places.delete(device);
         this.#free.push(place);
         this.#values[place] = Number.NaN;
-        for (const { values } of this.#looks) values[place] = Number.NaN;
+        for (const { values } of this.#snapshots) values[place] = Number.NaN;
       }
       if (places.size === 0) this.#places.delete(key);
     }

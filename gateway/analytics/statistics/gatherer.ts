@@ -68,7 +68,7 @@ export class Gatherer {
   readonly #changes = new DeviceChanges();
   readonly #doubtful: DoubtfulReadings;
   readonly #counted: Counted;
-  readonly #hasTold: boolean;
+  readonly #hasSaved: boolean;
   readonly #stallDetector: StallDetector;
   readonly #timers: Timer[] = [];
   #othersMs: readonly number[] = [];
@@ -83,7 +83,7 @@ export class Gatherer {
     this.#options = options;
     this.#stallDetector = new StallDetector(clock);
     const told = decodeCounted(countedCells(shared).get(NEWEST));
-    this.#hasTold = told !== undefined;
+    this.#hasSaved = told !== undefined;
     this.#counted = told ?? nothingCounted();
     const before = [...this.#counted.throughMs];
     this.#doubtful = new DoubtfulReadings({
@@ -100,7 +100,7 @@ export class Gatherer {
 
   /** The buffer position from which readings were uncounted at shutdown. Undefined if no progress was ever saved. */
   get countedPosition(): number | undefined {
-    return this.#hasTold ? this.#counted.position : undefined;
+    return this.#hasSaved ? this.#counted.position : undefined;
   }
 
   /** Omitted inputs: readings older than a day, refused writes, and values beyond the change-tracking limit. */
@@ -112,7 +112,7 @@ export class Gatherer {
     const { clock, isAlone } = this.#options;
     if (!isAlone) this.#stallDetector.start();
     this.#timers.push(
-      repeat(clock, FLUSH_INTERVAL_MS, () => (this.#mayRest() ? undefined : this.flush())),
+      repeat(clock, FLUSH_INTERVAL_MS, () => (this.#maySkipFlush() ? undefined : this.flush())),
       repeat(clock, COMPACT_INTERVAL_MS, () => this.compact()),
     );
   }
@@ -207,7 +207,7 @@ export class Gatherer {
     if (this.#options.clock.monotonicMs() - this.#flushedMs > 2 * FLUSH_INTERVAL_MS) this.flush();
   }
 
-  #mayRest(): boolean {
+  #maySkipFlush(): boolean {
     const { clock, isUnobserved = false } = this.#options;
     const isIdle = this.#totals.size === 0 && this.#doubtful.size === 0 && !this.#hasSkipped;
     return isUnobserved && isIdle && clock.monotonicMs() - this.#flushedMs < IDLE_FLUSH_MS;
@@ -217,7 +217,7 @@ export class Gatherer {
   compact(): void {
     const { shared, clock } = this.#options;
     const nowMs = clock.wallMs();
-    const changes = this.#changes.look(nowMs);
+    const changes = this.#changes.snapshot(nowMs);
     if (!shared.isWhole) return;
     for (const [key, devices] of changes) {
       this.#writeSeries(key, () => changeCells(shared, key).set(NEWEST, encodeChanges(devices)));

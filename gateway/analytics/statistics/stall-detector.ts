@@ -2,9 +2,9 @@ import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 
 const BEAT_MS = 250;
 /** A gateway that stalls for longer may lose its shards. */
-const STOOD_STILL_MS = 1_000;
+const STALL_MS = 1_000;
 /** By this time after a stall, the gateway knows who owns its shards. */
-const HEARD_AFTER_MS = 5_000;
+const RECOVERY_MS = 5_000;
 
 /** Detects that this process stalled. Readings that queued meanwhile may have been counted by another gateway. */
 export class StallDetector {
@@ -31,11 +31,11 @@ export class StallDetector {
     this.#timer = undefined;
   }
 
-  /** The wall time at which a recent stall began; undefined once HEARD_AFTER_MS has passed. */
+  /** The wall time at which a recent stall began; undefined once RECOVERY_MS has passed. */
   sinceMs(): number | undefined {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#timer !== undefined && nowMs - this.#beat.monotonicMs > STOOD_STILL_MS) {
-      this.#last = { sinceMs: this.#beat.wallMs, untilMs: nowMs + HEARD_AFTER_MS };
+    if (this.#timer !== undefined && nowMs - this.#beat.monotonicMs > STALL_MS) {
+      this.#last = { sinceMs: this.#beat.wallMs, untilMs: nowMs + RECOVERY_MS };
       this.#note();
     }
     return nowMs < this.#last.untilMs ? this.#last.sinceMs : undefined;

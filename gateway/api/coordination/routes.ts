@@ -1,7 +1,7 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { type Act, auditedTransaction, auditLogLines, checkedAppend, entryAt } from '../../cluster/audit-log/index.ts';
 import { ENTRY_HEADER } from '../../cluster/coordination/drivers/http/index.ts';
 import { type AuditParts, actorOf, auditLogOf } from '../audit.ts';
@@ -17,7 +17,7 @@ const WATCHES_MAX = 256;
 
 export interface CoordinationApi extends AuditParts {
   /** Adds the failure detector's view of the members. */
-  seen?: ((status: AgreementStatus) => AgreementStatus) | undefined;
+  seen?: ((status: ConsensusStatus) => ConsensusStatus) | undefined;
 }
 
 /** The KV store, leases, the audit log and cluster membership. Register it under COORDINATION_PATH. */

@@ -1,5 +1,5 @@
 import { readTlsFiles } from '../../../core/net/links/index.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { HlcClock } from '../../../core/time/index.ts';
 import { TcpTransport, type Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
@@ -30,7 +30,7 @@ export function connectionsOf(
 export function connectionTo(
   transport: Pick<Transport, 'peers'>,
   name: string,
-): Pick<AgreementStatus['members'][number], 'isUp' | 'roundTripMs'> {
+): Pick<ConsensusStatus['members'][number], 'isUp' | 'roundTripMs'> {
   const peer = transport.peers().find(({ id }) => id === name);
   if (peer === undefined) return {};
   const { isUp, roundTripMs } = peer;

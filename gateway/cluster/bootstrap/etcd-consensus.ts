@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
@@ -51,7 +51,7 @@ export class EtcdConsensus implements Consensus {
     return this.transport.address;
   }
 
-  async status(): Promise<AgreementStatus> {
+  async status(): Promise<ConsensusStatus> {
     const { name: own, members } = this.#options;
     const options = { timeoutMs: STATUS_TIMEOUT_MS };
     const [status, leader] = await Promise.all([

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, recordDamage } from '../../../core/files/index.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/index.ts';
 import { GroupMachine, RaftCoordinator } from '../coordination/drivers/raft/index.ts';
@@ -109,7 +109,7 @@ export class RaftConsensus implements Consensus {
     return this.#transport;
   }
 
-  async status(): Promise<AgreementStatus> {
+  async status(): Promise<ConsensusStatus> {
     const { status } = this.#group;
     const isLeader = status?.role === 'StateLeader';
     return {
@@ -141,7 +141,7 @@ export class RaftConsensus implements Consensus {
     return () => this.#group.off('members', tell);
   }
 
-  async changeMembers(changes: MemberChange[], timeoutMs: number): Promise<AgreementStatus['members']> {
+  async changeMembers(changes: MemberChange[], timeoutMs: number): Promise<ConsensusStatus['members']> {
     const members = await this.#group.changeMembers(changes, timeoutMs);
     return members.map(({ name, role, address }) => ({ name, role, address }));
   }
@@ -225,7 +225,7 @@ export class RaftConsensus implements Consensus {
   }
 }
 
-function roleOf(status: ReplicaStatus | undefined): AgreementStatus['role'] {
+function roleOf(status: ReplicaStatus | undefined): ConsensusStatus['role'] {
   if (status === undefined) return 'waiting';
   const own = status.members.find(({ id }) => id === status.id);
   switch (status.role) {

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { MemberChange } from '../consensus/index.ts';
@@ -31,7 +31,7 @@ export interface Consensus {
   readonly listen: { host: string; port: number };
   /** The error that keeps this gateway out of the group, if any. */
   readonly failure?: unknown;
-  status(): Promise<AgreementStatus>;
+  status(): Promise<ConsensusStatus>;
   /**
    * Calls the listener with a fencing token (the term, which grows with each leader) when this gateway becomes leader, and with
    * undefined when it stops leading. Calls it immediately if it already leads. Returns an unsubscribe function.
@@ -40,7 +40,7 @@ export interface Consensus {
   /** Calls the listener with the member names, now and on every change. Returns an unsubscribe function. */
   onMembers(listener: (names: string[]) => void): () => void;
   /** Rejects with MEMBER_CHANGE_REFUSED, and always does so with etcd. */
-  changeMembers(changes: MemberChange[], timeoutMs: number): Promise<AgreementStatus['members']>;
+  changeMembers(changes: MemberChange[], timeoutMs: number): Promise<ConsensusStatus['members']>;
   /** Transfers leadership to another gateway. Rejects with MEMBER_CHANGE_REFUSED or COORDINATION_TIMEOUT. */
   transferTo(name: string, timeoutMs: number): Promise<void>;
   stop(): Promise<void>;

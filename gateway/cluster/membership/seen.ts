@@ -1,7 +1,7 @@
-import type { AgreementStatus, MembershipStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus, MembershipStatus } from '../../../core/protocol/index.ts';
 
 /** Adds each member's liveness and the discovered gateways to the consensus status. */
-export function withMembership(agreement: AgreementStatus, membership: MembershipStatus | undefined): AgreementStatus {
+export function withMembership(agreement: ConsensusStatus, membership: MembershipStatus | undefined): ConsensusStatus {
   if (membership === undefined) return agreement;
   const states = new Map(membership.members.map(({ name, state }) => [name, state]));
   const members = agreement.members.map((member) => {

@@ -15,7 +15,7 @@ import { fillArtifactMetrics } from './metrics.ts';
 
 export interface ArtifactsOptions
   extends Pick<ExchangeOptions, 'transport' | 'clock' | 'random' | 'log'>,
-    Pick<ChunkReconcilerOptions, 'gateways' | 'lookMs'> {
+    Pick<ChunkReconcilerOptions, 'gateways' | 'pollMs'> {
   site: string;
   /** This gateway's name. */
   own: string;

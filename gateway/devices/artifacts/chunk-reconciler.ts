@@ -4,7 +4,7 @@ import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { Catalogue } from './catalogue.ts';
 import type { ChunkFiles } from './chunk-files.ts';
 import type { ChunkExchange } from './exchange.ts';
-import { planKeeping } from './placement.ts';
+import { planChunks } from './placement.ts';
 
 export interface ChunkReconcilerOptions {
   own: string;
@@ -19,10 +19,10 @@ export interface ChunkReconcilerOptions {
   clock: Clock;
   log: Logger;
   /** Interval between passes (default 10,000). A gateway that restarts within it causes no re-replication. */
-  lookMs?: number;
+  pollMs?: number;
 }
 
-const LOOK_MS = 10_000;
+const POLL_MS = 10_000;
 /** Grace period for unreferenced chunks, which allows for a slow or resumed upload. */
 const ORPHAN_MS = 3_600_000;
 
@@ -45,8 +45,8 @@ export class ChunkReconciler {
   }
 
   start(): void {
-    const { clock, lookMs = LOOK_MS } = this.#options;
-    this.#timer ??= repeat(clock, lookMs, () => this.look());
+    const { clock, pollMs = POLL_MS } = this.#options;
+    this.#timer ??= repeat(clock, pollMs, () => this.look());
   }
 
   /** Idempotent. */
@@ -84,11 +84,11 @@ export class ChunkReconciler {
     if (seen === this.#settled) return;
     const wanted = new Set(artifacts.flatMap(({ release }) => release.chunks));
     const held = new Set(files.names());
-    const plan = planKeeping({ own, gateways: present, copies, wanted, held });
+    const plan = planChunks({ own, gateways: present, copies, wanted, held });
     const isSettled = plan.missing.length + plan.surplus.length + plan.orphans.length === 0;
     this.#settled = isSettled ? seen : undefined;
     await this.#repair(plan.missing);
-    await this.#letSurplusGo(plan.surplus);
+    await this.#deleteSurplus(plan.surplus);
     await this.#letOrphansGo(plan.orphans);
   }
 
@@ -117,7 +117,7 @@ export class ChunkReconciler {
   }
 
   /** Deletes a surplus chunk only if all its assigned holders have it. */
-  async #letSurplusGo(surplus: { chunk: string; holders: string[] }[]): Promise<void> {
+  async #deleteSurplus(surplus: { chunk: string; holders: string[] }[]): Promise<void> {
     const { exchange, files } = this.#options;
     const asked = new Map<string, string[]>();
     for (const { chunk, holders } of surplus) {

@@ -5,7 +5,7 @@ export function holdersOf(chunk: string, gateways: readonly string[], copies: nu
   return rendezvousOrder(chunk, gateways).slice(0, copies);
 }
 
-export interface KeepingInput {
+export interface ChunkPlanInput {
   own: string;
   /** The live gateways, including this one. */
   gateways: readonly string[];
@@ -15,7 +15,7 @@ export interface KeepingInput {
   held: ReadonlySet<string>;
 }
 
-export interface Keeping {
+export interface ChunkPlan {
   missing: string[];
   /** Can be deleted once all `holders` have them. */
   surplus: { chunk: string; holders: string[] }[];
@@ -24,8 +24,8 @@ export interface Keeping {
 }
 
 /** Plans one gateway's fetches and deletions. When a gateway leaves, only its chunks get new holders. */
-export function planKeeping({ own, gateways, copies, wanted, held }: KeepingInput): Keeping {
-  const plan: Keeping = { missing: [], surplus: [], orphans: [] };
+export function planChunks({ own, gateways, copies, wanted, held }: ChunkPlanInput): ChunkPlan {
+  const plan: ChunkPlan = { missing: [], surplus: [], orphans: [] };
   for (const chunk of wanted) {
     const holders = holdersOf(chunk, gateways, copies);
     if (holders.includes(own) && !held.has(chunk)) plan.missing.push(chunk);

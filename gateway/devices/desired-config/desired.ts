@@ -48,7 +48,7 @@ const DESIRED_BYTES_MAX = 32 * 1024;
  * Applies a patch; returns `desired` itself if nothing changes. With `isWhole`, objects are replaced instead of merged. Throws
  * COORDINATION_REJECTED if the result is too large.
  */
-export function succession(
+export function nextDesired(
   desired: Desired | undefined,
   settings: Settings,
   { nowMs, isWhole = false }: { nowMs: number; isWhole?: boolean | undefined },

@@ -10,7 +10,7 @@ import {
   type WatchEvent,
 } from '../../cluster/coordination/index.ts';
 import { readCommitted, unlocked } from '../../cluster/transactions/index.ts';
-import { checkDevices, type Desired, desiredIn, SET_DESIRED, type Settings, succession } from './desired.ts';
+import { checkDevices, type Desired, desiredIn, nextDesired, SET_DESIRED, type Settings } from './desired.ts';
 import { desiredKey, desiredPrefix } from './keys.ts';
 
 export interface FleetOptions {
@@ -71,7 +71,7 @@ export class Fleet {
       const planned = changes.map(({ device, settings, isWhole }, at) => {
         const before = desiredIn(found[at]);
         const patch = typeof settings === 'function' ? settings(before) : settings;
-        const after = succession(before, patch, { nowMs: clock.wallMs(), isWhole });
+        const after = nextDesired(before, patch, { nowMs: clock.wallMs(), isWhole });
         return { device, patch, after, isNew: after !== before, key: keys[at] as string, found: found[at] };
       });
       const made = planned.filter(({ isNew }) => isNew);

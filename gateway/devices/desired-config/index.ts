@@ -4,9 +4,9 @@ export {
   type DeviceChange,
   desiredIn,
   desiredOf,
+  nextDesired,
   SET_DESIRED,
   type Settings,
-  succession,
 } from './desired.ts';
 export { type Change, type DesiredEvent, Fleet, unchanged } from './fleet.ts';
 export { ADDRESSES_PREFIX, DESIRED_PREFIX, desiredKey, NOTES_PREFIX, RELEASES_PREFIX } from './keys.ts';

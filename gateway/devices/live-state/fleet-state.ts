@@ -39,7 +39,7 @@ export interface FleetStateOptions {
 }
 
 const LOW_WEAR_FACTOR = 10;
-const TOLD_INTERVAL_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 const STATE_LOSS =
   'Entries of the device list, latest values, reported state and statistics may be missing until their devices publish again. No reading is lost.';
 
@@ -59,7 +59,7 @@ export class FleetState {
   #members: string[] = [];
   #isLeader = false;
   #stopHearingSites: (() => void) | undefined;
-  #toldFullMs = Number.NEGATIVE_INFINITY;
+  #loggedFullMs = Number.NEGATIVE_INFINITY;
 
   private constructor(options: FleetStateOptions, shared: SharedState, link: GatewayLink | undefined) {
     this.#options = options;
@@ -275,8 +275,8 @@ export class FleetState {
   #noteFull(error: unknown): void {
     const { clock, log } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#toldFullMs < TOLD_INTERVAL_MS) return;
-    this.#toldFullMs = nowMs;
+    if (nowMs - this.#loggedFullMs < LOG_INTERVAL_MS) return;
+    this.#loggedFullMs = nowMs;
     log.error({ reason: messageOf(error) }, 'failed to write device data to the CRDT state; readings are still stored');
   }
 }

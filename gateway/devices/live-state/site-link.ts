@@ -38,7 +38,7 @@ interface Other {
    */
   hasAsked: boolean;
   /** An oversized delta was logged already; the site keeps requesting it. */
-  isTooLargeTold: boolean;
+  isTooLargeLogged: boolean;
 }
 
 type Listener = (from: string, message: SyncMessage) => void;
@@ -69,7 +69,7 @@ export class SiteLink {
         assembly: new Assembly(() => this.counters.dropped++),
         transfer: undefined,
         hasAsked: false,
-        isTooLargeTold: false,
+        isTooLargeLogged: false,
       });
     }
   }
@@ -133,8 +133,8 @@ export class SiteLink {
 
   #tellTooLarge(to: string, other: Other, bytes: number): void {
     this.counters.dropped++;
-    if (other.isTooLargeTold) return;
-    other.isTooLargeTold = true;
+    if (other.isTooLargeLogged) return;
+    other.isTooLargeLogged = true;
     const message = 'CRDT delta for another site exceeds the link size limit; not sent';
     this.#options.log.error({ to, bytes, bytesMax: MESSAGE_BYTES_MAX }, message);
   }

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../../core/time/index.ts';
 
 /** The send window: 192 KiB, well below a broker's 1 MiB link queue. */
-const UNDER_WAY_MAX = 4;
+const IN_FLIGHT_MAX = 4;
 /** A part counts as lost when one sent this many transmissions later is acknowledged. */
 const OVERTAKEN_MAX = 3;
 const TIMEOUT_MS_FIRST = 4_000;
@@ -34,7 +34,7 @@ interface Sent {
 export class Transfer {
   readonly #options: TransferOptions;
   /** Ordered by last transmission. */
-  readonly #underWay = new Map<number, Sent>();
+  readonly #inFlight = new Map<number, Sent>();
   #next = 0;
   #arrived = 0;
   #arrivedMs: number;
@@ -58,7 +58,7 @@ export class Transfer {
 
   /** `there` is the number of parts that the receiver has. */
   acknowledge(part: number, there: number): void {
-    const sent = this.#underWay.get(part);
+    const sent = this.#inFlight.get(part);
     if (sent !== undefined) {
       // The site has a new leader, which lacks the earlier parts and will request the message itself.
       if (there <= sent.arrivedBefore) {
@@ -76,24 +76,24 @@ export class Transfer {
   }
 
   #noteArrived(part: number, { nth, atMs, isAgain }: Sent): void {
-    this.#underWay.delete(part);
+    this.#inFlight.delete(part);
     this.#arrived++;
     this.#arrivedMs = this.#options.clock.monotonicMs();
     // Karn's rule: the round trip of a retransmitted part is ambiguous.
     if (isAgain) return;
     this.#timeoutMs = Math.min(Math.max(2 * (this.#arrivedMs - atMs), TIMEOUT_MS_MIN), TIMEOUT_MS_MAX);
-    const overtaken = [...this.#underWay].filter(([, other]) => other.nth + OVERTAKEN_MAX < nth);
+    const overtaken = [...this.#inFlight].filter(([, other]) => other.nth + OVERTAKEN_MAX < nth);
     for (const [other] of overtaken) this.#send(other);
   }
 
   #sendNext(): void {
-    while (this.#next < this.#options.parts && this.#underWay.size < UNDER_WAY_MAX) this.#send(this.#next++);
+    while (this.#next < this.#options.parts && this.#inFlight.size < IN_FLIGHT_MAX) this.#send(this.#next++);
   }
 
   #send(part: number): void {
-    const before = this.#underWay.get(part);
-    this.#underWay.delete(part);
-    this.#underWay.set(part, {
+    const before = this.#inFlight.get(part);
+    this.#inFlight.delete(part);
+    this.#inFlight.set(part, {
       nth: this.#sendings++,
       atMs: this.#options.clock.monotonicMs(),
       isAgain: before !== undefined,
@@ -114,7 +114,7 @@ export class Transfer {
     }
     this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
     this.#wait();
-    const [longestAgo] = this.#underWay.keys();
+    const [longestAgo] = this.#inFlight.keys();
     if (longestAgo !== undefined) this.#send(longestAgo);
   }
 

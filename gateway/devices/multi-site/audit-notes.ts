@@ -26,10 +26,10 @@ export type AuditNote = z.infer<typeof noteSchema>;
 
 /** An audit entry is limited to 64 KiB. A larger note omits the settings, which the requesting site's audit log has. */
 const NOTE_BYTES_MAX = 60 * 1024;
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 const NOTES_PER_LOOK = 50;
 /** Short, because shutdown waits for it. */
-const ENTER_WITHIN_MS = 2_000;
+const APPEND_TIMEOUT_MS = 2_000;
 
 export function leaveNote(id: string, note: AuditNote): ChangeOperation {
   const whole = JSON.stringify(note);
@@ -57,7 +57,7 @@ export class AuditNotes {
   }
 
   start(): void {
-    this.#timer ??= repeat(this.#options.clock, LOOK_MS, () => {
+    this.#timer ??= repeat(this.#options.clock, POLL_MS, () => {
       this.#looking = this.#look();
       return this.#looking;
     });
@@ -74,7 +74,7 @@ export class AuditNotes {
   async #look(): Promise<void> {
     const { group, log } = this.#options;
     try {
-      const options = { limit: NOTES_PER_LOOK, timeoutMs: ENTER_WITHIN_MS };
+      const options = { limit: NOTES_PER_LOOK, timeoutMs: APPEND_TIMEOUT_MS };
       const { keyValues } = await group.range({ prefix: NOTES_PREFIX }, options);
       for (const found of keyValues) {
         if (this.#isStopped) return;
@@ -98,7 +98,7 @@ export class AuditNotes {
       return;
     }
     await auditedTransaction(
-      { group, clock, author, appendTimeoutMs: ENTER_WITHIN_MS },
+      { group, clock, author, appendTimeoutMs: APPEND_TIMEOUT_MS },
       { act: SET_DESIRED, details: note },
       // Guards against a concurrent, deposed leader.
       { compare: [unchanged(key, found)], operations: [removalOf(key)] },

@@ -16,7 +16,7 @@ import {
   desiredIn,
   desiredKey,
   type Fleet,
-  succession,
+  nextDesired,
   unchanged,
 } from '../desired-config/index.ts';
 import { leaveNote } from './audit-notes.ts';
@@ -133,7 +133,7 @@ async function plan(
   });
   const planned = changes.map(({ device, settings }, at) => {
     const before = desiredIn(found[at]);
-    const after = succession(before, settings, { nowMs });
+    const after = nextDesired(before, settings, { nowMs });
     return {
       site,
       device,

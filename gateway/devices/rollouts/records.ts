@@ -32,10 +32,10 @@ export interface Rollout {
 
 export const isOver = ({ phase }: Pick<Progress, 'phase'>): boolean => phase === 'done' || phase === 'halted';
 
-/** Oldest first. `isUnderWay` selects the unfinished rollouts. */
+/** Oldest first. `isActive` selects the unfinished rollouts. */
 export async function readRollouts(
   group: Group,
-  { isUnderWay = false, ...options }: ReadOptions & { isUnderWay?: boolean } = {},
+  { isActive = false, ...options }: ReadOptions & { isActive?: boolean } = {},
 ): Promise<Rollout[]> {
   const { keyValues } = await group.range({ prefix: PREFIX }, options);
   const values = new Map(keyValues.map(({ key, value }) => [key, value]));
@@ -45,7 +45,7 @@ export async function readRollouts(
     if (planText === undefined) return [];
     const progress = progressSchema.safeParse(JSON.parse(found.value)).data;
     // Filters before parsing the plan, which is large.
-    if (progress === undefined || (isUnderWay && isOver(progress))) return [];
+    if (progress === undefined || (isActive && isOver(progress))) return [];
     const plan = planSchema.safeParse(JSON.parse(planText)).data;
     return plan === undefined ? [] : [{ plan, progress, found }];
   });
@@ -53,7 +53,7 @@ export async function readRollouts(
 }
 
 /** A comparison that holds if the progress has not changed since it was read. */
-export function stillSo({ found }: Rollout): Compare {
+export function progressUnchanged({ found }: Rollout): Compare {
   return unchanged(found.key, found);
 }
 
@@ -118,7 +118,7 @@ export async function saveProgress(
   }: CallOptions & { guard?: readonly Compare[]; beside?: readonly Operation[] } = {},
 ): Promise<boolean> {
   const { key } = rollout.found;
-  const compare = [stillSo(rollout), ...unlocked([key]), ...guard];
+  const compare = [progressUnchanged(rollout), ...unlocked([key]), ...guard];
   const { succeeded } = await group.transaction(
     { compare, success: [{ op: 'put', key, value: JSON.stringify(progress) }, ...beside], failure: [] },
     options,

@@ -4,15 +4,15 @@ import type { SiteChange } from '../../cluster/transactions/index.ts';
 import { type Artifacts, gatewayAddresses, planPublish } from '../artifacts/index.ts';
 import type { Sites } from '../multi-site/index.ts';
 import {
+  type DeviceStatus,
+  deviceStatuses,
   halted,
   type Outcome,
   type Plan,
   type Progress,
   planWaves,
   resumed,
-  type Standing,
   shuffled,
-  standings,
   waveOf,
 } from './core/index.ts';
 import { createRollout, isOver, type Rollout, readRollouts, saveProgress, saveRestart } from './records.ts';
@@ -197,7 +197,7 @@ export class Rollouts {
   #view({ plan, progress }: Rollout): RolloutView {
     const { outcomeOf, clock } = this.#options;
     const outcomeAt = (place: number): Outcome => outcomeOf(plan.devices[place] as string, plan, progress);
-    const told = standings(plan, progress, outcomeAt, clock.wallMs());
+    const told = deviceStatuses(plan, progress, outcomeAt, clock.wallMs());
     const { id, name, version, failingMax, by, startedAtMs } = plan;
     const failures = told.flatMap((standing, place) =>
       standing.is === 'failed' ? [{ device: plan.devices[place] as string, reason: standing.reason }] : [],
@@ -221,7 +221,7 @@ export class Rollouts {
   }
 }
 
-function countsOf(told: readonly Standing[]): Omit<WaveView, 'devices'> {
+function countsOf(told: readonly DeviceStatus[]): Omit<WaveView, 'devices'> {
   const counts = { updated: 0, failed: 0, away: 0, waiting: 0 };
   for (const { is } of told) counts[is]++;
   return counts;

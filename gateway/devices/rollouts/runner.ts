@@ -6,8 +6,8 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import { claimFence, isHolder } from '../../cluster/coordination/index.ts';
 import type { DeviceChange } from '../desired-config/index.ts';
 import type { Sites } from '../multi-site/index.ts';
-import { allHeld, type Outcome, type Plan, type Progress, watched, waveOf, waveTold } from './core/index.ts';
-import { type Group, type Rollout, readRollouts, saveProgress, stillSo } from './records.ts';
+import { haltCompleted, type Outcome, type Plan, type Progress, watched, waveNotified, waveOf } from './core/index.ts';
+import { type Group, progressUnchanged, type Rollout, readRollouts, saveProgress } from './records.ts';
 
 export interface RolloutRunnerOptions {
   group: Group;
@@ -24,10 +24,10 @@ export interface RolloutRunnerOptions {
   clock: Clock;
   log: Logger;
   /** Polling interval. Default 1,000. */
-  lookMs?: number;
+  pollMs?: number;
 }
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 const STOP_TIMEOUT_MS = 1_000;
 /** Devices per atomic change, limited by the KV store's transaction size. */
 const DEVICES_PER_CHANGE = 50;
@@ -68,16 +68,16 @@ export class RolloutRunner {
 
   /** Runs until the leadership ends. Never rejects. */
   async #serve(fence: FencingToken, signal: AbortSignal): Promise<void> {
-    const { group, clock, log, lookMs = LOOK_MS } = this.#options;
+    const { group, clock, log, pollMs = POLL_MS } = this.#options;
     while (!signal.aborted) {
       try {
-        const underWay = await readRollouts(group, { signal, isUnderWay: true });
+        const underWay = await readRollouts(group, { signal, isActive: true });
         if (underWay.length > 0) await claimFence(group, fence, { signal });
         for (const rollout of underWay) await this.#advance(rollout, fence, signal);
       } catch (error) {
         if (!signal.aborted) log.warn({ code: codeOf(error), reason: messageOf(error) }, 'rollout blocked');
       }
-      await delay(clock, lookMs, signal, 'coarse');
+      await delay(clock, pollMs, signal, 'coarse');
     }
   }
 
@@ -100,8 +100,8 @@ export class RolloutRunner {
         // A retry also notifies the devices of earlier waves that have not updated.
         const first = progress.attempt > 1 ? 0 : from;
         const places = placesFrom(first, to).filter((place) => outcomeAt(place).is !== 'updated');
-        await this.#tell(rollout, places, await this.#wanted(rollout));
-        return waveTold(
+        await this.#notify(rollout, places, await this.#wanted(rollout));
+        return waveNotified(
           progress,
           places.filter((place) => isOffline(plan.devices[place] as string)),
           nowMs,
@@ -112,7 +112,7 @@ export class RolloutRunner {
       case 'halting': {
         const places = placesFrom(0, to).filter((place) => outcomeAt(place).is === 'waiting');
         await this.#hold(rollout, places);
-        return allHeld(progress);
+        return haltCompleted(progress);
       }
       case 'halted':
       case 'done':
@@ -139,12 +139,12 @@ export class RolloutRunner {
     const faults: unknown[] = [];
     // Sequential, since each change locks the progress.
     for (const ofSite of bySite.values()) {
-      await this.#tell(rollout, ofSite, () => encodeWanted('keep')).catch((fault: unknown) => faults.push(fault));
+      await this.#notify(rollout, ofSite, () => encodeWanted('keep')).catch((fault: unknown) => faults.push(fault));
     }
     if (faults.length > 0) throw faults[0];
   }
 
-  async #tell(rollout: Rollout, places: readonly number[], wanted: (site: string) => Json): Promise<void> {
+  async #notify(rollout: Rollout, places: readonly number[], wanted: (site: string) => Json): Promise<void> {
     const { plan } = rollout;
     for (let at = 0; at < places.length; at += DEVICES_PER_CHANGE) {
       const changes = places.slice(at, at + DEVICES_PER_CHANGE).map((place) => {
@@ -152,19 +152,19 @@ export class RolloutRunner {
         const site = siteOf(key);
         return { site, device: key.slice(site.length + 1), settings: { [RELEASE_SETTING]: wanted(site) } };
       });
-      await this.#tellTogether(rollout, changes);
+      await this.#notifyBatch(rollout, changes);
     }
   }
 
   /** Splits a change that is too large in halves. */
-  async #tellTogether(rollout: Rollout, changes: readonly DeviceChange[]): Promise<void> {
+  async #notifyBatch(rollout: Rollout, changes: readonly DeviceChange[]): Promise<void> {
     try {
-      await this.#options.sites.rollOut(changes, rollout.plan.by, [stillSo(rollout)]);
+      await this.#options.sites.rollOut(changes, rollout.plan.by, [progressUnchanged(rollout)]);
     } catch (error) {
       if (codeOf(error) !== 'COORDINATION_REJECTED' || changes.length === 1) throw error;
       const half = Math.ceil(changes.length / 2);
-      await this.#tellTogether(rollout, changes.slice(0, half));
-      await this.#tellTogether(rollout, changes.slice(half));
+      await this.#notifyBatch(rollout, changes.slice(0, half));
+      await this.#notifyBatch(rollout, changes.slice(half));
     }
   }
 }

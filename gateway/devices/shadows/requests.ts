@@ -12,7 +12,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { Shadows } from './shadows.ts';
 
 /** Limit on uncommitted desired-state changes; further ones are refused and counted. */
-const UNDER_WAY_MAX = 64;
+const IN_FLIGHT_MAX = 64;
 
 /** AWS IoT's error codes. */
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
@@ -48,7 +48,7 @@ const REQUESTS: ReadonlySet<ShadowKind> = new Set<Request>(['shadow/get', 'shado
 export class ShadowRequests {
   readonly #options: ShadowRequestsOptions;
   readonly counters = { answered: 0, refused: 0 };
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(options: ShadowRequestsOptions) {
     this.#options = options;
@@ -99,14 +99,14 @@ export class ShadowRequests {
       await shadows.report(site, device, request);
       return partOf(shadows.get(site, device), 'reported', request.state.reported);
     }
-    if (this.#underWay >= UNDER_WAY_MAX)
-      throw new LatticeError('SHADOW_BUSY', `${UNDER_WAY_MAX} shadow requests are already in flight.`);
-    this.#underWay++;
+    if (this.#inFlight >= IN_FLIGHT_MAX)
+      throw new LatticeError('SHADOW_BUSY', `${IN_FLIGHT_MAX} shadow requests are already in flight.`);
+    this.#inFlight++;
     try {
       // The broker has authorized the request, but does not pass on the user.
       return partOf(await shadows.desire(site, device, request, 'mqtt'), 'desired', request.state.desired);
     } finally {
-      this.#underWay--;
+      this.#inFlight--;
     }
   }
 

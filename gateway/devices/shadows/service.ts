@@ -27,7 +27,7 @@ export interface ShadowServiceOptions {
 }
 
 /** How long to wait for a quorum before a change is recorded as pending. Longer than an election. */
-const AGREE_WITHIN_MS = 3_000;
+const COMMIT_TIMEOUT_MS = 3_000;
 
 /** Wires and runs one gateway's shadow components. */
 export class ShadowService {
@@ -39,7 +39,7 @@ export class ShadowService {
   constructor(options: ShadowServiceOptions) {
     const { site, agreement, clock, random } = options;
     const group = agreement.coordinator;
-    const fleet = new Fleet({ site, group, clock, random, changeTimeoutMs: AGREE_WITHIN_MS });
+    const fleet = new Fleet({ site, group, clock, random, changeTimeoutMs: COMMIT_TIMEOUT_MS });
     this.shadows = new Shadows({ ...options, fleet });
     const { shadows } = this;
     this.requests = new ShadowRequests({ ...options, shadows });

@@ -5,10 +5,10 @@ import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Fleet } from '../desired-config/index.ts';
 import { isWaitingPlace, SHADOWS, type ShadowRecords } from './records.ts';
-import { isApart } from './shadows.ts';
+import { isNoQuorum } from './shadows.ts';
 import { fateOf, openSettings } from './view.ts';
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const RETRY_MS = 1_000;
 
 export interface ShadowReconcilerOptions {
@@ -49,7 +49,7 @@ export class ShadowReconciler {
       }),
       onLeadership((token) => this.#lead(token !== undefined)),
     );
-    this.#timer = repeat(clock, LOOK_MS, () => this.#look());
+    this.#timer = repeat(clock, POLL_MS, () => this.#look());
   }
 
   /** Idempotent. */
@@ -95,7 +95,7 @@ export class ShadowReconciler {
         await this.#settle(key, hopeless);
       } catch (error) {
         // Without a quorum, retry everything in the next pass.
-        if (isApart(error)) return;
+        if (isNoQuorum(error)) return;
         // Also retry while a multi-site change locks the device.
         if (codeOf(error) === 'TRANSACTION_IN_DOUBT') continue;
         this.#waiting.set(key, this.#stateOf(key));

@@ -11,7 +11,7 @@ import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Desired, Fleet } from '../desired-config/index.ts';
 import { ShadowRecords } from './records.ts';
-import { desiredNow, documentOf, fateOf, isNothingKnown, type ShadowParts } from './view.ts';
+import { desiredNow, documentOf, fateOf, isEmptyShadow, type ShadowParts } from './view.ts';
 
 export interface ShadowsOptions {
   site: string;
@@ -39,8 +39,8 @@ const REPORTED_MAX = 128;
 const REPORTED_BYTES_MAX = 32 * 1024;
 const DURABLE_TIMEOUT_MS = 5_000;
 /** Errors that mean that no quorum is reachable. */
-const APART = new Set(['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
-export const isApart = (error: unknown): boolean => APART.has(codeOf(error));
+const NO_QUORUM = new Set(['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
+export const isNoQuorum = (error: unknown): boolean => NO_QUORUM.has(codeOf(error));
 
 /**
  * Device shadows. Reads use the shared state, so they work for every site and without a quorum. Desired state is committed at the
@@ -58,7 +58,7 @@ export class Shadows {
   /** Undefined if the device has no desired or reported state. */
   get(site: string, device: string): ShadowDocument | undefined {
     const parts = this.#parts(`${site}/${device}`);
-    return isNothingKnown(parts) ? undefined : documentOf(parts);
+    return isEmptyShadow(parts) ? undefined : documentOf(parts);
   }
 
   /**
@@ -132,7 +132,7 @@ export class Shadows {
       const [made] = await fleet.change(author, [{ device, settings: checked, isWhole }], { by });
       return made;
     } catch (error) {
-      if (isApart(error)) return 'apart';
+      if (isNoQuorum(error)) return 'apart';
       throw error;
     }
   }

@@ -58,7 +58,7 @@ export function desiredNow({ agreed, waiting }: Pick<ShadowParts, 'agreed' | 'wa
   return state;
 }
 
-export function isNothingKnown({ agreed, waiting, reported }: ShadowParts): boolean {
+export function isEmptyShadow({ agreed, waiting, reported }: ShadowParts): boolean {
   return agreed === undefined && waiting.size === 0 && isEmpty(reported.state);
 }
 

@@ -11,7 +11,7 @@ export interface StoreRepairsOptions {
   /** Total records that this gateway dropped because a TSDB was offline too long. */
   missed: () => number;
   /** Called with the time of each reading copied to a TSDB that has already served queries without it. */
-  onMadeUp: (atMs: number) => void;
+  onRepaired: (atMs: number) => void;
 }
 
 type RepairStatus = NonNullable<GatewayStatus['repairs']>[number];
@@ -90,7 +90,7 @@ export class StoreRepairs {
 
   /** Returns the number of points copied. */
   async #repair(pair: StorePair, { fence, signal, isAskedFor }: JobContext): Promise<number> {
-    const { clock, onMadeUp } = this.#options;
+    const { clock, onRepaired } = this.#options;
     const { from, to, isDefaultOnly = false, isWanted = () => true } = pair;
     const started = await Promise.all([from.startedMs(signal), to.startedMs(signal)]);
     const starts = started.join('/');
@@ -112,7 +112,7 @@ export class StoreRepairs {
       isDefaultOnly,
       isWanted,
       span: [isAll ? 0 : last.toMs - OVERLAP_MS, toMs],
-      ...(wasAsked ? { onCopied: onMadeUp } : {}),
+      ...(wasAsked ? { onCopied: onRepaired } : {}),
       onProgress: (now) => this.#note(pair, { ...added(before, now), atMs: now.atMs }),
     });
     this.#note(pair, { ...added(before, counts), state: 'done', atMs: undefined });

@@ -6,7 +6,7 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
 import { type Lines, writeInBatches, writeReadingLines } from '../line-protocol/index.ts';
-import { exportMatch, twicePoint, writeTwice } from '../probe.ts';
+import { exportMatch, probePoints, writeTwice } from '../probe.ts';
 import { writeVerdict } from '../responses.ts';
 import type { QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 
@@ -55,7 +55,7 @@ export class LineProtocolStore implements TimeSeriesStore {
   /** Uses VictoriaMetrics' export API. Its cluster's insert nodes and the other engines cannot be probed. */
   async probe(signal?: AbortSignal): Promise<Rewrites> {
     if (this.#driver !== 'victoriametrics') return 'unknown';
-    const twice = twicePoint(this.#clock);
+    const twice = probePoints(this.#clock);
     if (!(await writeTwice(this, twice, signal))) return 'unknown';
     let kept = 0;
     for (let look = 0; look < LOOKS_MAX; look++) {

@@ -121,7 +121,7 @@ export class BootDedupIndex {
   }
 
   /** Counts a reading as dropped at a buffer limit. False if it was already settled. */
-  giveUp(seq: number): boolean {
+  drop(seq: number): boolean {
     if (seq <= this.#floor) {
       if (this.#bufferedBelow === 0) return false;
       this.#bufferedBelow--;

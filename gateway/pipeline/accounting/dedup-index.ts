@@ -50,8 +50,8 @@ export class DedupIndex {
   }
 
   /** Counts a reading as dropped at a buffer limit; false if it was already settled. */
-  giveUp(key: ReadingKey): boolean {
-    const isGivenUp = this.#find(key)?.giveUp(key.seq) ?? false;
+  drop(key: ReadingKey): boolean {
+    const isGivenUp = this.#find(key)?.drop(key.seq) ?? false;
     if (isGivenUp) this.touch(key);
     return isGivenUp;
   }

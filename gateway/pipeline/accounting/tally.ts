@@ -43,7 +43,7 @@ export class Tally {
     this.unnumbered.dropped = Math.max(dropped, taken - stored - rejected - buffered);
   }
 
-  giveUpUnnumbered(): void {
+  dropUnnumbered(): void {
     this.unnumbered.dropped++;
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }

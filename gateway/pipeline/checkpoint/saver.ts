@@ -42,7 +42,7 @@ export class ProgressSaver {
   }
 
   /** The periodic save, throttled by COST_SHARE_MAX. After a crash, unsaved progress is replayed from the log. */
-  saveNowAndThen(): Promise<void> {
+  saveThrottled(): Promise<void> {
     return this.#clock.monotonicMs() < this.#nextMs ? this.#saving : this.save();
   }
 

@@ -86,7 +86,7 @@ export class DeadLetterStore {
     const lost = `Up to ${ids.length} dead letters are lost.`;
     await recordDamage(dirname(directory), { code: 'DATA_DAMAGED', file: directory, lost });
     // On a full disk they are reported again at the next start.
-    await this.letGo(ids).catch(() => {});
+    await this.remove(ids).catch(() => {});
   }
 
   get size(): number {
@@ -120,7 +120,7 @@ export class DeadLetterStore {
   }
 
   /** Resolves once the deletion is durable. */
-  async letGo(ids: readonly number[]): Promise<void> {
+  async remove(ids: readonly number[]): Promise<void> {
     const still = new IntervalSet(this.#gone.ranges);
     const gone = new IntervalSet();
     for (const id of ids) if (still.add(id)) gone.add(id);

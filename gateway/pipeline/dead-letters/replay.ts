@@ -3,7 +3,7 @@ import { type Readable, recordPoint } from '../buffer/index.ts';
 import type { DeadLetterStore, MessageLetter, StoredDeadLetter } from './dead-letter-store.ts';
 
 export interface ReplayOptions {
-  letters: Pick<DeadLetterStore, 'list' | 'letGo'>;
+  letters: Pick<DeadLetterStore, 'list' | 'remove'>;
   stores: readonly TimeSeriesStore[];
   /** Called for each record that a store now accepts. */
   onStored: (record: Readable) => void;
@@ -52,7 +52,7 @@ export async function replay(options: ReplayOptions, choice: Choice): Promise<Re
       const reasons = new Map(rejected.map(({ index, reason }) => [index, reason]));
       const taken = own.filter((_letter, at) => !reasons.has(at));
       for (const [at, reason] of reasons) result.refused.push({ id: own[at]?.id ?? 0, reason });
-      await letters.letGo(taken.map(({ id }) => id));
+      await letters.remove(taken.map(({ id }) => id));
       for (const { record } of taken) onStored(record);
       result.stored += taken.length;
     }
@@ -72,15 +72,15 @@ async function replayMessages(
     if (reason === undefined) taken.push(id);
     else result.refused.push({ id, reason });
   }
-  await letters.letGo(taken);
+  await letters.remove(taken);
   result.stored += taken.length;
 }
 
 /** Resolves with the number of letters deleted. */
-export async function discard(letters: Pick<DeadLetterStore, 'list' | 'letGo'>, choice: Choice): Promise<number> {
+export async function discard(letters: Pick<DeadLetterStore, 'list' | 'remove'>, choice: Choice): Promise<number> {
   let count = 0;
   for await (const page of pagesOf(letters, choice)) {
-    await letters.letGo(page.map(({ id }) => id));
+    await letters.remove(page.map(({ id }) => id));
     count += page.length;
   }
   return count;

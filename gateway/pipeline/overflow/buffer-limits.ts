@@ -38,10 +38,10 @@ export interface BufferLimitsOptions {
   clock: Clock;
   /** Nothing is dropped for its age while this is false. Default: always true. */
   knowsTime?: (() => boolean) | undefined;
-  dedupIndex: Pick<DedupIndex, 'giveUp'>;
-  tally: Pick<Tally, 'giveUpUnnumbered'>;
+  dedupIndex: Pick<DedupIndex, 'drop'>;
+  tally: Pick<Tally, 'dropUnnumbered'>;
   intake: Pick<Intake, 'noteKnown'>;
-  replicator: Pick<Replicator, 'position' | 'isSettled' | 'giveUpBelow' | 'giveUpBeyondBound'>;
+  replicator: Pick<Replicator, 'position' | 'isSettled' | 'dropBelow' | 'limitHandoff'>;
   /** Saves a checkpoint and trims the log. Never rejects. */
   save: () => Promise<void>;
   /** Free space on the log's disk. */
@@ -51,7 +51,7 @@ export interface BufferLimitsOptions {
   /** Called when thinning has copied records below a position to the end of the buffer. */
   onMoved?: (below: number) => void;
   /** Called after a pass that dropped records. */
-  onGivenUp: (what: { readings: number; others: number; why: 'bytes' | 'disk' | 'age' }) => void;
+  onDropPass: (what: { readings: number; others: number; why: 'bytes' | 'disk' | 'age' }) => void;
 }
 
 /** Headroom below the limit at which dropping starts, and at which ingestion pauses. */
@@ -62,7 +62,7 @@ const READ_BYTES = 128 * 1024;
 /** Readings dropped per event loop turn. */
 const TURN_READINGS = 2_000;
 /** Infrequent, since each age check writes a gap record for every device. */
-const AGE_LOOK_MS = 60_000;
+const AGE_CHECK_MS = 60_000;
 
 /** Enforces the buffer's limits on size, free disk space and age. */
 export class BufferLimits {
@@ -71,7 +71,7 @@ export class BufferLimits {
   /** Readings dropped since startup. */
   givenUp = 0;
   #free = { bytes: Number.POSITIVE_INFINITY, logBytes: 0 };
-  #ageLookMs = Number.NEGATIVE_INFINITY;
+  #ageCheckMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: BufferLimitsOptions) {
     this.#options = options;
@@ -110,19 +110,19 @@ export class BufferLimits {
     this.#free = { bytes: await freeBytes(), logBytes: log.bytes };
     // First drops records that only an offline store lacks. One extra segment, since only whole segments can be trimmed.
     const shortBytes = this.#shortBytes;
-    replicator.giveUpBeyondBound(shortBytes > 0 ? log.bytes - shortBytes - bounds.segmentBytes : undefined);
-    const isAgeDue = clock.monotonicMs() - this.#ageLookMs >= AGE_LOOK_MS && bounds.ageMsMax > 0;
+    replicator.limitHandoff(shortBytes > 0 ? log.bytes - shortBytes - bounds.segmentBytes : undefined);
+    const isAgeDue = clock.monotonicMs() - this.#ageCheckMs >= AGE_CHECK_MS && bounds.ageMsMax > 0;
     if (isAgeDue && this.#options.knowsTime?.() !== false) {
-      this.#ageLookMs = clock.monotonicMs();
+      this.#ageCheckMs = clock.monotonicMs();
       const oldestMs = clock.wallMs() - bounds.ageMsMax;
-      await this.#giveUp(log.durablePosition, 'age', (record) => stampOf(record) < oldestMs);
+      await this.#dropRecords(log.durablePosition, 'age', (record) => stampOf(record) < oldestMs);
     }
     while (this.#excessBytes > 0) {
       const { firstPosition } = log;
       await save();
       const end = log.segmentEnd(log.firstPosition);
       if (this.#excessBytes <= 0 || bounds.atBound === 'reject' || end >= log.durablePosition) return;
-      await this.#giveUp(end, this.#shortBytes > 0 ? 'disk' : 'bytes');
+      await this.#dropRecords(end, this.#shortBytes > 0 ? 'disk' : 'bytes');
       await save();
       if (log.firstPosition === firstPosition) return;
     }
@@ -144,8 +144,12 @@ export class BufferLimits {
   }
 
   /** Drops the unsettled records below `end`, stopping at the first that is not `isOld`. */
-  async #giveUp(end: number, why: 'bytes' | 'disk' | 'age', isOld?: (record: BufferRecord) => boolean): Promise<void> {
-    const { log, replicator, gateway, onGivenUp } = this.#options;
+  async #dropRecords(
+    end: number,
+    why: 'bytes' | 'disk' | 'age',
+    isOld?: (record: BufferRecord) => boolean,
+  ): Promise<void> {
+    const { log, replicator, gateway, onDropPass } = this.#options;
     const isThinned = this.#options.bounds.atBound === 'thin' && why !== 'age';
     const givenUp = new DroppedReadings(gateway);
     let position = Math.max(log.firstPosition, replicator.position);
@@ -173,7 +177,7 @@ export class BufferLimits {
     if (isThinned) this.#options.onMoved?.(to);
     const readings = await this.#release(givenUp.readings, to);
     this.givenUp += readings;
-    if (readings + givenUp.others > 0) onGivenUp({ readings, others: givenUp.others, why });
+    if (readings + givenUp.others > 0) onDropPass({ readings, others: givenUp.others, why });
   }
 
   /** Appends copies and gap records, which must not be applied to the dedup index again. */
@@ -190,19 +194,19 @@ export class BufferLimits {
       const turn = readings.slice(from, from + TURN_READINGS);
       // Some may have been stored in the meantime.
       for (const reading of turn) if (!replicator.isSettled(reading.position) && this.#drop(reading)) count++;
-      replicator.giveUpBelow((turn.at(-1)?.position ?? 0) + 1);
+      replicator.dropBelow((turn.at(-1)?.position ?? 0) + 1);
       await delay(clock, 1);
     }
-    replicator.giveUpBelow(end);
+    replicator.dropBelow(end);
     return count;
   }
 
   /** Returns false if another copy of the reading is settled. */
   #drop(reading: DroppedReading): boolean {
     const { dedupIndex, tally, onDropped } = this.#options;
-    const { site, device, life, seq, isPlain } = reading;
-    const isDropped = life === undefined || dedupIndex.giveUp({ site, device, boot: life.boot, seq });
-    if (life === undefined && !isPlain) tally.giveUpUnnumbered();
+    const { site, device, deviceBoot, seq, isPlain } = reading;
+    const isDropped = deviceBoot === undefined || dedupIndex.drop({ site, device, boot: deviceBoot.boot, seq });
+    if (deviceBoot === undefined && !isPlain) tally.dropUnnumbered();
     if (isDropped) onDropped?.(reading);
     return isDropped;
   }

@@ -9,17 +9,17 @@ const TO = 'store';
 export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'> {
   position: number;
   /** Undefined for a reading without a number. */
-  life: Life | undefined;
+  deviceBoot: DeviceBoot | undefined;
   seq: number;
 }
 
-export interface Life {
+export interface DeviceBoot {
   site: string;
   device: string;
   boot: string;
 }
 
-interface LifeGap extends Life {
+interface BootGap extends DeviceBoot {
   cause: string;
   atMs: number;
   fromSeq: number;
@@ -36,7 +36,7 @@ export class DroppedReadings {
   /** Dropped health reports and probes. */
   others = 0;
   readonly #gateway: string;
-  readonly #lives = new Map<string, LifeGap>();
+  readonly #boots = new Map<string, BootGap>();
   readonly #unnumbered = new Map<string, { site: string; gap: LinkGap }>();
 
   constructor(gateway: string) {
@@ -68,8 +68,8 @@ export class DroppedReadings {
 
   /** Each gap has the timestamp of its newest reading, so a repeat after a crash overwrites the same point. */
   gaps(): Readable[] {
-    const numbered = [...this.#lives.values()].map((life): Readable => {
-      const { site, device, atMs, boot, fromSeq, toSeq, count, cause } = life;
+    const numbered = [...this.#boots.values()].map((deviceBoot): Readable => {
+      const { site, device, atMs, boot, fromSeq, toSeq, count, cause } = deviceBoot;
       const isWhole = count >= toSeq - fromSeq + 1;
       return { type: 'gap', site, device, atMs, gap: { boot, fromSeq, toSeq, cause, ...(!isWhole && { count }) } };
     });
@@ -80,19 +80,19 @@ export class DroppedReadings {
   #addReading(position: number, record: Extract<BufferRecord, { type: 'reading' }>): void {
     const { site, device, boot, seq, tsMs, isPlain, shard } = record.reading;
     const isNumbered = boot !== undefined && seq !== undefined && !isPlain;
-    const life = isNumbered
+    const deviceBoot = isNumbered
       ? this.#unite({ site, device, boot, cause: CAUSE, atMs: tsMs, fromSeq: seq, toSeq: seq, count: 1 })
       : undefined;
-    if (life === undefined) this.#addUnnumbered(site, tsMs);
-    if (isCounted(record)) this.readings.push({ position, life, seq: seq ?? 0, site, device, isPlain, shard });
+    if (deviceBoot === undefined) this.#addUnnumbered(site, tsMs);
+    if (isCounted(record)) this.readings.push({ position, deviceBoot, seq: seq ?? 0, site, device, isPlain, shard });
     else this.others++;
   }
 
-  #unite(gap: LifeGap): LifeGap {
+  #unite(gap: BootGap): BootGap {
     const key = `${gap.site}/${gap.device}/${gap.boot}/${gap.cause}`;
-    const known = this.#lives.get(key);
+    const known = this.#boots.get(key);
     if (known === undefined) {
-      this.#lives.set(key, gap);
+      this.#boots.set(key, gap);
       return gap;
     }
     known.atMs = Math.max(known.atMs, gap.atMs);

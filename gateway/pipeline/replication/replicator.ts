@@ -179,7 +179,7 @@ export class Replicator {
    * Limits hinted handoff, so that an offline store cannot fill the disk with records that enough others have. Call periodically.
    * `bytesMax` lowers the configured limit.
    */
-  giveUpBeyondBound(bytesMax = this.#options.handOffBytesMax): void {
+  limitHandoff(bytesMax = this.#options.handOffBytesMax): void {
     const { buffer, handOffBytesMax, onMissed } = this.#options;
     const { log } = buffer;
     const bound = Math.max(0, Math.min(bytesMax, handOffBytesMax));
@@ -188,14 +188,14 @@ export class Replicator {
     const tooMany = Math.ceil((log.bytes - bound) / (log.bytes / records));
     const below = Math.min(this.#settled.floor, log.firstPosition + tooMany);
     for (const target of this.#targets) {
-      const missed = target.coverage.floor < below ? target.giveUpBelow(below) : 0;
+      const missed = target.coverage.floor < below ? target.dropBelow(below) : 0;
       if (missed > 0) onMissed(target.store, missed);
     }
   }
 
   /** Skips all records below the position for every store, including retries. The caller has declared the unsettled ones as gaps. */
-  giveUpBelow(position: number): void {
-    for (const target of this.#targets) target.giveUpBelow(position);
+  dropBelow(position: number): void {
+    for (const target of this.#targets) target.dropBelow(position);
     this.#settled.add({ from: 0, to: position });
   }
 

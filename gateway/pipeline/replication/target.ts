@@ -162,7 +162,11 @@ export class Target {
 
   start(): void {
     const { volatility } = this.store;
-    this.#running ??= Promise.all([this.#followLive(), this.#makeUp(), volatility && this.#followFlushes(volatility)]);
+    this.#running ??= Promise.all([
+      this.#followLive(),
+      this.#backfill(),
+      volatility && this.#followFlushes(volatility),
+    ]);
   }
 
   /** Aborts the writes in flight; they are repeated at the next start. */
@@ -173,7 +177,7 @@ export class Target {
   }
 
   /** Skips the records below the position, and returns how many the store will lack. */
-  giveUpBelow(position: number): number {
+  dropBelow(position: number): number {
     const missed = this.coverage.missingBelow(position);
     this.counters.missed += missed;
     const span = { from: 0, to: position };
@@ -198,7 +202,7 @@ export class Target {
       const slice = await this.#read({ from: this.#livePosition, to: end });
       if (slice === undefined) return;
       isMoreThere = slice.span.to < end;
-      if (this.#leavesOut(slice.span, end)) continue;
+      if (this.#skipsAhead(slice.span, end)) continue;
       this.#livePosition = slice.span.to;
       this.#claimed.add(slice.span);
       this.#activeMs = clock.monotonicMs();
@@ -212,7 +216,7 @@ export class Target {
    * Whether to leave the backlog to the backfill loop. The live loop must be both far behind and late, since it recovers from a
    * brief stall faster by itself.
    */
-  #leavesOut(span: Span, end: number): boolean {
+  #skipsAhead(span: Span, end: number): boolean {
     const { buffer, clock, liveLateMsMax } = this.#options;
     const nowMs = clock.monotonicMs();
     if (span.to >= end) this.#caughtUpMs = nowMs;
@@ -225,7 +229,7 @@ export class Target {
     return true;
   }
 
-  async #makeUp(): Promise<void> {
+  async #backfill(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
     const writes = new Set<Promise<void>>();

@@ -5,7 +5,7 @@ import type { Random } from '../../../core/random/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
 import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import { type Coordinator, claimFence, isHolder, retrying } from '../../cluster/coordination/index.ts';
-import { type Balance, lookAtLoads, movedShards, NEW_BALANCE, nextMap } from './core/index.ts';
+import { type Balance, movedShards, NEW_BALANCE, nextMap, updateBalances } from './core/index.ts';
 import { kindOfKey, SHARDS_KEY } from './keys.ts';
 import { readShards, type SharedShards } from './shared-state.ts';
 import type { Suspicions } from './suspicions.ts';
@@ -124,7 +124,7 @@ export class MapReconciler {
       const loads = new Map(
         [...reports].flatMap(([gateway, { load }]) => (load && present.has(gateway) ? [[gateway, load] as const] : [])),
       );
-      this.#balances = lookAtLoads(this.#balances, loads);
+      this.#balances = updateBalances(this.#balances, loads);
       this.#look();
     } catch (error) {
       if (!signal.aborted) log.debug({ code: codeOf(error) }, 'failed to check gateway load');

@@ -38,7 +38,7 @@ export class ShardService {
   /** Aborted when this gateway rejoins after a removal. */
   #staying: AbortController | undefined;
   /** The newest map from the leader. */
-  #told: ShardMap | undefined;
+  #latest: ShardMap | undefined;
   #covered: readonly string[] = [];
   readonly #reporter: Reporter;
   readonly #stopped = new AbortController();
@@ -51,7 +51,7 @@ export class ShardService {
     const { gateway, members, savedMap } = options;
     this.#options = options;
     this.#roles = new Roles(gateway, members, savedMap);
-    this.#told = savedMap;
+    this.#latest = savedMap;
     this.#reporter = new Reporter(options);
   }
 
@@ -112,14 +112,14 @@ export class ShardService {
       const { map } = this.#roles;
       if (staying.signal.aborted || this.#stopped.signal.aborted || map === undefined) return;
       // Epoch 0, so that any real map supersedes this one after a rejoin.
-      this.#goBy({ ...map, epoch: 0, shards: withoutGateway(map, gateway) });
+      this.#apply({ ...map, epoch: 0, shards: withoutGateway(map, gateway) });
     });
   }
 
   /** Call when this gateway joins or rejoins the cluster. */
   join(): void {
     this.#staying?.abort();
-    if (this.#told !== undefined && this.#told.epoch > this.#roles.epoch) this.#goBy(this.#told);
+    if (this.#latest !== undefined && this.#latest.epoch > this.#roles.epoch) this.#apply(this.#latest);
   }
 
   /** Owns the shards that the map gives to these unreachable gateways, until the next call. The saved map is unaffected. */
@@ -127,7 +127,7 @@ export class ShardService {
     const { map } = this.#roles;
     if (map === undefined || gateways.join() === this.#covered.join()) return;
     this.#covered = gateways;
-    this.#goBy(map);
+    this.#apply(map);
   }
 
   /** The leader applies the weight in its next map. */
@@ -147,12 +147,12 @@ export class ShardService {
   async #watch(): Promise<void> {
     for await (const map of watchMap(this.#options, this.#stopped.signal)) {
       if (map.shards.length === 0 || map.epoch <= this.#roles.epoch) continue;
-      this.#told = map;
-      this.#goBy(map);
+      this.#latest = map;
+      this.#apply(map);
     }
   }
 
-  #goBy(map: ShardMap): void {
+  #apply(map: ShardMap): void {
     const { clock, log, mapFile, subscribe, onLost } = this.#options;
     const change = this.#roles.change(map, this.#covered);
     const { gained, lost, fromDead } = change;

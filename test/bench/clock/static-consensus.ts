@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
@@ -32,7 +32,7 @@ export class StaticConsensus implements Consensus {
     for (const listener of this.#listeners) listener(this.#token);
   }
 
-  async status(): Promise<AgreementStatus> {
+  async status(): Promise<ConsensusStatus> {
     return {
       driver: 'raft',
       role: this.#leader === this.#name ? 'leader' : 'follower',

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type AskedClock, contradictions, meshNow } from '../../../cli/clients/mesh-clocks.ts';
+import { type ClockSample, contradictions, meshNow } from '../../../cli/clients/mesh-clocks.ts';
 import { clockStatus, NEW_YEAR_MS, unsynchronised } from '../../support/clocks.ts';
 
 /** What the true mesh time is ahead of our monotonic clock here. */
@@ -16,7 +16,7 @@ interface Way {
 }
 
 /** A gateway whose clock is off by errorMs and says so honestly, asked over a way of any asymmetry. */
-function honest(id: string, { askedMs, thereMs, backMs, errorMs, spareMs }: Way): AskedClock {
+function honest(id: string, { askedMs, thereMs, backMs, errorMs, spareMs }: Way): ClockSample {
   const ms = AHEAD_MS + askedMs + thereMs + errorMs;
   const time = clockStatus({ ms, uncertaintyMs: Math.abs(errorMs) + spareMs });
   return { id, askedMs, answeredMs: askedMs + thereMs + backMs, time };

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { absences, agreementText, bestAgreement } from '../../../cli/views/cluster-table.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import { bestConsensusStatus, consensusText, consensusWarnings } from '../../../cli/views/cluster-table.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 
-type Member = AgreementStatus['members'][number];
+type Member = ConsensusStatus['members'][number];
 
-const follower: AgreementStatus = {
+const follower: ConsensusStatus = {
   driver: 'raft',
   role: 'follower',
   leader: 'g1',
@@ -16,19 +16,19 @@ const follower: AgreementStatus = {
     { name: 'g3', role: 'learner', isUp: false },
   ],
 };
-const leader: AgreementStatus = { ...follower, role: 'leader', revision: 10 };
+const leader: ConsensusStatus = { ...follower, role: 'leader', revision: 10 };
 const { leader: _, ...without } = follower;
-const candidate: AgreementStatus = { ...without, role: 'candidate', term: 8 };
+const candidate: ConsensusStatus = { ...without, role: 'candidate', term: 8 };
 
 describe('what is told of the agreement', () => {
   it('comes from the leader, else from whoever knows one, though another has a newer term', () => {
-    expect(bestAgreement([candidate, follower, leader])).toBe(leader);
-    expect(bestAgreement([candidate, follower])).toBe(follower);
-    expect(bestAgreement([])).toBeUndefined();
+    expect(bestConsensusStatus([candidate, follower, leader])).toBe(leader);
+    expect(bestConsensusStatus([candidate, follower])).toBe(follower);
+    expect(bestConsensusStatus([])).toBeUndefined();
   });
 
   it('names the leader, the term, and the state of each member', () => {
-    const text = agreementText([follower]) as string;
+    const text = consensusText([follower]) as string;
     expect(text).toContain('g1 is the leader, term 3, revision 9');
     expect(text).toMatch(/^g1 +leader +up +1\.2 ms/m);
     expect(text).toMatch(/^g3 +learner +UNREACHABLE/m);
@@ -42,7 +42,7 @@ describe('what is told of the agreement', () => {
       { ...g3, seems: 'dead' },
     ];
     const found = [{ name: 'g4', address: '10.0.0.4:7400', by: 'mdns' as const, seenAgoMs: 12 }];
-    const text = agreementText([{ ...follower, members, found }]) as string;
+    const text = consensusText([{ ...follower, members, found }]) as string;
     expect(text).toMatch(/^g1 +leader +up /m);
     expect(text).toMatch(/^g2 +voter +SUSPECT/m);
     expect(text).toMatch(/^g3 +learner +DEAD/m);
@@ -51,11 +51,11 @@ describe('what is told of the agreement', () => {
   });
 
   it('says how many more may go when some are missing', () => {
-    const site = (states: Member['seems'][]): AgreementStatus => ({
+    const site = (states: Member['seems'][]): ConsensusStatus => ({
       ...leader,
       members: states.map((seems, at) => ({ name: `g${at + 1}`, role: 'voter', seems })),
     });
-    const text = (...states: Member['seems'][]) => agreementText([site(states)]) as string;
+    const text = (...states: Member['seems'][]) => consensusText([site(states)]) as string;
     expect(text('alive', 'alive', 'alive')).not.toContain('voters online');
     expect(text('alive', 'alive', 'dead')).toMatch(/2 of 3 voters online: one more failure loses quorum\.$/);
     expect(text('alive', 'alive', 'alive', 'alive', 'left')).toMatch(
@@ -64,9 +64,9 @@ describe('what is told of the agreement', () => {
   });
 
   it('says that nobody leads, and why a gateway takes no part', () => {
-    expect(agreementText([candidate])).toContain('NO LEADER');
-    const failed: AgreementStatus = { ...candidate, role: 'failed', reason: 'Its log is damaged' };
-    const told = absences([{ id: 'g2', agreement: failed }, { id: 'g1', agreement: leader }, { id: 'g0' }]);
+    expect(consensusText([candidate])).toContain('NO LEADER');
+    const failed: ConsensusStatus = { ...candidate, role: 'failed', reason: 'Its log is damaged' };
+    const told = consensusWarnings([{ id: 'g2', agreement: failed }, { id: 'g1', agreement: leader }, { id: 'g0' }]);
     expect(told).toHaveLength(1);
     expect(told[0]).toMatch(/^g2 is out of the cluster: Its log is damaged\. To rejoin: lattice gateway remove g2/);
   });

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { memberWarnings } from '../../../cli/views/member-warnings.ts';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 
-const status = (...names: string[]): AgreementStatus => ({
+const status = (...names: string[]): ConsensusStatus => ({
   driver: 'raft',
   role: 'leader',
   leader: 'g1',

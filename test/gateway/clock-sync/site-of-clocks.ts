@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import type { AgreementStatus } from '../../../core/protocol/index.ts';
+import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { ClockService, clockConfigSchema, type TimeTopics } from '../../../gateway/clock-sync/index.ts';
@@ -34,7 +34,7 @@ class FakeConsensus {
     return { host: '127.0.0.1', port: ports[names.indexOf(this.#name)] as number };
   }
 
-  async status(): Promise<AgreementStatus> {
+  async status(): Promise<ConsensusStatus> {
     const { leader, term, ports, names } = this.#site;
     const members = names.map((name, at) => ({
       name,

@@ -1,3 +1,12 @@
 export { planWaves, shuffled } from './plan-waves.ts';
-export { allHeld, FIRST_PROGRESS, halted, resumed, standings, watched, waveOf, waveTold } from './step.ts';
-export { type Outcome, type Plan, type Progress, planSchema, progressSchema, type Standing } from './types.ts';
+export {
+  deviceStatuses,
+  FIRST_PROGRESS,
+  haltCompleted,
+  halted,
+  resumed,
+  watched,
+  waveNotified,
+  waveOf,
+} from './step.ts';
+export { type DeviceStatus, type Outcome, type Plan, type Progress, planSchema, progressSchema } from './types.ts';

@@ -1,4 +1,4 @@
-import type { Outcome, Plan, Progress, Standing } from './types.ts';
+import type { DeviceStatus, Outcome, Plan, Progress } from './types.ts';
 
 /*
  * The rollout state machine. The next wave starts when every device of the current one has updated, failed or was offline, and at
@@ -20,23 +20,23 @@ export function waveOf({ waves }: Pick<Plan, 'waves'>, wave: number): { from: nu
 }
 
 /** Marks the wave as notified. `away` has the indexes of the offline devices. */
-export function waveTold(progress: Progress, away: readonly number[], nowMs: number): Progress {
+export function waveNotified(progress: Progress, away: readonly number[], nowMs: number): Progress {
   const all = [...new Set([...progress.away, ...away])].sort((one, other) => one - other);
   return { ...progress, phase: 'watching', toldAtMs: Math.round(nowMs), away: all };
 }
 
 /** The status of every notified device, in plan order. */
-export function standings(
+export function deviceStatuses(
   plan: Plan,
   progress: Progress,
   outcomeOf: (place: number) => Outcome,
   nowMs: number,
-): Standing[] {
+): DeviceStatus[] {
   const { phase, wave, toldAtMs } = progress;
   const { from, to } = waveOf(plan, wave);
   const [away, silent] = [new Set(progress.away), new Set(progress.silent)];
   const isLate = phase === 'watching' && nowMs - toldAtMs >= plan.patienceMs;
-  return Array.from({ length: phase === 'telling' ? from : to }, (_, place): Standing => {
+  return Array.from({ length: phase === 'telling' ? from : to }, (_, place): DeviceStatus => {
     const outcome = outcomeOf(place);
     if (outcome.is === 'failed') return { ...outcome, isSilent: false };
     if (outcome.is === 'updated') return { is: 'updated' };
@@ -56,7 +56,7 @@ export function watched(
   nowMs: number,
 ): Progress {
   if (progress.phase !== 'watching') return progress;
-  const all = standings(plan, progress, outcomeOf, nowMs);
+  const all = deviceStatuses(plan, progress, outcomeOf, nowMs);
   const failures = all.flatMap((standing, place) => (standing.is === 'failed' ? [{ ...standing, place }] : []));
   const [first] = failures;
   if (first !== undefined && failures.length > Math.floor(plan.failingMax * all.length)) {
@@ -81,7 +81,7 @@ export function halted(progress: Progress, reason: string): Progress {
 }
 
 /** Call once the devices that have not started are told to keep their version. */
-export function allHeld(progress: Progress): Progress {
+export function haltCompleted(progress: Progress): Progress {
   return { ...progress, phase: 'halted' };
 }
 

@@ -42,4 +42,4 @@ export type Progress = z.infer<typeof progressSchema>;
 export type Outcome = { is: 'updated' | 'waiting' } | { is: 'failed'; reason: string };
 
 /** `away`: the device was offline when notified, and gets the release when it reconnects. */
-export type Standing = { is: 'updated' | 'waiting' | 'away' } | { is: 'failed'; reason: string; isSilent: boolean };
+export type DeviceStatus = { is: 'updated' | 'waiting' | 'away' } | { is: 'failed'; reason: string; isSilent: boolean };

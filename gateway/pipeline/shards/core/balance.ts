@@ -9,8 +9,8 @@ export const FACTOR_MIN = 0.2;
 const STEP_DOWN = 0.1;
 const STEP_UP = 0.05;
 /** Consecutive checks. */
-const BUSY_LOOKS = 3;
-const CALM_LOOKS = 6;
+const BUSY_CHECKS = 3;
+const CALM_CHECKS = 6;
 /** With a check every 10 s, the longest calm period is 64 minutes. */
 const BACKOFF_MAX = 64;
 
@@ -23,15 +23,15 @@ const RATE_SHARE = { busy: 2, calm: 1.25, least: 500 };
 /** A gateway's weight factor and recent load history. */
 export interface Balance {
   factor: number;
-  busyLooks: number;
-  calmLooks: number;
+  busyChecks: number;
+  calmChecks: number;
   /** Multiplies the calm period required for a rise. */
   backoff: number;
   /** The last step was a rise, so becoming busy now increases the backoff. */
   isTrying: boolean;
 }
 
-export const NEW_BALANCE: Balance = { factor: 1, busyLooks: 0, calmLooks: 0, backoff: 1, isTrying: false };
+export const NEW_BALANCE: Balance = { factor: 1, busyChecks: 0, calmChecks: 0, backoff: 1, isTrying: false };
 
 export type LoadState = 'busy' | 'calm' | 'between';
 
@@ -49,7 +49,7 @@ export function loadState(load: LoadReport, meanPerS: number): LoadState {
 }
 
 /** One balancing check. Gateways without a load report keep their balance. */
-export function lookAtLoads(
+export function updateBalances(
   before: ReadonlyMap<string, Balance>,
   loads: ReadonlyMap<string, LoadReport>,
 ): Map<string, Balance> {
@@ -65,11 +65,11 @@ export function lookAtLoads(
 }
 
 function step(before: Balance, state: LoadState): Balance {
-  const { factor, busyLooks, calmLooks, backoff, isTrying } = before;
-  const still = { ...before, busyLooks: 0, calmLooks: 0 };
+  const { factor, busyChecks, calmChecks, backoff, isTrying } = before;
+  const still = { ...before, busyChecks: 0, calmChecks: 0 };
   switch (state) {
     case 'busy':
-      if (busyLooks + 1 < BUSY_LOOKS) return { ...still, busyLooks: busyLooks + 1 };
+      if (busyChecks + 1 < BUSY_CHECKS) return { ...still, busyChecks: busyChecks + 1 };
       return {
         ...still,
         factor: rounded(Math.max(FACTOR_MIN, factor - STEP_DOWN)),
@@ -77,7 +77,7 @@ function step(before: Balance, state: LoadState): Balance {
         isTrying: false,
       };
     case 'calm':
-      if (calmLooks + 1 < CALM_LOOKS * backoff) return { ...still, calmLooks: calmLooks + 1 };
+      if (calmChecks + 1 < CALM_CHECKS * backoff) return { ...still, calmChecks: calmChecks + 1 };
       // Calm at full weight resets the backoff.
       if (factor === 1) return NEW_BALANCE;
       return { ...still, factor: rounded(Math.min(1, factor + STEP_UP)), isTrying: true };

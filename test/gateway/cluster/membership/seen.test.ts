@@ -1,10 +1,10 @@
 import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
-import type { AgreementStatus, MembershipStatus } from '../../../../core/protocol/index.ts';
+import type { ConsensusStatus, MembershipStatus } from '../../../../core/protocol/index.ts';
 import { fillMembershipMetrics } from '../../../../gateway/api/membership-metrics.ts';
 import { membershipConfigSchema, withMembership } from '../../../../gateway/cluster/membership/index.ts';
 
-const agreement: AgreementStatus = {
+const agreement: ConsensusStatus = {
   driver: 'raft',
   role: 'leader',
   leader: 'a',

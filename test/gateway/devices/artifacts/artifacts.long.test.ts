@@ -42,7 +42,7 @@ beforeAll(async () => {
       clock: systemClock,
       random: systemRandom(),
       log: pino({ level: 'silent' }),
-      lookMs: 200,
+      pollMs: 200,
     });
     opened.start();
     artifacts.set(name, opened);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { holdersOf, planKeeping } from '../../../../gateway/devices/artifacts/placement.ts';
+import { holdersOf, planChunks } from '../../../../gateway/devices/artifacts/placement.ts';
 
 const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3', 'gateway-4'];
 const CHUNKS = Array.from({ length: 400 }, (_, at) => `chunk ${at}`);
@@ -24,7 +24,7 @@ it('plans what to fetch, what others have by now, and what nobody needs', () => 
   );
   const wanted = new Set([wantedHere, wantedElsewhere]);
   const input = { own: 'gateway-1', gateways: GATEWAYS, copies: 2, wanted };
-  expect(planKeeping({ ...input, held: new Set([wantedElsewhere, 'of nothing']) })).toEqual({
+  expect(planChunks({ ...input, held: new Set([wantedElsewhere, 'of nothing']) })).toEqual({
     missing: [wantedHere],
     surplus: [{ chunk: wantedElsewhere, holders: holdersOf(wantedElsewhere, GATEWAYS, 2) }],
     orphans: ['of nothing'],

@@ -37,7 +37,7 @@ it('halts at the sites that can be reached, and at the others when they are back
     clock,
     log: pino({ level: 'silent' }),
     scope: 'north/rollouts',
-    lookMs: 5,
+    pollMs: 5,
     onLeadership: (listener) => {
       listener(1);
       return () => {};

@@ -37,7 +37,7 @@ beforeAll(async () => {
       clock: systemClock,
       random: systemRandom(),
       log,
-      lookMs: 100,
+      pollMs: 100,
     });
     opened.start();
     artifacts.set(site, opened);
@@ -56,7 +56,7 @@ beforeAll(async () => {
     scope: 'north',
     clock: systemClock,
     log,
-    lookMs: 50,
+    pollMs: 50,
     devices: () => DEVICES,
     isOffline: () => false,
     outcomeOf: (_device, { version }) => ({ is: updated.has(version) ? 'updated' : 'waiting' }),

@@ -40,7 +40,7 @@ it('goes on counting devices that the release has silenced, also after it was re
     clock,
     log: pino({ level: 'silent' }),
     scope: 'home/rollouts',
-    lookMs: 5,
+    pollMs: 5,
     onLeadership: (listener) => {
       listener(1);
       return () => {};

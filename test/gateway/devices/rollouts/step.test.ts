@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import {
-  allHeld,
+  deviceStatuses,
   FIRST_PROGRESS,
+  haltCompleted,
   halted,
   type Outcome,
   type Plan,
@@ -9,9 +10,8 @@ import {
   planWaves,
   resumed,
   shuffled,
-  standings,
   watched,
-  waveTold,
+  waveNotified,
 } from '../../../../gateway/devices/rollouts/core/index.ts';
 
 const PLAN: Plan = {
@@ -30,7 +30,7 @@ const WAITING: Outcome = { is: 'waiting' };
 const FAILED: Outcome = { is: 'failed', reason: 'It had no connection.' };
 /** Told at 0 ms, looked at then. */
 const told = (progress: Progress, outcomes: Outcome[], { away = [] as number[], atMs = 1_000 } = {}): Progress =>
-  watched(PLAN, waveTold(progress, away, 0), (place) => outcomes[place] ?? WAITING, atMs);
+  watched(PLAN, waveNotified(progress, away, 0), (place) => outcomes[place] ?? WAITING, atMs);
 const wave = (number: number): Progress => ({ ...FIRST_PROGRESS, wave: number });
 
 it('plans waves that grow, and ends with all devices', () => {
@@ -67,7 +67,7 @@ it('counts as failing who was there and is not heard of, and waits for nobody wh
   expect(told(wave(1), Array(3).fill(UPDATED), { away: [3] })).toMatchObject({ phase: 'telling', wave: 2, away: [3] });
   const next = told(wave(1), [UPDATED, UPDATED, UPDATED], { atMs: 60_000 });
   expect(next).toMatchObject({ phase: 'telling', wave: 2, silent: [3] });
-  const all = standings(PLAN, next, (place) => (place < 3 ? UPDATED : WAITING), 0);
+  const all = deviceStatuses(PLAN, next, (place) => (place < 3 ? UPDATED : WAITING), 0);
   expect(all.map(({ is }) => is)).toEqual(['updated', 'updated', 'updated', 'failed']);
 });
 
@@ -78,7 +78,7 @@ it('does not go on while nobody has tried the release', () => {
 });
 
 it('can be halted and resumed by a person, but not when it is done', () => {
-  const held = allHeld(halted(waveTold(wave(1), [], 5), 'Halted by ann.'));
+  const held = haltCompleted(halted(waveNotified(wave(1), [], 5), 'Halted by ann.'));
   expect(held).toMatchObject({ phase: 'halted', wave: 1, reason: 'Halted by ann.' });
   expect(resumed(held)).toEqual({ ...wave(1), attempt: 2 });
   const done: Progress = { ...wave(2), phase: 'done' };

@@ -6,7 +6,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { createSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
 import { DocRef } from '../../../../gateway/cluster/crdt/index.ts';
-import { type Change, succession } from '../../../../gateway/devices/desired-config/index.ts';
+import { type Change, nextDesired } from '../../../../gateway/devices/desired-config/index.ts';
 import { ShadowRecords } from '../../../../gateway/devices/shadows/records.ts';
 import { ShadowReconciler } from '../../../../gateway/devices/shadows/shadow-reconciler.ts';
 import { replicaNamed } from '../../cluster/crdt/replicas.ts';
@@ -28,7 +28,7 @@ test('what waits is agreed on once a change over several sites that held the dev
     fleet: {
       async change(_author: unknown, [{ settings }]: [Change]) {
         if (isHeld) throw new LatticeError('TRANSACTION_IN_DOUBT', 'It is being decided.');
-        return [succession(undefined, typeof settings === 'function' ? settings(undefined) : settings, { nowMs: 1 })];
+        return [nextDesired(undefined, typeof settings === 'function' ? settings(undefined) : settings, { nowMs: 1 })];
       },
       async *watchDesired(signal: AbortSignal) {
         yield* [];

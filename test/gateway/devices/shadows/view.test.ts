@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Desired } from '../../../../gateway/devices/desired-config/index.ts';
-import { documentOf, fateOf, isNothingKnown, type Waiting } from '../../../../gateway/devices/shadows/view.ts';
+import { documentOf, fateOf, isEmptyShadow, type Waiting } from '../../../../gateway/devices/shadows/view.ts';
 
 const agreed: Desired = {
   version: 7,
@@ -58,5 +58,5 @@ test('the document has the shape of AWS IoT, and says what waits and what is in 
     waiting: ['led'],
     conflicts: { mode: { agreed: 'eco', written: [{ value: 'off', by: 'ann', gateway: 'g', timestamp: 9 }] } },
   });
-  expect(isNothingKnown(parts)).toBe(false);
+  expect(isEmptyShadow(parts)).toBe(false);
 });

@@ -37,7 +37,7 @@ function setUp() {
     { from: b.side, to: a.side, isGroup: true },
   ];
   const missed = vi.fn(() => 0);
-  const repairs = new StoreRepairs({ schedule: '* * * * *', pairs, clock, missed, onMadeUp: () => {} });
+  const repairs = new StoreRepairs({ schedule: '* * * * *', pairs, clock, missed, onRepaired: () => {} });
   const context = {
     fence: { scope: 's', token: 1 },
     signal: new AbortController().signal,

@@ -74,7 +74,7 @@ describeWithPeers('what VictoriaMetrics would drop or alter', ['victoria-metrics
     const reason = (await store.write([first!, second!, later!])).rejected[0]!.reason;
     const record = { type: 'reading', reading: (second as ReadingPoint).reading };
     const letter = { id: 0, atMs: nowMs, store: store.name, reason, record } as StoredDeadLetter;
-    const letters = { list: async (from: number) => (from === 0 ? [letter] : []), letGo: vi.fn() };
+    const letters = { list: async (from: number) => (from === 0 ? [letter] : []), remove: vi.fn() };
     const result = await replay({ letters, stores: [store], onStored: () => {} }, 'all');
     expect(result).toMatchObject({ stored: 0, refused: [{ id: 0, reason }] });
     await expect.poll(() => victoria.values('reading_w')).toEqual([1, 3]);

@@ -42,7 +42,7 @@ describe('BootDedupIndex', () => {
   it('keeps the account, none of it below nought, whatever comes, and whatever another gateway tells', () => {
     const seq = fc.integer({ min: 1, max: 3_000 });
     const event = fc.oneof(
-      fc.record({ kind: fc.constantFrom('take', 'stored', 'rejected', 'giveUp'), seq }),
+      fc.record({ kind: fc.constantFrom('take', 'stored', 'rejected', 'overflow'), seq }),
       fc.tuple(seq, fc.integer({ min: 0, max: 20 })).map(([from, more]) => ({ kind: 'drop', from, to: from + more })),
       fc.constant({ kind: 'tell' }),
     );
@@ -51,7 +51,7 @@ describe('BootDedupIndex', () => {
       it: { kind: string; seq?: number; from?: number; to?: number },
     ): void => {
       if (it.kind === 'take') dedupIndex.take(it.seq as number);
-      else if (it.kind === 'giveUp') dedupIndex.giveUp(it.seq as number);
+      else if (it.kind === 'overflow') dedupIndex.drop(it.seq as number);
       else if (it.kind === 'drop') dedupIndex.declareDropped(it.from as number, it.to as number);
       // A gateway settles what it has taken.
       else if (dedupIndex.has(it.seq as number)) dedupIndex.settle(it.seq as number, it.kind as 'stored' | 'rejected');

@@ -33,14 +33,14 @@ it('saves more seldom what takes long, and at once when it has to', async () => 
     clock,
     log: pino({ level: 'silent' }),
   });
-  await saver.saveNowAndThen();
+  await saver.saveThrottled();
   clock.advance(4_000);
-  await saver.saveNowAndThen();
+  await saver.saveThrottled();
   expect(saves).toBe(1);
   await saver.save();
   expect(saves).toBe(2);
   clock.advance(5_000);
-  await saver.saveNowAndThen();
+  await saver.saveThrottled();
   expect(saves).toBe(3);
   await buffer.close();
 });

@@ -59,8 +59,8 @@ describe('letters that are kept', () => {
   it('are there after a restart, without those that were let go', async () => {
     await refuse(1, 5);
     const second = (await letters.list(0, 10))[1]?.id ?? -1;
-    await letters.letGo([second]);
-    await letters.letGo([second]);
+    await letters.remove([second]);
+    await letters.remove([second]);
     expect(letters.size).toBe(4);
     await letters.close();
     letters = await open();

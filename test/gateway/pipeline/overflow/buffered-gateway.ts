@@ -135,7 +135,7 @@ export async function startBuffered(directory: string, bounds: Bounds, store: Po
       const { bavail, bsize } = await statfs(directory);
       return bavail * bsize;
     },
-    onGivenUp: () => {},
+    onDropPass: () => {},
   });
   replicator.start();
   return {

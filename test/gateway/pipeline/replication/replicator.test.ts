@@ -380,7 +380,7 @@ describe('a replicator with several stores', () => {
     await fill(log, 1, 50);
     replicator.start();
     await eventually(() => expect(replicator.position).toBe(50));
-    replicator.giveUpBeyondBound();
+    replicator.limitHandoff();
     const missed = replicator.status()[0]?.missed ?? 0;
     expect(missed).toBeGreaterThan(30);
     expect(missed).toBeLessThan(50);

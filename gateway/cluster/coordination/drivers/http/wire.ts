@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { errorSchema } from '../../../../../core/gateway-client/index.ts';
-import { agreementStatusSchema } from '../../../../../core/protocol/index.ts';
+import { consensusStatusSchema } from '../../../../../core/protocol/index.ts';
 import type { KeyRange, KeyValue, WatchEvent } from '../../types.ts';
 
 /* The wire format between this driver and the gateway's routes. Responses are JSON, or NDJSON if they may be long. */
@@ -51,10 +51,10 @@ export const transactionAnswerSchema = z.object({
 
 export const leaseSchema = z.object({ id: z.string(), ttlMs: z.number() });
 
-export const statusAnswerSchema = agreementStatusSchema.extend({ compactedRevision: whole.exactOptional() });
+export const statusAnswerSchema = consensusStatusSchema.extend({ compactedRevision: whole.exactOptional() });
 export type StatusAnswer = z.infer<typeof statusAnswerSchema>;
 
-export const membersAnswerSchema = z.object({ members: agreementStatusSchema.shape.members });
+export const membersAnswerSchema = z.object({ members: consensusStatusSchema.shape.members });
 
 const eventSchema: z.ZodType<WatchEvent> = z.discriminatedUnion('type', [
   z.object({ type: z.literal('put'), keyValue: keyValueSchema, previous: keyValueSchema.exactOptional() }),

@@ -5,9 +5,9 @@ import {
   type Balance,
   FACTOR_MIN,
   type LoadReport,
-  lookAtLoads,
   movedShards,
   nextMap,
+  updateBalances,
 } from '../../../../../gateway/pipeline/shards/core/index.ts';
 
 const calm: LoadReport = { readingsPerS: 100, bufferBytes: 0, bufferBytesMax: 1000, loopLagMs: 2 };
@@ -15,7 +15,7 @@ const busy: LoadReport = { ...calm, loopLagMs: 500 };
 
 function looks(times: number, loads: Record<string, LoadReport>, before: Map<string, Balance> = new Map()) {
   let balances = before;
-  for (let look = 0; look < times; look++) balances = lookAtLoads(balances, new Map(Object.entries(loads)));
+  for (let look = 0; look < times; look++) balances = updateBalances(balances, new Map(Object.entries(loads)));
   return balances;
 }
 
@@ -87,7 +87,7 @@ describe('weights that follow the load', () => {
       fc.property(fc.array(fc.dictionary(fc.constantFrom('a', 'b', 'c'), load), { maxLength: 60 }), (all) => {
         let before = new Map<string, Balance>();
         for (const loads of all) {
-          const after = lookAtLoads(before, new Map(Object.entries(loads)));
+          const after = updateBalances(before, new Map(Object.entries(loads)));
           for (const [gateway, { factor }] of after) {
             expect(factor).toBeGreaterThanOrEqual(FACTOR_MIN);
             expect(factor).toBeLessThanOrEqual(1);

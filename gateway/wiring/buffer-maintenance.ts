@@ -8,27 +8,28 @@ import type { GatewayConfig } from '../config.ts';
 import { Scrubber, segmentBytesOf } from '../pipeline/buffer/index.ts';
 import { BufferLimits, type BufferLimitsOptions } from '../pipeline/overflow/index.ts';
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 export const bufferDirectoryOf = ({ dataDir }: Pick<GatewayConfig, 'dataDir'>): string => join(dataDir, 'buffer');
 
-export interface BufferCareOptions extends Omit<BufferLimitsOptions, 'gateway' | 'bounds' | 'freeBytes' | 'onGivenUp'> {
+export interface BufferMaintenanceOptions
+  extends Omit<BufferLimitsOptions, 'gateway' | 'bounds' | 'freeBytes' | 'onDropPass'> {
   config: Pick<GatewayConfig, 'id' | 'dataDir' | 'buffer'>;
   log: DurableLog;
   logger: Logger;
 }
 
 /** Enforces the buffer's limits, and scrubs it for damage. */
-export class BufferCare {
+export class BufferMaintenance {
   readonly bounds: BufferLimits;
-  readonly #options: BufferCareOptions;
+  readonly #options: BufferMaintenanceOptions;
   readonly #scrubber: Scrubber;
   #timer: Timer | undefined;
   #looking: Promise<void> = Promise.resolve();
   /** The last error, so that a persistent disk fault is logged once. */
-  #trouble: string | undefined;
+  #lastError: string | undefined;
 
-  constructor(options: BufferCareOptions) {
+  constructor(options: BufferMaintenanceOptions) {
     const { config, log, logger, clock } = options;
     const { code, what } = { code: 'BUFFER_BOUND' as const, ...ERROR_CODES.BUFFER_BOUND };
     this.#options = options;
@@ -40,7 +41,7 @@ export class BufferCare {
         const { bavail, bsize } = await statfs(bufferDirectoryOf(config));
         return bavail * bsize;
       },
-      onGivenUp: (givenUp) => logger.warn({ code, ...givenUp }, what),
+      onDropPass: (givenUp) => logger.warn({ code, ...givenUp }, what),
     });
     this.#scrubber = new Scrubber({
       log,
@@ -53,7 +54,7 @@ export class BufferCare {
 
   start(): void {
     this.#scrubber.start();
-    this.#timer = repeat(this.#options.clock, LOOK_MS, () => {
+    this.#timer = repeat(this.#options.clock, POLL_MS, () => {
       this.#looking = this.#look();
       return this.#looking;
     });
@@ -67,12 +68,12 @@ export class BufferCare {
   async #look(): Promise<void> {
     try {
       await this.bounds.look();
-      this.#trouble = undefined;
+      this.#lastError = undefined;
     } catch (error) {
       const reason = messageOf(error);
-      if (reason !== this.#trouble)
+      if (reason !== this.#lastError)
         this.#options.logger.error({ code: codeOf(error), reason }, 'failed to enforce the buffer limits');
-      this.#trouble = reason;
+      this.#lastError = reason;
     }
   }
 }

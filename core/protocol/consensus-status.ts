@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { foundGatewaySchema, memberStateSchema } from './membership-status.ts';
 
 /** A gateway's view of the consensus cluster: `GET /agreement`, and part of its status. */
-export const agreementStatusSchema = z.object({
+export const consensusStatusSchema = z.object({
   driver: z.enum(['raft', 'etcd']),
   role: z.enum(['leader', 'follower', 'candidate', 'learner', 'waiting', 'failed', 'client']),
   /** Set when the role is `failed`. */
@@ -30,4 +30,4 @@ export const agreementStatusSchema = z.object({
   /** Discovered gateways that are not members. */
   found: z.array(foundGatewaySchema).optional(),
 });
-export type AgreementStatus = z.infer<typeof agreementStatusSchema>;
+export type ConsensusStatus = z.infer<typeof consensusStatusSchema>;
