@@ -31,8 +31,8 @@ const way = fc.record({
 });
 const near = { askedMs: 0, thereMs: 1, backMs: 1, errorMs: 0, spareMs: 1 };
 
-describe('the clocks of a mesh, asked over a network', () => {
-  it('do not contradict each other while each is within what it says, and the time lies within what is told', () => {
+describe('gateway clocks sampled over a network', () => {
+  it('are consistent within their uncertainty, and bound mesh time', () => {
     fc.assert(
       fc.property(fc.array(way, { minLength: 1, maxLength: 5 }), (ways) => {
         const asked = ways.map((each, index) => honest(`gateway-${index + 1}`, each));
@@ -44,7 +44,7 @@ describe('the clocks of a mesh, asked over a network', () => {
     );
   });
 
-  it('contradict each other when no moment fits both, in either direction', () => {
+  it('contradict each other when their intervals are disjoint', () => {
     for (const errorMs of [-20, 20]) {
       const wrong = honest('gateway-3', near);
       const time = clockStatus({ ms: (wrong.time?.ms ?? 0) + errorMs, uncertaintyMs: 1 });
@@ -56,7 +56,7 @@ describe('the clocks of a mesh, asked over a network', () => {
     }
   });
 
-  it('do not contradict when one knows nothing, takes no part or does not answer', () => {
+  it('are not contradictory when one is unsynchronized, disabled or unreachable', () => {
     const asked = [
       honest('gateway-1', near),
       { id: 'gateway-2', askedMs: 0, answeredMs: 2, time: unsynchronised({ ms: 5 }) },
@@ -67,7 +67,7 @@ describe('the clocks of a mesh, asked over a network', () => {
     expect(meshNow(asked.slice(1), 0)).toBeUndefined();
   });
 
-  it('tell the time by the master, else by the one that knows it best', () => {
+  it('give the time of the master, else of the least uncertain gateway', () => {
     const vague = honest('gateway-1', { ...near, spareMs: 30 });
     const master = honest('gateway-2', { ...near, spareMs: 20 });
     const exact = honest('gateway-3', near);

@@ -20,8 +20,8 @@ const leader: ConsensusStatus = { ...follower, role: 'leader', revision: 10 };
 const { leader: _, ...without } = follower;
 const candidate: ConsensusStatus = { ...without, role: 'candidate', term: 8 };
 
-describe('what is told of the agreement', () => {
-  it('comes from the leader, else from whoever knows one, though another has a newer term', () => {
+describe('the consensus table', () => {
+  it('uses the leader, else a gateway that knows one, even if another has a newer term', () => {
     expect(bestConsensusStatus([candidate, follower, leader])).toBe(leader);
     expect(bestConsensusStatus([candidate, follower])).toBe(follower);
     expect(bestConsensusStatus([])).toBeUndefined();
@@ -34,7 +34,7 @@ describe('what is told of the agreement', () => {
     expect(text).toMatch(/^g3 +learner +UNREACHABLE/m);
   });
 
-  it('says who seems to be there, and who was found beside', () => {
+  it('shows suspected members and discovered gateways', () => {
     const [g1, g2, g3] = follower.members as [Member, Member, Member];
     const members: Member[] = [
       { ...g1, seems: 'alive' },
@@ -50,7 +50,7 @@ describe('what is told of the agreement', () => {
     expect(text).toContain('lattice gateway add g4 10.0.0.4:7400');
   });
 
-  it('says how many more may go when some are missing', () => {
+  it('shows how many more failures the quorum survives', () => {
     const site = (states: Member['seems'][]): ConsensusStatus => ({
       ...leader,
       members: states.map((seems, at) => ({ name: `g${at + 1}`, role: 'voter', seems })),
@@ -63,7 +63,7 @@ describe('what is told of the agreement', () => {
     );
   });
 
-  it('says that nobody leads, and why a gateway takes no part', () => {
+  it('reports a missing leader, and why a gateway is not participating', () => {
     expect(consensusText([candidate])).toContain('NO LEADER');
     const failed: ConsensusStatus = { ...candidate, role: 'failed', reason: 'Its log is damaged' };
     const told = consensusWarnings([{ id: 'g2', agreement: failed }, { id: 'g1', agreement: leader }, { id: 'g0' }]);

@@ -12,7 +12,7 @@ const status = (...names: string[]): ConsensusStatus => ({
 });
 const running = (...ids: string[]) => ids.map((id) => ({ id, address: `host:${id}` }));
 
-it('a mesh with other gateways than agreed on is told whom to add and whom to remove', () => {
+it('names the gateways to add and remove when they differ from the membership', () => {
   expect(memberWarnings(running('g1', 'g2'), [status('g1', 'g2')])).toEqual([]);
   expect(memberWarnings(running('g1', 'g2'), [status('g1')])).toEqual([
     expect.stringMatching(/^g2 is not a member.*: lattice gateway add g2 host:g2$/),
@@ -22,7 +22,7 @@ it('a mesh with other gateways than agreed on is told whom to add and whom to re
   ]);
 });
 
-it('nothing is told while nobody leads: a group that begins knows no members yet', () => {
+it('gives no warning without a leader, since the membership is unknown', () => {
   const { leader: _, ...without } = status();
   expect(memberWarnings(running('g1'), [without])).toEqual([]);
   expect(memberWarnings(running('g1'), [])).toEqual([]);

@@ -29,7 +29,7 @@ const membership: MembershipStatus = {
   refused: { forged: 7 },
 };
 
-it('what the gateways agree on is shown with who of them seems to be there', () => {
+it('the consensus status includes the state of each member', () => {
   const seen = withMembership(agreement, membership);
   expect(seen.members.map(({ name, seems }) => [name, seems])).toEqual([
     ['a', 'alive'],
@@ -40,7 +40,7 @@ it('what the gateways agree on is shown with who of them seems to be there', () 
   expect(withMembership(agreement, undefined)).toBe(agreement);
 });
 
-it('Prometheus hears of the states, the probes and what was refused', async () => {
+it('exports metrics for states, probes and refusals', async () => {
   const registry = new Registry();
   fillMembershipMetrics(registry, membership);
   const text = await registry.metrics();
@@ -56,7 +56,7 @@ it('Prometheus hears of the states, the probes and what was refused', async () =
   }
 });
 
-it('the configuration has defaults, and says where it has faults', () => {
+it('the configuration has defaults, and locates its errors', () => {
   expect(membershipConfigSchema.parse({})).toMatchObject({ probePeriodMs: 250, discovery: { mdns: false, seeds: [] } });
   const paths = (config: object) =>
     membershipConfigSchema.safeParse(config).error?.issues.map(({ path }) => path.join('.'));

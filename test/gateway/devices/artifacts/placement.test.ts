@@ -4,7 +4,7 @@ import { holdersOf, planChunks } from '../../../../gateway/devices/artifacts/pla
 const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3', 'gateway-4'];
 const CHUNKS = Array.from({ length: 400 }, (_, at) => `chunk ${at}`);
 
-it('spreads chunks evenly, and gives new holders only to those of a gateway that goes', () => {
+it('spreads chunks evenly, and moves only those of a departing gateway', () => {
   for (const gateway of GATEWAYS) {
     const held = CHUNKS.filter((chunk) => holdersOf(chunk, GATEWAYS, 2).includes(gateway));
     expect(held.length).toBeGreaterThan(150);
@@ -18,7 +18,7 @@ it('spreads chunks evenly, and gives new holders only to those of a gateway that
   }
 });
 
-it('plans what to fetch, what others have by now, and what nobody needs', () => {
+it('plans missing, surplus and orphaned chunks', () => {
   const [wantedHere = '', wantedElsewhere = ''] = [true, false].map((isHere) =>
     CHUNKS.find((chunk) => holdersOf(chunk, GATEWAYS, 2).includes('gateway-1') === isHere),
   );

@@ -39,7 +39,7 @@ it('plans waves that grow, and ends with all devices', () => {
   expect(planWaves(1, [{ count: 5 }])).toEqual([1]);
 });
 
-it('mixes the devices, with those first that are named, and last those that are offline', () => {
+it('shuffles devices, with canaries first and offline devices last', () => {
   const isOffline = (device: string): boolean => device === 'home/pump-5';
   const how = { first: ['home/pump-3'], isOffline, seed: 'shim@7' };
   const mixed = shuffled(PLAN.devices, how);
@@ -62,7 +62,7 @@ it('halts at the canary, and beyond the share that may fail', () => {
   expect(told(wave(1), [UPDATED, FAILED, FAILED])).toMatchObject({ phase: 'halting' });
 });
 
-it('counts as failing who was there and is not heard of, and waits for nobody who was away', () => {
+it('counts a silent device as failed, and does not wait for an offline one', () => {
   expect(told(wave(0), [], { atMs: 60_000 }).reason).toContain('The device did not report within 60 s.');
   expect(told(wave(1), Array(3).fill(UPDATED), { away: [3] })).toMatchObject({ phase: 'telling', wave: 2, away: [3] });
   const next = told(wave(1), [UPDATED, UPDATED, UPDATED], { atMs: 60_000 });
@@ -71,7 +71,7 @@ it('counts as failing who was there and is not heard of, and waits for nobody wh
   expect(all.map(({ is }) => is)).toEqual(['updated', 'updated', 'updated', 'failed']);
 });
 
-it('does not go on while nobody has tried the release', () => {
+it('does not advance until a device has tried the release', () => {
   expect(told(wave(0), [], { away: [0] })).toMatchObject({ phase: 'watching' });
   expect(told(wave(0), [], { away: [0], atMs: 60_000 })).toMatchObject({ phase: 'halting' });
   expect(told(wave(0), [UPDATED], { away: [0] })).toMatchObject({ phase: 'telling', wave: 1 });

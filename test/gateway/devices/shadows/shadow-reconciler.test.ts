@@ -11,7 +11,7 @@ import { ShadowRecords } from '../../../../gateway/devices/shadows/records.ts';
 import { ShadowReconciler } from '../../../../gateway/devices/shadows/shadow-reconciler.ts';
 import { replicaNamed } from '../../cluster/crdt/replicas.ts';
 
-test('what waits is agreed on once a change over several sites that held the device was given up', async () => {
+test('commits a pending setting once a multi-site change that locked the device aborts', async () => {
   const state = replicaNamed('a');
   const shared = { state, isWhole: true, doc: (collection: string, key: string) => new DocRef(state, collection, key) };
   const records = new ShadowRecords(shared);

@@ -30,7 +30,7 @@ test.each<[string, string, Waiting[], Desired | undefined, string]>([
   expect(fateOf(setting, waiting, state)).toBe(fate);
 });
 
-test('the document has the shape of AWS IoT, and says what waits and what is in conflict', () => {
+test('the document has the AWS IoT format, with pending settings and conflicts', () => {
   const parts = {
     agreed,
     waiting: new Map([

@@ -10,7 +10,7 @@ describe('BootDedupIndex', () => {
     expect(dedupIndex.count()).toMatchObject({ sent: 2_000, taken: 1_000, dropped: 0, missing: 1_000 });
   });
 
-  it('does not call a number taken that is too old to tell', () => {
+  it('does not report a number below the floor as taken', () => {
     const dedupIndex = new BootDedupIndex();
     for (let seq = 2; seq <= 2_000; seq += 2) dedupIndex.take(seq);
     expect(dedupIndex.has(3)).toBe(false);
@@ -39,7 +39,7 @@ describe('BootDedupIndex', () => {
     expect(dedupIndex.count()).toMatchObject({ sent: 400, taken: 300, dropped: 100, missing: 0 });
   });
 
-  it('keeps the account, none of it below nought, whatever comes, and whatever another gateway tells', () => {
+  it('keeps its counts balanced and non-negative under any operations and merges', () => {
     const seq = fc.integer({ min: 1, max: 3_000 });
     const event = fc.oneof(
       fc.record({ kind: fc.constantFrom('take', 'stored', 'rejected', 'overflow'), seq }),
@@ -79,7 +79,7 @@ describe('BootDedupIndex', () => {
 });
 
 /** Numbers 1 to n of a life go through two gateways, one after the other, as a shard moves between them. */
-describe('the account of a life whose shard moves', () => {
+describe('the accounting of a boot whose shard moves', () => {
   it('closes once both have stored what they took, whoever took what, and counts each number once', () => {
     const course = fc.record({
       n: fc.integer({ min: 1, max: 60 }),
@@ -128,7 +128,7 @@ describe('the account of a life whose shard moves', () => {
     expect(other.count()).toMatchObject({ sent: 3, taken: 3, stored: 1, rejected: 1, buffered: 1 });
   });
 
-  it('shows as lost what the buffer should have and has not', () => {
+  it('counts readings that are missing from the buffer as lost', () => {
     const dedupIndex = new BootDedupIndex();
     for (const seq of [1, 2, 3]) dedupIndex.take(seq);
     dedupIndex.settle(1, 'stored');
@@ -136,7 +136,7 @@ describe('the account of a life whose shard moves', () => {
     expect(dedupIndex.count()).toMatchObject({ taken: 3, stored: 1, buffered: 0 });
   });
 
-  it('takes over where a device was met in mid-life', () => {
+  it('merges a device that was first seen mid-boot', () => {
     const [one, other] = [new BootDedupIndex(), new BootDedupIndex()];
     for (const seq of [5_000_000, 5_000_001]) {
       one.take(seq);

@@ -7,7 +7,7 @@ import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { type GatewayProgress, ProgressSaver } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 
-it('saves more seldom what takes long, and at once when it has to', async () => {
+it('throttles slow periodic saves, but not explicit ones', async () => {
   const directory = await scratchFolder();
   const clock = new VirtualClock(0);
   const buffer = await openLog({ directory: `${directory}/buffer` }, { clock });

@@ -55,8 +55,8 @@ function storeOf(name: string, refuses: (seq: number) => boolean = () => false) 
   return { store: store as TimeSeriesStore, written };
 }
 
-describe('letters that are kept', () => {
-  it('are there after a restart, without those that were let go', async () => {
+describe('stored dead letters', () => {
+  it('survive a restart, except removed ones', async () => {
     await refuse(1, 5);
     const second = (await letters.list(0, 10))[1]?.id ?? -1;
     await letters.remove([second]);
@@ -88,7 +88,7 @@ describe('letters that are kept', () => {
     expect(await seqsIn()).toEqual([7]);
   });
 
-  it('go at the bound, the oldest first', async () => {
+  it('are dropped at the limit, oldest first', async () => {
     await letters.close();
     letters = await open(256 * 1024);
     for (let from = 1; from < 3_000; from += 100) await refuse(from, from + 99);

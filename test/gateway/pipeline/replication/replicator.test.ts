@@ -132,7 +132,7 @@ describe('a replicator with one store', () => {
     await replicator.stop();
   });
 
-  it('makes up for a backlog at full pace while nothing new comes', async () => {
+  it('backfills at full rate while no live records arrive', async () => {
     const clock = new VirtualClock(1_800_000_000_000);
     const rates = { backfillRateMin: 1_000, backfillRateMax: 200_000, liveLateMsMax: 2_000 };
     const { log, replicator } = setUp({ parts: { clock, batchBytesMax: 64 * 1_024, ...rates } });
@@ -149,7 +149,7 @@ describe('a replicator with one store', () => {
     await stopping;
   });
 
-  it('loses nothing in an outage, and tells of it once', async () => {
+  it('loses nothing in an outage, and reports it once', async () => {
     const { log, store, replicator, onStoreState } = setUp();
     store.failures = 5;
     await fill(log, 1, 1);
@@ -160,7 +160,7 @@ describe('a replicator with one store', () => {
     await replicator.stop();
   });
 
-  it('does not move on while the store is away, and ends when told to', async () => {
+  it('does not advance while the store is down, and stops on request', async () => {
     const { log, store, replicator } = setUp();
     store.failures = Number.POSITIVE_INFINITY;
     await fill(log, 1, 1);
@@ -171,7 +171,7 @@ describe('a replicator with one store', () => {
     expect(replicator.position).toBe(0);
   });
 
-  it('keeps what the store refuses for good before it moves on, and stores the rest', async () => {
+  it('saves permanent rejections before it advances, and stores the rest', async () => {
     const { log, store, replicator, keepRejected, settled } = setUp();
     store.reject = (point) => (point.fields['seq'] === 2n ? 'field type conflict' : undefined);
     let isKept = (): void => {};
@@ -194,7 +194,7 @@ describe('a replicator with one store', () => {
     await replicator.stop();
   });
 
-  it('tells of bytes that it cannot read, and goes on behind them', async () => {
+  it('reports unreadable records and continues', async () => {
     const { log, store, replicator, onUnreadable } = setUp();
     await fill(log, 1, 1);
     await log.append(Buffer.from('{"z":1}'));
@@ -206,7 +206,7 @@ describe('a replicator with one store', () => {
     await replicator.stop();
   });
 
-  it('goes on where it was told to', async () => {
+  it('resumes from the saved progress', async () => {
     const { log, store, replicator } = setUp({ start: progressBelow(2) });
     await fill(log, 1, 4);
     replicator.start();
@@ -215,7 +215,7 @@ describe('a replicator with one store', () => {
     await replicator.stop();
   });
 
-  it('lets new readings go before a backlog, makes up for it, and is where it was after a restart in between', async () => {
+  it('writes live readings before a backlog, and resumes the backfill after a restart', async () => {
     const { log, store, replicator, settled } = setUp();
     let open = (): void => {};
     store.gate = new Promise((resolve) => (open = resolve));
@@ -239,7 +239,7 @@ describe('a replicator with one store', () => {
     expect([...settled, ...again.settled]).toHaveLength(201);
   });
 
-  it('leaves nothing out after a moment in which the store stood still', async () => {
+  it('does not skip ahead after a brief store stall', async () => {
     const { log, store, replicator } = setUp();
     const shut = (): (() => void) => {
       const { promise, resolve } = Promise.withResolvers<void>();
@@ -372,7 +372,7 @@ describe('a replicator with several stores', () => {
     await replicator.stop();
   });
 
-  it('gives up at the bound what a store lacks that is away, counted, and only what the others have', async () => {
+  it('drops and counts, at the handoff limit, only records that the other stores have', async () => {
     const stores = three();
     const [lost] = stores as [FakeStore];
     lost.failures = Number.POSITIVE_INFINITY;

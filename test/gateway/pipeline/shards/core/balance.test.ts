@@ -23,26 +23,26 @@ const factorsOf = (balances: ReadonlyMap<string, Balance>): Record<string, numbe
   Object.fromEntries([...balances].map(([gateway, { factor }]) => [gateway, factor]));
 
 describe('weights that follow the load', () => {
-  it('go down a tenth after three busy looks in a row, and never below a fifth', () => {
+  it('drop by 0.1 after three busy checks in a row, and never below 0.2', () => {
     expect(factorsOf(looks(2, { a: busy, b: calm }))).toEqual({ a: 1, b: 1 });
     expect(factorsOf(looks(3, { a: busy, b: calm }))).toEqual({ a: 0.9, b: 1 });
     expect(factorsOf(looks(90, { a: busy, b: calm }))).toEqual({ a: FACTOR_MIN, b: 1 });
   });
 
-  it('begin anew when a look between was not busy', () => {
+  it('restart the count after a check that is not busy', () => {
     const between = { ...calm, loopLagMs: 100 };
     const twice = looks(2, { a: busy, b: calm });
     expect(factorsOf(looks(2, { a: busy, b: calm }, looks(1, { a: between, b: calm }, twice)))['a']).toBe(1);
   });
 
-  it('come back more slowly, in calm alone', () => {
+  it('rise more slowly, and only when calm', () => {
     const low = looks(12, { a: busy, b: calm });
     expect(factorsOf(low)['a']).toBe(0.6);
     expect(factorsOf(looks(6, { a: calm, b: calm }, low))['a']).toBe(0.65);
     expect(factorsOf(looks(100, { a: calm, b: calm }, low))['a']).toBe(1);
   });
 
-  it('stay where they are when all have too much to do, as while the store is away', () => {
+  it('do not change when all gateways are busy, as in a store outage', () => {
     const full = { ...calm, bufferBytes: 900 };
     expect(factorsOf(looks(30, { a: full, b: full }))).toEqual({ a: 1, b: 1 });
     expect(factorsOf(looks(30, { a: busy, b: { ...calm, loopLagMs: 100 } }))).toEqual({ a: 1, b: 1 });
@@ -54,7 +54,7 @@ describe('weights that follow the load', () => {
     expect(factorsOf(looks(3, { a: { ...much, loopLagMs: 100 }, b: calm, c: calm }))).toEqual({ a: 0.9, b: 1, c: 1 });
   });
 
-  it('come to rest though a gateway is too weak for an equal part for ever', () => {
+  it('converge even if a gateway is permanently too weak for an equal share', () => {
     const members = ['a', 'b', 'c'];
     /** All of them go by the newest map, and get what they want at once. */
     const reportsOf = (epoch = 0) => new Map(members.map((name) => [name, { epoch, ready: [...Array(64).keys()] }]));
