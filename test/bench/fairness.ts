@@ -69,7 +69,7 @@ async function measureLattice(folder: string, qos: 0 | 1): Promise<OwnFigure[]> 
   const { sentMs, pubacksMs, flooded } = await probe(target, victim, site, qos);
   const deadlineMs = performance.now() + ALERT_WAIT_MS;
   while (alertedMs.size < sentMs.size && performance.now() < deadlineMs) await delay(systemClock, PROBE_INTERVAL_MS);
-  // An alert that has not come counts with the time that it was waited for.
+  // A missing alert counts with the time spent waiting for it.
   const alertsMs = [...sentMs].map(([device, atMs]) => (alertedMs.get(device) ?? performance.now()) - atMs);
   const stored = await settledCount(side, 'level', 0, flooded, STORE_QUIET_MS);
   await victim.endAsync();

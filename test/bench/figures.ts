@@ -1,11 +1,11 @@
-/** Ours to the peer's: of the medians, and the least and the most of the rounds' own. */
+/** The ratio of our median to the peer's, and the range of the per-round ratios. */
 export interface Ratio {
   median: number;
   min: number;
   max: number;
 }
 
-/** A line of the result, in the form that all benchmarks here print with --json. */
+/** One result, in the format that all benchmarks print with --json. */
 export interface Figure {
   name: string;
   value: number;
@@ -14,14 +14,11 @@ export interface Figure {
   ok: boolean;
   /** The peer's value. */
   peer: number;
-  /** None when the peer's value is 0. */
+  /** Null when the peer's value is 0. */
   ratio: Ratio | null;
 }
 
-/**
- * `ours` and `peers` hold the rounds in the same order; `statistic` makes one value of one or more of them. Null when a peer's value
- * is 0.
- */
+/** `ours` and `peers` hold the rounds in the same order, and `statistic` reduces rounds to one value. Null if a peer value is 0. */
 export function ratioOf<Round>(
   ours: readonly Round[],
   peers: readonly Round[],
@@ -37,7 +34,6 @@ export function ratioOf<Round>(
   };
 }
 
-/** The middle value, or the mean of the two in the middle. */
 export function median(values: readonly number[]): number {
   if (values.length === 0) throw new RangeError('No value has no median.');
   const sorted = values.toSorted((a, b) => a - b);
@@ -46,7 +42,7 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] as number) + upper) / 2;
 }
 
-/** The least value that at least that part of all values does not exceed; `part` in (0, 1]. */
+/** Nearest-rank percentile. `part` is in (0, 1]. */
 export function percentile(values: readonly number[], part: number): number {
   if (values.length === 0) throw new RangeError('No value has no percentile.');
   return values.toSorted((a, b) => a - b)[Math.ceil(values.length * part) - 1] as number;

@@ -11,7 +11,7 @@ import type { Side } from './ingest/side.ts';
 import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 import { tellFigures } from './tell.ts';
 
-/* What a fleet of ordinary devices costs `lattice serve` and its peers. See --help. */
+/* Measures the cost of a fleet of ordinary devices on `lattice serve` and its peers. See --help. */
 const PEAK = { devices: 1_000, connections: 20, warmUpS: 3, measureS: 8 };
 const LARGE = { devices: 10_000, connections: 10_000 };
 const LOADS = {

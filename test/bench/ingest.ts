@@ -18,17 +18,15 @@ import { type Extent, LATENCY_MS_MAX, type Trial, tryRate } from './ingest/trial
 import { untilStored } from './ingest/until-stored.ts';
 import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 
-/*
- * How many readings a second get from devices into the store, on one machine: ours, and the usual set-up. See --help.
- */
+/* Measures readings per second from devices into the store on one machine, for Lattice and a typical stack. See --help. */
 const DEVICES = 1_000;
 const CONNECTIONS = 20;
-/** Each side begins where it is sure to hold. */
+/** Starting rates that each side is sure to sustain. */
 const FIRST = { ours: 4_000, peer: 250 };
 const FIRST_QUICK = { ours: 16_000, peer: 1_000 };
 const WHOLE: Extent & { halvings: number } = { warmUpMs: 2_000, measureMs: 10_000, quietMs: 20_000, halvings: 2 };
 const QUICK: typeof WHOLE = { warmUpMs: 500, measureMs: 2_500, quietMs: 8_000, halvings: 1 };
-/** Code is compiled, and devices that are new are announced; nobody judges a process by that. */
+/** An unmeasured run that covers JIT compilation and the registration of new devices. */
 const COLD = { perSecond: 500, warmUpMs: 0, measureMs: 6_000 };
 /** With --quick, a search starts no trial after this time. */
 const QUICK_SEARCH_MS = 12_000;
@@ -132,7 +130,7 @@ async function compare(folder: string): Promise<void> {
   if (figures.some(({ ok }) => !ok)) process.exitCode = 1;
 }
 
-/** Rate after rate, until the highest that holds is found or there is no more time. Ends the side. */
+/** Searches for the highest sustained rate until it is found or time runs out, then stops the side. */
 async function trialsOf(side: Side, firstRate: number, kind: string): Promise<Trial[]> {
   await untilStored(side);
   const generator = new Generator();

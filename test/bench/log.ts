@@ -5,12 +5,10 @@ import { median, rounded } from './figures.ts';
 import { FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 import { figureOf, tellFigures } from './tell.ts';
 
-/*
- * How fast the durable log takes, gives back and recovers records. See --help.
- */
+/* Measures the durable log's append, read and recovery speed. See --help. */
 const RECORDS = { whole: 1_000_000, quick: 200_000 };
 const RECORD_BYTES = 100;
-/** Appends that are under way at once, as of many publishers with a window each. */
+/** Appends in flight, as from many publishers with a window each. */
 const IN_FLIGHT = 16_384;
 const SINGLE_APPENDS = 500;
 const READ_BYTES = 256 * 1024;

@@ -8,12 +8,10 @@ import { endWithParent } from './processes.ts';
 import { FLAG, readOptions, runIn } from './program.ts';
 import { figureOf, tellFigures } from './tell.ts';
 
-/*
- * A whole mesh and a thousand devices on this machine: are all readings stored, how soon, and with how much memory. See --help.
- */
+/* Measures completeness, latency and memory of a local mesh with a thousand devices. See --help. */
 const DEVICES = 1_000;
 const DURATION_S = { whole: 60, quick: 15 };
-/** Devices start one after the other. */
+/** Devices start gradually. */
 const START_S = 12;
 const STORED_MS_MAX = 2_000;
 const START_MS_MAX = 20_000;
@@ -98,7 +96,7 @@ function report(
   tellFigures('mesh', figures, options.json);
 }
 
-/** Median of the last quarter less that of the quarter before it. */
+/** The last quarter's median minus the previous quarter's. */
 function growthOf(series: readonly number[]): number {
   const quarter = Math.floor(series.length / 4);
   const median = (part: readonly number[]): number => [...part].sort((a, b) => a - b)[part.length >> 1] ?? 0;

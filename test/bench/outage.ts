@@ -14,9 +14,7 @@ import { endWithParent } from './processes.ts';
 import { FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 import { figureOf, tellFigures } from './tell.ts';
 
-/*
- * What an outage of the store costs: how quickly a backlog drains, how late live readings are meanwhile, and how much memory it takes. See --help.
- */
+/* Measures recovery from a store outage: backlog drain rate, live reading latency and memory. See --help. */
 const WHOLE = { backlog: 3_600_000, liveS: 600 };
 const QUICK = { backlog: 300_000, liveS: 25 };
 const LIVE_PER_SECOND = 1_000;
@@ -62,7 +60,7 @@ async function measure(folder: string): Promise<void> {
     child.once('exit', endWithParent(child.pid as number));
     return child;
   };
-  // What it takes to write an hour's readings in a minute is no part of the memory.
+  // Fill the buffer in a separate process, so that its memory is not measured.
   const [code] = (await once(run('fill'), 'exit')) as [number];
   if (code !== 0) throw new Error(`the buffer could not be filled: ${code}`);
   const gateway = run('copy');

@@ -1,13 +1,13 @@
-/** Kills a server when this process ends before it, however that comes about; returns what takes that back. */
+/** Kills a server if this process exits first. Returns a function that cancels this. */
 export function endWithParent(pid: number): () => void {
   const kill = (): void => {
     try {
       process.kill(pid, 'SIGKILL');
     } catch {
-      // It has ended by itself.
+      // It has already exited.
     }
   };
-  // Before other listeners, which remove the folders that it writes to.
+  // Run before the listeners that remove the server's folders.
   process.prependListener('exit', kill);
   return () => process.removeListener('exit', kill);
 }

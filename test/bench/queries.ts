@@ -17,7 +17,7 @@ const PEAK_GOAL_MB = 450;
 const PROBE_INTERVAL_MS = 100;
 const SELECT = 'SELECT * FROM sample';
 const OPEN_BRACKET = 0x5b;
-/** Of results, series, columns and values. */
+/** The opening brackets of results, series, columns and values. */
 const OTHER_BRACKETS = 4;
 
 const HELP = `npm run bench:queries [-- OPTIONS]
@@ -112,7 +112,7 @@ async function load(target: Target): Promise<void> {
   await countRows(target, `${SELECT} LIMIT 1`);
 }
 
-/** The rows of a result with one series, without keeping it. */
+/** Counts the rows of a single-series result without buffering it. */
 async function countRows({ url, db, reader }: Target, q: string): Promise<number> {
   const request = get(`${url}/query?${new URLSearchParams({ db, q })}`, { headers: { authorization: reader } });
   const [response] = (await once(request, 'response')) as [IncomingMessage];
@@ -123,7 +123,7 @@ async function countRows({ url, db, reader }: Target, q: string): Promise<number
   return brackets - OTHER_BRACKETS;
 }
 
-/** The longest time that a dashboard's tile took, ms. */
+/** The slowest time of a small dashboard query, in ms. */
 async function probe(target: Target, signal: AbortSignal): Promise<number> {
   let slowestMs = 0;
   while (!signal.aborted) {

@@ -14,7 +14,7 @@ import { HISTORY_MINUTES, INTERVAL_MS, measureHistory } from './scaling/history.
 import { type Engines, type Site, startSite } from './scaling/site.ts';
 import { figureOf } from './tell.ts';
 
-/* What a site costs on each engine. See --help. */
+/* Measures a site's resource use on each engine. See --help. */
 /** The warm-up lets every device report once, and the measurement spans one checkpoint of the gateway. */
 const FULL = { sizes: [1_000, 10_000], warmUpMs: INTERVAL_MS, measureMs: 15_000 };
 const QUICK = { sizes: [1_000], warmUpMs: 1_000, measureMs: 4_000 };
@@ -127,7 +127,7 @@ async function measure(site: Site, { title, driver, hasEtcd }: Engines, size: nu
     // influxd compacts only while nothing is written, and a gateway keeps writing its health.
     if (driver !== 'embedded') await site.mesh.interrupt();
     if (!hasEtcd) say('writing the history');
-    // etcd has no part in the history.
+    // etcd does not affect the history.
     const history = hasEtcd ? {} : await measureHistory(site, devices, sent);
     return { ...all, storeCpuPercent: store.cpuPercent, storePssMb: store.pssMb, ...history };
   } finally {

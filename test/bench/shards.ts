@@ -12,14 +12,12 @@ import { FLAG, readOptions, refuse, TEXT, wholeNumber } from './program.ts';
 import { type HandOver, killOwner } from './shards/hand-over.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 
-/*
- * How long the devices of a gateway that dies are without one: kill after kill, on real processes, while readings flow. See --help.
- */
+/* Measures shard failover time over repeated gateway kills, on real processes under load. See --help. */
 const HAND_OVER_MS_MAX = 2_000;
 const KILLS = 20;
-/** After the start of this process no more is killed, and nothing but the end is waited for. */
+/** With --quick: deadlines from process start for the last kill and for the last wait. */
 const QUICK_MS = { lastKill: 22_000, lastWait: 15_000 };
-/** The fleet publishes until it is told to stop. */
+/** Effectively unlimited: the benchmark stops the fleet. */
 const FLEET_S = 3_600;
 const DEVICES = 90;
 const INTERVAL_MS = 200;
@@ -67,7 +65,7 @@ async function run(quick: boolean, kills: number, json: boolean): Promise<void> 
     const handOvers: HandOver[] = [];
     // performance.now() counts from the start of this process.
     const hasTimeUntil = (atMs: number): boolean => !quick || performance.now() < atMs;
-    // Two of three that are away at once would leave nobody to agree.
+    // Losing two of three gateways would lose the quorum.
     const isWhole = (): boolean => handOvers.at(-1)?.backMs !== undefined && hasTimeUntil(QUICK_MS.lastKill);
     while (handOvers.length < kills && (handOvers.length === 0 || isWhole())) {
       const gateway = `gateway-${(handOvers.length % 3) + 1}`;
@@ -83,7 +81,7 @@ async function run(quick: boolean, kills: number, json: boolean): Promise<void> 
   }
 }
 
-/** Devices that publish until they are told to stop. `counts` resolves afterwards. */
+/** Starts devices that publish until stop(). `counts` resolves afterwards. */
 function runFleet(mesh: TestMesh): { counts: Promise<FleetCounts>; stop: () => void } {
   const scenario = join(mesh.dataDir, 'bench.yaml');
   const fleet = { kind: 'simulated', prefix: 'bench', count: DEVICES, intervalMs: INTERVAL_MS };
@@ -99,7 +97,7 @@ function runFleet(mesh: TestMesh): { counts: Promise<FleetCounts>; stop: () => v
   return { counts, stop: () => child.kill('SIGINT') };
 }
 
-/** What the store has once the account of the mesh is closed; or what it had at the last look. */
+/** The stored count once delivery accounting balances, or after the last try. */
 async function settled(mesh: TestMesh, counts: FleetCounts): Promise<Outcome> {
   const look = async (): Promise<Outcome> => {
     const { stdout } = await lattice('status', '--json', '--data', mesh.dataDir);
@@ -110,7 +108,7 @@ async function settled(mesh: TestMesh, counts: FleetCounts): Promise<Outcome> {
   return last;
 }
 
-/** One that was sent and not acknowledged when the fleet was stopped may be stored or not. */
+/** Only acknowledged readings count: unacknowledged ones may or may not be stored. */
 function lostIn({ acknowledged, stored }: Outcome): number {
   return Math.max(0, acknowledged - stored);
 }

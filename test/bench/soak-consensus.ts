@@ -8,14 +8,14 @@ import { readOptions, refuse, runIn, TEXT } from './program.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 
 /*
- * Three gateways that agree while the event loop of each is blocked half of the time: nobody may take a leader that is late for a
- * dead one. See --help.
+ * Soak test of three Raft members whose event loops are blocked half of the time. A slow leader must not be taken for dead. See
+ * --help.
  */
 const MINUTES = 10;
 const BLOCKED_MS = { msMin: 10, msMax: 200 };
-/** What a member takes a write for by itself. */
+/** A member's own write timeout. */
 const PUT_TIMEOUT_MS = 5_000;
-/** Between two writes. */
+/** Pause between writes. */
 const PAUSE_MS = 20;
 const TELL_EVERY_MS = 30_000;
 const MS_PER_S = 1_000;

@@ -9,9 +9,7 @@ import { type HealingResult, measureHealing } from './state/healing.ts';
 import { LIBRARIES, type Library } from './state/libraries.ts';
 import type { SizeResult } from './state/size.ts';
 
-/*
- * What it takes to bring two replicas together that were apart, beside Yjs, Automerge and Loro; and how large the state may grow. See --help.
- */
+/* Measures resynchronising two diverged replicas against Yjs, Automerge and Loro, and the state's scaling. See --help. */
 const UPDATES = [20, 100];
 const BYTES_MAX = 75_000;
 const MERGE_MS_MAX = 20;
@@ -45,7 +43,7 @@ Examples:
   $ npm run bench:state -- --case size
   $ npm run bench:state -- --json | tail -1`;
 
-/** A figure that may have nothing beside it. */
+/** A figure with an optional peer value. */
 type StateFigure = Omit<Figure, 'peer'> & { peer: number | null };
 
 const worstBytes = ({ bytesLeftToRight, bytesRightToLeft }: ApartResult): number =>
@@ -96,7 +94,7 @@ async function apartFigures(rounds: number, merges: number): Promise<StateFigure
   for (let round = 0; round < rounds; round++) {
     for (const updates of UPDATES) {
       for (const library of LIBRARIES) {
-        // It takes a minute by itself.
+        // This case alone takes a minute.
         if (options.quick && library === 'automerge' && updates !== UPDATES[0]) continue;
         const name = `${library} ${updates}`;
         const result = await child<ApartResult>('apart.ts', [

@@ -8,13 +8,11 @@ import { bodies, type DataSpec } from './store/data.ts';
 import { type Extent, measureQuery, queriesOver } from './store/queries.ts';
 import { measureWrites, TWO_CONNECTIONS, titleOf, WRITE_CASES, writeAll } from './store/writes.ts';
 
-/*
- * The embedded store beside Debian's influxd: the same bytes written, the same questions asked, in turn. See --help.
- */
+/* Benchmarks the embedded store against Debian's influxd with the same writes and queries. See --help. */
 const MILLION = 1_000_000;
-/** Writes at least so many times as fast as influxd. */
+/** Goal for the write rate, as a multiple of influxd's. */
 const WRITE_GOAL = 1.5;
-/** Of the rate of VictoriaMetrics, which does not sync. */
+/** Goal as a fraction of the write rate of VictoriaMetrics, which does not sync. */
 const VICTORIA_GOAL = 0.8;
 const MEAN_GOAL_MS = 120;
 
@@ -22,7 +20,7 @@ const WHOLE = { points: [2 * MILLION, 20 * MILLION], scale: 1, extent: { rounds:
 const QUICK = { points: [MILLION / 2], scale: 0.2, extent: { rounds: 3, ms: 0 } };
 const DEVICES = 1_000;
 const BATCH = 5_000;
-/** Bodies that are made at a time: 20 million points do not fit into memory as text. */
+/** Request bodies generated at a time, since 20 million points do not fit in memory as text. */
 const PIECE_BODIES = 100;
 const TELL_EVERY_MS = 10_000;
 
@@ -105,7 +103,7 @@ async function compare(contenders: readonly Contender[], folder: string): Promis
   if (missed.length > 0) process.exitCode = 1;
 }
 
-/** Writes a set of data of its own, packs it, and asks. */
+/** Writes a fresh data set, compacts it, and times the queries. */
 async function ask(
   contenders: readonly Contender[],
   points: number,

@@ -8,17 +8,17 @@ import { firstWriteMs } from './outage.ts';
 import type { Contender } from './places.ts';
 import { type Steady, steadyWrites } from './steady.ts';
 
-/** How much of each a round holds. */
+/** The size of one round. */
 export interface Extent {
   kills: number;
   freezes: number;
   warmUpMs: number;
   measureMs: number;
-  /** No further kill or freeze begins so long after the round did; the first of each always does. */
+  /** No kill or freeze starts after this time into the round, except the first of each. */
   roundMsMax: number;
 }
 
-/** What one contender did, with a fresh cluster. Outages in ms, from the signal to the first write that was acknowledged. */
+/** One contender's results on a fresh cluster. Outages are in ms, from the signal to the first acknowledged write. */
 export interface Round {
   one: Steady;
   many: Steady;
@@ -27,9 +27,9 @@ export interface Round {
 }
 
 export const MANY_WRITERS = 32;
-/** Of the time for outages, the part in which leaders are killed. */
+/** Fraction of the outage time budget spent on kills. */
 const KILLS_PART = 0.7;
-/** Between two outages, so that the members have found each other again, and the next one comes at any time between two heartbeats. */
+/** Pause between outages, so that the members reconnect and the next outage falls at a random point between heartbeats. */
 const SETTLE_MS_MIN = 1_000;
 const SETTLE_MS_SPREAD = 500;
 
@@ -79,7 +79,7 @@ async function outages(
   return all;
 }
 
-/** From the death of the leader's process, which the machines of the others learn of, since their connections end. */
+/** Measures the outage after killing the leader, which the others detect when its connections close. */
 async function killLeader(cluster: Cluster, client: KvClient): Promise<number> {
   const leader = await cluster.healed();
   leader.child.kill('SIGKILL');
@@ -89,7 +89,7 @@ async function killLeader(cluster: Cluster, client: KvClient): Promise<number> {
   return outageMs;
 }
 
-/** The leader falls silent, and its connections stay: to the others it is as if the network to it were cut. */
+/** Measures the outage after freezing the leader. Its connections stay open, as in a network partition. */
 async function freezeLeader(cluster: Cluster, client: KvClient): Promise<number> {
   const leader = await cluster.healed();
   leader.child.kill('SIGSTOP');

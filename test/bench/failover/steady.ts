@@ -2,10 +2,10 @@ import { percentile } from '../figures.ts';
 import type { KvClient } from './client.ts';
 
 const MS_PER_S = 1_000;
-/** As large as a lease holder's name or a shard's owner. */
+/** A typical size, as for a lease holder's or shard owner's name. */
 const VALUE = 'x'.repeat(64);
 
-/** Writes by so many clients at one member, each with one under way. */
+/** Results of concurrent writers at one member, each with one write in flight. */
 export interface Steady {
   perSecond: number;
   p50Ms: number;

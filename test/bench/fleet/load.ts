@@ -7,7 +7,7 @@ import type { Side } from '../ingest/side.ts';
 export interface Fleet {
   devices: number;
   connections: number;
-  /** Offered whatever the system does; readings that it does not take wait in the sockets. */
+  /** The offered rate. Readings that the system cannot take wait in the sockets. */
   perSecond: number;
   isTasmota: boolean;
 }
@@ -112,7 +112,7 @@ export class Load {
   }
 }
 
-/** As Tasmota writes it. */
+/** Local time in Tasmota's format. */
 function localTime(): Buffer {
   const now = new Date();
   return Buffer.from(

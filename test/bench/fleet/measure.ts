@@ -26,12 +26,12 @@ export interface Cost {
   cpuPercent: number;
   /** PSS at the end. */
   memoryMb: number;
-  /** At even intervals. */
+  /** Samples at even intervals. */
   memoriesMb: number[];
   diskBytesEach: number;
   connectS: number;
   p99Ms: number | undefined;
-  /** Acknowledged and not stored; only where the backlog was awaited. */
+  /** Readings acknowledged but not stored. Measured only if the backlog was drained. */
   missing: number | undefined;
 }
 
@@ -86,7 +86,10 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
   }
 }
 
-/** From a publish of one more device until a query returns it. What has not arrived after a grace period counts with its age. */
+/**
+ * p99 time from an extra device's publish until a query returns it. Readings still missing after a grace period count with their
+ * age.
+ */
 async function latencyP99(side: Side, seconds: number): Promise<number> {
   const { ports, ca, username, password } = side;
   const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, {

@@ -19,7 +19,7 @@ export interface Footprint {
 }
 
 interface Load {
-  /** On the disk that the side writes to. */
+  /** A folder on the disk that the side writes to. */
   folder: string;
   /** Each has its own connection and publishes once a second. */
   devices: number;
@@ -50,7 +50,7 @@ async function publish({ ports, username, password }: Side, load: Load): Promise
   }
 }
 
-/** Of the processes and their children. */
+/** Measures the processes and their children. */
 export async function sample(
   side: Pick<Side, 'pids'>,
   { folder, warmUpMs, measureMs }: Omit<Load, 'devices'>,

@@ -4,7 +4,7 @@ import type { FleetSpec, FromLoad, Published, Stretch, ToLoad } from './load/spe
 
 const ENTRY = fileURLToPath(new URL('load/main.ts', import.meta.url));
 
-/** The load generator, from outside. Every call rejects when a client of it is refused or cut off. */
+/** Controls the load generator process. Calls reject if one of its clients is refused or disconnected. */
 export class Generator {
   readonly #child: ChildProcess = fork(ENTRY, { execArgv: ['--max-semi-space-size=32'] });
 

@@ -8,7 +8,7 @@ import type { Side } from './side.ts';
 
 const PROFILE_MS_MAX = 60_000;
 
-/** A mesh as `lattice up` or `lattice serve` makes it, without devices. `profileTo`: a folder for the CPU profiles of its processes. */
+/** Starts a mesh with `lattice up` or `lattice serve`, without devices. `profileTo` is a folder for CPU profiles. */
 export async function startLattice(
   counts: { brokers: number; gateways: number } | 'serve',
   {
@@ -27,7 +27,7 @@ export async function startLattice(
   }
   const encryption = keyFile === undefined ? [] : ['--encryption-key-file', keyFile];
   if (counts === 'serve') {
-    // As an installation runs it: from the build, if there is one.
+    // Like an installation, run from the build if there is one.
     Object.assign(mesh, { command: 'serve', entry: resolve(import.meta.dirname, '../../../bin/lattice.js') });
     await mesh.up(...encryption);
   } else
@@ -61,7 +61,7 @@ export async function startLattice(
   };
 }
 
-/** A profile is written when its process ends by itself, and `lattice up` does not wait for that long. */
+/** Profiles are written only on a clean exit, which takes longer than `lattice up` waits. */
 async function endAll(pids: readonly number[]): Promise<void> {
   for (const pid of pids) process.kill(pid, 'SIGTERM');
   await eventually(() => {

@@ -4,20 +4,20 @@ import { existsSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Pinned, and no dependencies of the project: who does not run this benchmark does not have them. */
+/** Pinned here instead of in package.json, so that only users of this benchmark install them. */
 const PACKAGES = { 'node-red': '5.0.7', 'node-red-contrib-influxdb': '0.7.0' };
 export const CACHE = join('.artifacts', 'bench-ingest');
 const NAME = Object.entries(PACKAGES)
   .map((parts) => parts.join('-'))
   .join('_');
 
-/** The folder of Node-RED below the cache folder; installed from the registry when it is not there yet. */
+/** Node-RED's folder in the cache. Installs it from the registry on first use. */
 export async function nodeRedFolder(say: (line: string) => void): Promise<string> {
   const folder = join(CACHE, NAME);
   if (existsSync(folder)) return folder;
   const packages = Object.entries(PACKAGES).map((parts) => parts.join('@'));
   say(`Installing ${packages.join(' and ')} into ${CACHE}, once; this takes a minute.`);
-  // Under another name until it is whole.
+  // Install under a temporary name, and rename when complete.
   const unfinished = `${folder}.part`;
   await rm(unfinished, { recursive: true, force: true });
   await mkdir(unfinished, { recursive: true });
@@ -31,8 +31,8 @@ export async function nodeRedFolder(say: (line: string) => void): Promise<string
 }
 
 /**
- * Readings from MQTT to InfluxDB as the documentation of the nodes has it: `mqtt in` with QoS 1, `json`, a function that makes fields,
- * tags and `time` of the message, and `influxdb out`.
+ * The MQTT-to-InfluxDB flow from the nodes' documentation: `mqtt in` with QoS 1, `json`, a function that builds fields, tags and
+ * `time`, and `influxdb out`.
  */
 export function flowOf(mqttPort: number, influxPort: number, database: string): object[] {
   const toPoint = `

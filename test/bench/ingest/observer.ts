@@ -5,23 +5,23 @@ import type { Store } from './side.ts';
 
 const POLL_MS = 20;
 const QUERY_TIMEOUT_MS = 60_000;
-/** Readings that the store does not show for so long are not looked for any more: whether they are lost, the count tells. */
+/** Stop looking for readings older than this. The final count shows whether they were lost. */
 const LOOK_BACK_MS = 10_000;
 
-/** From when a reading was due at its device until a query has brought it. */
+/** A reading's latency from its due time until a query returned it. */
 export interface Sighting {
   tsMs: number;
   latencyMs: number;
 }
 
-/** What is known of one device: everything up to a number was seen, and some beyond. */
+/** One device's observed readings: all up to `seq`, and some beyond. */
 interface Seen {
   seq: number;
   tsMs: number;
   beyond: Map<number, number>;
 }
 
-/** Asks the store again and again for the readings of some devices, as a dashboard would, and notes when each can be read first. */
+/** Polls the store for some devices' readings, as a dashboard would, and records when each first appears. */
 export class Observer {
   readonly sightings: Sighting[] = [];
   readonly #store: Store;
@@ -39,7 +39,7 @@ export class Observer {
     this.#clock = clock;
     this.#seen = new Map(devices.map((device) => [device, { seq: 0, tsMs: startMs, beyond: new Map() }]));
     this.#watching = this.#watch(isPlain ? '"n", "due"' : '"seq"');
-    // Whoever stops it hears of it.
+    // stop() reports any error.
     this.#watching.catch(() => {});
   }
 
@@ -77,7 +77,7 @@ export class Observer {
   }
 }
 
-/** As InfluxQL compares `time`. */
+/** Formats a time for InfluxQL. */
 export function nanoseconds(wallMs: number): string {
   return `${Math.floor(wallMs)}000000`;
 }

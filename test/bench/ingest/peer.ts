@@ -16,8 +16,8 @@ const GLUE = join(import.meta.dirname, '../fleet/glue.js');
 const LEAN = ['max_queued_messages 0', 'max_inflight_messages 1000', 'set_tcp_nodelay true'];
 
 /**
- * Mosquitto, Node-RED and InfluxDB, each with what its documentation gives for a start, on this machine alone. None of them asks for a
- * password, which spares them the check. Without `nodeRed`, it is the lean stack: a short script in its place, and no logs or limits.
+ * Starts Mosquitto, Node-RED and InfluxDB on loopback, with their documented starter settings and no authentication. Without
+ * `nodeRed` it starts the lean stack: a short script instead of Node-RED, and no logs or limits.
  */
 export async function startPeer(folder: string, nodeRed?: string): Promise<Side> {
   await mkdir(folder, { recursive: true });
@@ -28,7 +28,7 @@ export async function startPeer(folder: string, nodeRed?: string): Promise<Side>
     await freePort(),
   ];
   const mosquittoFile = join(folder, 'mosquitto.conf');
-  // Started by root it would become a user who may not read the file.
+  // Started as root, Mosquitto would switch to a user who cannot read the file.
   const mosquitto = [`listener ${mqttPort} 127.0.0.1`, 'allow_anonymous true', `user ${userInfo().username}`];
   if (nodeRed === undefined) mosquitto.push(...LEAN);
   await writeFile(mosquittoFile, `${mosquitto.join('\n')}\n`);
@@ -45,7 +45,7 @@ export async function startPeer(folder: string, nodeRed?: string): Promise<Side>
       return servers.map(({ pid }) => pid as number);
     },
     store: { url: `http://127.0.0.1:${influxPort}`, db: DATABASE },
-    // As good as none: nobody asks.
+    // Dummy credentials, which are not checked.
     username: 'bench',
     password: '',
     stop: async () => {
@@ -89,7 +89,7 @@ async function end(child: ChildProcess): Promise<void> {
   await exited;
 }
 
-/** Its defaults, but for folders and ports, and for its reports to its maker. */
+/** InfluxDB's defaults, apart from folders, ports and usage reporting. */
 function influxConfig(folder: string, httpPort: number, rpcPort: number, isLogging: boolean): string {
   return `reporting-disabled = true
 bind-address = "127.0.0.1:${rpcPort}"

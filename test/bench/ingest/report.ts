@@ -2,7 +2,7 @@ import { type Figure, rounded } from '../figures.ts';
 import { highestHeld } from './search.ts';
 import { LATENCY_MS_MAX, type Trial } from './trial.ts';
 
-/** Ours to the peer's readings a second. */
+/** Goal for our rate as a multiple of the peer's. */
 const TIMES_MIN = 30;
 
 type IngestFigure = Omit<Figure, 'peer'> & { peer: number | null };
@@ -15,7 +15,7 @@ export function lineOf({ perSecond, isHeld, acknowledged, stored, p50Ms, p99Ms }
   return `${isHeld ? ' ' : '✗'} ${rate}   stored after ${p50Ms} ms (median), ${p99Ms} ms (p99); ${losses}`;
 }
 
-/** What came of the highest rates that held; without a peer only what holds for ours. */
+/** Figures for the highest sustained rates. Without a peer, only Lattice's own goals apply. */
 export function figuresOf(ours: readonly Trial[], peers: readonly Trial[] | undefined): IngestFigure[] {
   const own = highestHeld(ours);
   const peer = peers === undefined ? null : highestHeld(peers);
@@ -23,7 +23,7 @@ export function figuresOf(ours: readonly Trial[], peers: readonly Trial[] | unde
   const p99Of = (trials: readonly Trial[] | undefined, perSecond: number | null): number | null =>
     trials?.find((trial) => trial.isHeld && trial.perSecond === perSecond)?.p99Ms ?? null;
   const p99Ms = p99Of(ours, own);
-  // At any rate: an overload may cost time, and nothing else.
+  // Count losses at every rate: an overload may add latency but must lose nothing.
   const lost = ours.reduce((sum, { acknowledged, stored }) => sum + Math.abs(acknowledged - stored), 0);
   const peersLost = peers?.reduce((sum, { acknowledged, stored }) => sum + Math.max(0, acknowledged - stored), 0);
   return [
@@ -32,7 +32,7 @@ export function figuresOf(ours: readonly Trial[], peers: readonly Trial[] | unde
       value: own,
       unit: 'readings/s',
       peer,
-      // Where no rate of the peer held there is nothing to compare, and nothing is shown.
+      // If the peer sustained no rate, there is no ratio to prove the goal.
       ...(peer === null
         ? { goal: '', ok: own > 0 }
         : { goal: `>= ${TIMES_MIN} times`, ok: times !== null && times >= TIMES_MIN }),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { highestHeld, nextRate, type Tried } from './search.ts';
 
-/** All rates that are tried where everything up to a limit holds. */
+/** The rates tried against a system that sustains everything up to `limit`. */
 function search(limit: number, first: number, halvings: number): number[] {
   const tried: Tried[] = [];
   for (let next = nextRate([], first, halvings); next !== undefined; next = nextRate(tried, first, halvings)) {

@@ -1,12 +1,12 @@
-/** A rate that was tried, readings/s, and whether it held. */
+/** A tried rate in readings/s, and whether it was sustained. */
 export interface Tried {
   perSecond: number;
   isHeld: boolean;
 }
 
 /**
- * The next rate to try on the way to the highest that holds: twice as many until one does not, then half way between, so many times.
- * Undefined when the search has ended.
+ * The next rate in the search for the highest sustained one: double until one fails, then bisect `halvings` times. Undefined when
+ * the search is over.
  */
 export function nextRate(tried: readonly Tried[], first: number, halvings: number): number | undefined {
   if (tried.length === 0) return first;
@@ -23,7 +23,7 @@ export function nextRate(tried: readonly Tried[], first: number, halvings: numbe
   return between < halvings && missed - held > 1 ? Math.round((held + missed) / 2) : undefined;
 }
 
-/** 0 when none has. */
+/** 0 if no rate was sustained. */
 export function highestHeld(tried: readonly Tried[]): number {
   return Math.max(0, ...tried.filter(({ isHeld }) => isHeld).map(({ perSecond }) => perSecond));
 }

@@ -1,14 +1,14 @@
-/** Where what was stored can be read, by InfluxDB's HTTP API. */
+/** A store that can be queried through InfluxDB's HTTP API. */
 export interface Store {
   store: { url: string; db: string };
   username: string;
   password: string;
 }
 
-/** A whole way from a device to a store, running. */
+/** A running pipeline from device to store. */
 export interface Side extends Store {
   name: string;
-  /** Of its brokers. */
+  /** The brokers' ports. */
   ports: readonly number[];
   /** Clients use TLS, and trust this CA. */
   ca?: string | undefined;

@@ -5,25 +5,28 @@ import type { Generator } from './generator.ts';
 import { nanoseconds, Observer, type Sighting } from './observer.ts';
 import type { Store } from './side.ts';
 
-/** A stored reading may be this old, at the 99th percentile. */
+/** Limit on the p99 latency from device to store. */
 export const LATENCY_MS_MAX = 1_000;
-/** Where the median of the last third is later than that of the first by more, a queue grows, and the rate would not hold for long. */
+/**
+ * If the median latency grows by more than this from the first third to the last, a queue is building and the rate is not
+ * sustainable.
+ */
 const GROWTH_MS_MAX = 250;
-/** Readings of observed devices a second that are enough for a percentile; more would cost the store more than they tell. */
+/** Enough observed readings per second for a percentile, without loading the store. */
 const OBSERVED_PER_SECOND = 200;
 const OBSERVED = { min: 8, max: 50 };
-/** Between the order and the first reading. */
+/** Delay between the command to the generator and the first reading. */
 const LEAD_MS = 100;
 const POLL_MS = 250;
 
 export interface Extent {
   warmUpMs: number;
   measureMs: number;
-  /** What is not in the store when it has had nothing new for so long counts as missing. */
+  /** Readings count as missing once the store has had nothing new for this long. */
   quietMs: number;
 }
 
-/** What came of one rate. */
+/** The result of one rate. */
 export interface Trial {
   perSecond: number;
   isHeld: boolean;
@@ -33,7 +36,7 @@ export interface Trial {
   p99Ms: number;
 }
 
-/** Publishes at a rate, and looks at what the store shows meanwhile and has in the end. Resolves once nothing is on its way any more. */
+/** Publishes at a rate while observing the store, then counts the stored readings. Resolves once nothing is in flight. */
 export async function tryRate(
   to: Store,
   generator: Generator,
@@ -66,21 +69,21 @@ export async function tryRate(
   };
 }
 
-/** How much later the last third is than the first, by their medians, in ms. */
+/** Median latency of the last third minus that of the first third, in ms. */
 export function growthMs(sightings: readonly Sighting[]): number {
   const inOrder = sightings.toSorted((a, b) => a.tsMs - b.tsMs).map(({ latencyMs }) => latencyMs);
   const third = Math.ceil(inOrder.length / 3);
   return percentile(inOrder.slice(-third), 0.5) - percentile(inOrder.slice(0, third), 0.5);
 }
 
-/** So that they publish evenly in time, and are of all shards. */
+/** Picks devices that are spread evenly in time and over the shards. */
 function observedOf(devices: readonly string[], perSecond: number): string[] {
   const wanted = Math.round((OBSERVED_PER_SECOND * devices.length) / perSecond);
   const count = Math.min(devices.length, Math.max(OBSERVED.min, Math.min(OBSERVED.max, wanted)));
   return Array.from({ length: count }, (_, at) => devices[Math.floor((at * devices.length) / count)] as string);
 }
 
-/** How many readings since then the store has, once it has so many or no more have come for a while. */
+/** Counts the readings since `sinceMs`, once there are `wanted` or the count has stopped growing. */
 export async function settledCount(
   to: Store,
   field: string,

@@ -6,11 +6,11 @@ import { systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import type { Side } from './side.ts';
 
-/** Node-RED loads all its nodes at a start, and gateways have to find each other. */
+/** Node-RED loads all its nodes at startup, and gateways must find each other. */
 const START_MS_MAX = 60_000;
 const RETRY_MS = 200;
 
-/** Resolves when a reading has gone the whole way. */
+/** Resolves once a probe reading has reached the store. */
 export async function untilStored(side: Side): Promise<void> {
   const { ports, ca, username, password } = side;
   const client = await connectAsync(`${ca ? 'mqtts' : 'mqtt'}://127.0.0.1:${ports[0]}`, {

@@ -12,9 +12,9 @@ import { DeadLetterStore } from '../../../gateway/pipeline/dead-letters/index.ts
 import { FeedClient } from '../../../gateway/pipeline/feed/index.ts';
 import { Readings } from '../../../gateway/wiring/index.ts';
 
-/* The part of a gateway that copies its buffer to the store, with a buffer that is full of readings. A process of its own for its memory's sake. */
+/* The part of a gateway that replicates a full buffer to the store. It runs in its own process to measure its memory. */
 
-/** First the readings of the outage are written, then they are copied, by another process. */
+/** One process writes the outage's readings, and another replicates them. */
 export type Phase = 'fill' | 'copy';
 
 export interface GatewaySetUp {
@@ -30,9 +30,9 @@ export interface GatewaySetUp {
 }
 
 export interface GatewayReport {
-  /** From the first answer of the store until the backlog was in it. */
+  /** Time from the store's first response until the backlog is stored. */
   drainMs: number;
-  /** Of readings that came meanwhile, from the buffer to the store. */
+  /** Buffer-to-store latencies of the readings that arrived during the drain. */
   liveLatenciesMs: number[];
   residentBytesMax: number;
   appended: number;
@@ -112,7 +112,7 @@ async function drain(): Promise<GatewayReport> {
     const { settled } = replicator.progress();
     const isSettled = (position: number): boolean =>
       position < settled.floor || settled.ranges.some(([from, to]) => from <= position && position <= to);
-    // Not in their order: one that fell behind holds up none that came later.
+    // Check every reading, since they can be stored out of order.
     waiting = waiting.filter(({ position, sinceMs }) => {
       if (isSettled(position)) liveLatenciesMs.push(performance.now() - sinceMs);
       return !isSettled(position);
@@ -120,7 +120,7 @@ async function drain(): Promise<GatewayReport> {
     residentBytesMax = Math.max(residentBytesMax, process.memoryUsage.rss());
     if (replicator.position >= setUp.backlog) drainMs = performance.now() - fromMs;
   }
-  // Whoever still waits has waited at least so long.
+  // Readings still waiting count with their current age.
   for (const { sinceMs } of waiting) liveLatenciesMs.push(performance.now() - sinceMs);
   await buffer.waitBeyond(appended - 1);
   for (let tries = 0; tries < 500 && replicator.position < appended; tries++) await delay(systemClock, STEP_MS);

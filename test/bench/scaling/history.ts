@@ -59,7 +59,7 @@ export async function measureHistory({ store }: Site, devices: readonly string[]
   }
 }
 
-/** A request for each interval, with the lines that a gateway writes: three metrics that wander in tenths. */
+/** One request body per interval, in a gateway's line format: three metrics on a random walk in tenths. */
 function* bodies({ driver }: StoreConfig, devices: readonly string[], fromMs: number): Generator<string> {
   const random = seededRandom('scaling');
   const tenths = new Int32Array(3 * devices.length).fill(215);

@@ -7,27 +7,26 @@ import { processOf } from '../../support/process-of.ts';
 const POLL_MS = 5;
 const SETTLE_TIMEOUT_MS = 60_000;
 
-/** One death of a gateway, all times from its kill on. */
+/** Timings of one gateway kill, measured from the kill. */
 export interface HandOver {
   gateway: string;
-  /** Whether it led its site. */
   wasLeader: boolean;
   shards: number;
-  /** Until another gateway goes by a map in which it owns nothing. */
+  /** Until another gateway uses a map in which the dead one owns no shards. */
   mapMs: number;
   /** Until the store has the first reading of one of its devices that was published after the kill. */
   storedMs: number;
-  /** From its new start until it owns what it owned; undefined when that was not waited for. */
+  /** From the restart until the gateway has its shards back. Undefined if not awaited. */
   backMs?: number;
 }
 
-/** Devices that publish all the time. */
+/** A fleet that publishes continuously. */
 export interface Publishing {
   prefix: string;
   devices: number;
 }
 
-/** Kills the gateway, waits for its shards to be taken over, lets it be started again, and waits until it has them back if that is asked for. */
+/** Kills the gateway, waits for the takeover, lets it restart, and optionally waits until it has its shards back. */
 export async function killOwner(
   mesh: TestMesh,
   gateway: string,
@@ -43,7 +42,7 @@ export async function killOwner(
   const names = Array.from({ length: devices }, (_, index) => `${prefix}-${String(index + 1).padStart(3, '0')}`);
   const own = names.filter((name) => owned.has(shardOf(mesh.endpoints.site, name)));
   const pid = await processOf(mesh, gateway);
-  // Nobody starts it again before its shards are taken over.
+  // Pause the supervisor, so that it does not restart the gateway before the takeover.
   process.kill(mesh.pid, 'SIGSTOP');
   try {
     const killedAtMs = Date.now();
@@ -67,7 +66,7 @@ export async function killOwner(
   }
 }
 
-/** Whether the store has a reading of one of the devices that was stamped after the moment. */
+/** Whether the store has a reading of these devices with a timestamp after `afterMs`. */
 async function isStored(mesh: TestMesh, devices: readonly string[], afterMs: number): Promise<boolean> {
   const pattern = devices.join('|');
   const query = `SELECT count("seq") FROM "reading" WHERE "device" =~ /^(${pattern})$/ AND time > ${afterMs}ms`;
@@ -75,7 +74,7 @@ async function isStored(mesh: TestMesh, devices: readonly string[], afterMs: num
   return Number(series?.values[0]?.[1] ?? 0) > 0;
 }
 
-/** Milliseconds from a moment until it holds. Rejects when it does not in time. */
+/** Milliseconds from `startMs` until the condition holds. Rejects on timeout. */
 async function until(startMs: number, holds: () => Promise<boolean>): Promise<number> {
   for (;;) {
     const isSo = await holds().catch(() => false);

@@ -1,4 +1,4 @@
-/** One library, two replicas that part and meet: run as a process of its own, so that its memory is its own. Prints a line of JSON. */
+/** Diverges and merges two replicas of one library, in its own process to measure memory. Prints one line of JSON. */
 import { deflateRawSync } from 'node:zlib';
 import { median } from '../figures.ts';
 import { type Library, newReplica, type Replica } from './libraries.ts';
@@ -8,7 +8,7 @@ export interface ApartResult {
   bytesLeftToRight: number;
   bytesRightToLeft: number;
   mergeMs: number;
-  /** What two replicas take. */
+  /** Memory used by the two replicas. */
   residentMb: number;
 }
 
@@ -26,7 +26,7 @@ const toRight = left.missing(parted);
 const toLeft = right.missing(parted);
 const times: number[] = [];
 for (let round = 0; round < Number(rounds); round++) {
-  // A merge that is done twice has nothing to do.
+  // Merge into a fresh fork, since a repeated merge would be a no-op.
   const fresh = right.fork();
   const startMs = performance.now();
   fresh.merge(toRight);

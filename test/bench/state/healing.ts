@@ -10,7 +10,7 @@ const LOOK_EVERY_MS = 25;
 const TIMEOUT_MS = 60_000;
 
 export interface HealingResult {
-  /** From the mending of the network until all three had the same. */
+  /** Time from healing the partition until all three converged. */
   convergedMs: number;
   updatesPerDevice: number;
 }

@@ -5,16 +5,16 @@ import { State } from '../../../gateway/cluster/crdt/core/index.ts';
 import { decodeMessage, encodeMessage } from '../../../gateway/cluster/crdt/sync/index.ts';
 import type { Update } from './workload.ts';
 
-/** A replica of a library's, as the benchmark drives it. */
+/** The benchmark's adapter for one library's replica. */
 export interface Replica {
   apply(updates: Iterable<Update>): void;
-  /** What it knows, for another to say what is missing. */
+  /** The replica's version, to pass to another replica's missing(). */
   version(): unknown;
   missing(version: unknown): Uint8Array;
   merge(bytes: Uint8Array): void;
-  /** Another one with the same contents, which writes in its own name. */
+  /** A copy with its own replica id. */
   fork(): Replica;
-  /** A field, to see whether two are the same. */
+  /** Reads a field, to compare replicas. */
   read(device: string, field: string): unknown;
 }
 
@@ -41,7 +41,7 @@ class LatticeReplica implements Replica {
     let stampMs = 0;
     this.#state = new State({
       replica: `north/${name}~1`,
-      // As a hybrid logical clock gives them.
+      // Mimics a hybrid logical clock.
       stampMs: () => {
         stampMs = Math.max(stampMs + 1 / 1_024, Date.now());
         return stampMs;
@@ -127,7 +127,7 @@ class AutomergeReplica implements Replica {
   }
 
   apply(updates: Iterable<Update>): void {
-    // A change for some hundred updates, as of a gateway that writes in groups: one for each takes minutes.
+    // Batch 500 updates per change, as a gateway would. One change per update takes minutes.
     const group: Update[] = [];
     const change = (): void => {
       this.#doc = automerge.change(this.#doc, ({ devices }) => {

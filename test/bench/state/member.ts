@@ -1,4 +1,4 @@
-/** A gateway's shared state as a process: connected with its peers, told what to do over its channel to the benchmark. */
+/** A process with one gateway's shared state, connected to its peers and controlled over IPC. */
 import { createHash } from 'node:crypto';
 import pino from 'pino';
 import { systemRandom } from '../../../core/random/index.ts';

@@ -1,4 +1,4 @@
-/** A gateway's state of 100,000 devices: run as a process of its own. Prints a line of JSON. */
+/** Measures a gateway's state of 100,000 devices, in its own process. Prints one line of JSON. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ export interface SizeResult {
   updateUsP99: number;
   checkpointMs: number;
   checkpointMb: number;
-  /** The longest time that nothing else ran while a checkpoint was written. */
+  /** The longest event-loop stall during a checkpoint. */
   stallMs: number;
   openMs: number;
 }

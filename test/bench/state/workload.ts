@@ -10,7 +10,7 @@ export interface Update {
   value: number;
 }
 
-/** The values that both replicas have when they part. */
+/** The initial values that both replicas share. */
 export function* initial(): Generator<Update> {
   const random = seededRandom('state bench');
   for (let device = 0; device < DEVICES; device++) {
@@ -18,7 +18,7 @@ export function* initial(): Generator<Update> {
   }
 }
 
-/** What one side does while they are apart: so many updates of each device, in rounds, each of a field that the seed chooses. */
+/** One side's updates during the partition: rounds over all devices, each changing a seeded random field. */
 export function* apart(side: 'left' | 'right', updatesPerDevice: number): Generator<Update> {
   const random = seededRandom(`state bench ${side}`);
   for (let round = 0; round < updatesPerDevice; round++) {
@@ -29,7 +29,7 @@ export function* apart(side: 'left' | 'right', updatesPerDevice: number): Genera
   }
 }
 
-/** As sensors say them: two decimals. */
+/** Two decimals, like sensor values. */
 function reading(random: Random): number {
   return Math.round(random.next() * 10_000) / 100;
 }

@@ -5,21 +5,21 @@ import { publishPacket } from './packet.ts';
 import type { FleetSpec, Published, Stretch } from './spec.ts';
 
 const TICK_MS = 5;
-/** Of one connection; beyond it readings wait for an acknowledgement, with the stamps that they have. */
+/** Per connection. Further readings wait for an acknowledgement and keep their timestamps. */
 const IN_FLIGHT_MAX = 1_000;
 const PACKET_IDS = 65_535;
-/** After the last reading, for the acknowledgements that are still to come. */
+/** Time to wait for acknowledgements after the last reading. */
 const ACKNOWLEDGED_MS_MAX = 10_000;
 
 interface Client {
   connection: Connection;
   inFlight: number;
   packetId: number;
-  /** What goes out with the next write. */
+  /** Packets for the next write. */
   packets: Buffer[];
 }
 
-/** Devices that publish at a steady rate, however late the answers are. Several share a connection, as behind a radio's bridge. */
+/** Devices that publish at a steady rate regardless of latency. Several share a connection, as behind a radio bridge. */
 export class Fleet {
   readonly #clients: Client[] = [];
   readonly #connect: (() => Client)[];
@@ -50,8 +50,7 @@ export class Fleet {
   }
 
   async open(): Promise<void> {
-    // One after the other: brokers hash a password at length once, and remember the outcome. They also limit the
-    // connections that have not logged in.
+    // Connect sequentially: brokers run the slow password hash once and cache it, and they limit pre-auth connections.
     for (const connect of this.#connect) {
       const client = connect();
       this.#clients.push(client);
@@ -59,7 +58,7 @@ export class Fleet {
     }
   }
 
-  /** Resolves when everything is acknowledged, or nothing more is to be expected. */
+  /** Resolves when everything is acknowledged, or on timeout. */
   async publish(stretch: Stretch): Promise<Published> {
     const { startMs, perSecond, durationMs } = stretch;
     const total = Math.round((perSecond * durationMs) / 1_000);
@@ -69,7 +68,7 @@ export class Fleet {
     let sent = 0;
     while (sent < total) {
       const elapsedMs = this.#clock.monotonicMs() - fromMs;
-      // Who cannot get rid of its readings for so long is not going to.
+      // Abort if sending falls this far behind.
       if (elapsedMs > durationMs + ACKNOWLEDGED_MS_MAX) break;
       sent = this.#sendUntil(Math.min(total, Math.floor((elapsedMs * perSecond) / 1_000)), sent, stretch);
       await delay(this.#clock, TICK_MS);
@@ -81,7 +80,7 @@ export class Fleet {
     return { sent, acknowledged: this.#acknowledged - before };
   }
 
-  /** Sends the readings from `sent` to `due` as far as there is room; returns where the next one begins. */
+  /** Sends readings `sent` to `due` as the windows allow. Returns the next reading's number. */
   #sendUntil(due: number, sent: number, { boot, startMs, perSecond }: Stretch): number {
     let nth = sent;
     for (; nth < due; nth++) {

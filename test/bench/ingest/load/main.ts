@@ -3,7 +3,7 @@ import { systemClock } from '../../../../core/time/index.ts';
 import { Fleet } from './fleet.ts';
 import type { FromLoad, ToLoad } from './spec.ts';
 
-/* The load generator, a process of its own so that it is not late when the observer is busy. */
+/* The load generator. It runs in its own process, so that a busy observer does not delay it. */
 
 const tell = (message: FromLoad): unknown => process.send?.(message);
 const fail = (reason: string): unknown => tell({ type: 'failed', reason });

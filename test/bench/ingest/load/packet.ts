@@ -6,7 +6,7 @@ export interface DueReading {
   boot: string | undefined;
   seq: number;
   tsMs: number;
-  /** How many-th of all: decides its values. */
+  /** The reading's overall number, which determines its values. */
   nth: number;
   isTasmota?: boolean;
 }
@@ -27,7 +27,7 @@ function payloadOf({ boot, seq, tsMs, nth, isTasmota }: DueReading): string {
   return JSON.stringify({ Time, n: seq, due: tsMs, BME280, PressureUnit: 'hPa', TempUnit: 'C' });
 }
 
-/** The PUBLISH packet of a reading. Made by hand: the generator shares the machine with what it measures. */
+/** Builds a reading's PUBLISH packet by hand, for speed: the generator shares the machine with the system under test. */
 export function publishPacket(reading: DueReading, packetId: number): Buffer {
   const { topic } = reading;
   const payload = payloadOf(reading);

@@ -1,8 +1,8 @@
-/** Who publishes, and where. */
+/** The devices and their brokers. */
 export interface FleetSpec {
-  /** Connections are dealt out to these brokers in turn. */
+  /** Connections are spread over these brokers round-robin. */
   ports: readonly number[];
-  /** Clients then use TLS. */
+  /** If set, clients use TLS. */
   ca?: string | undefined;
   username: string;
   password: string;
@@ -13,9 +13,9 @@ export interface FleetSpec {
   isTasmota?: boolean;
 }
 
-/** What is published in one go: every device in turn, evenly. */
+/** One period of publishing, with all devices evenly spaced in turn. */
 export interface Stretch {
-  /** One life of the devices: they number their readings from 1 on. Undefined for plain readings. */
+  /** The devices' boot id; sequence numbers start at 1. Undefined for plain readings. */
   boot: string | undefined;
   /** When the first reading is due, wall time. */
   startMs: number;
