@@ -36,11 +36,11 @@ export interface AuthenticatorOptions extends KeySource {
 
 const MACHINE_ROLES = ['device', 'gateway', 'console', 'store'] as const;
 const RESULTS_MAX = 10_000;
-const UNDER_WAY_PER_NETWORK_MAX = 8;
+const IN_FLIGHT_PER_NETWORK_MAX = 8;
 const RETRY_MS_WHEN_FULL = 1_000;
 
 /** Limits all scrypt calls in the process, because they share libuv's thread pool with disk syncs. */
-const scryptLine = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 16 });
+const scryptQueue = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 16 });
 
 /**
  * Checks the passwords of users (scrypt) and machines (derived from the site key).
@@ -55,7 +55,7 @@ export class Authenticator {
   readonly #keys: KeySource;
   readonly #clock: Clock;
   readonly #throttle: LoginThrottle;
-  readonly #hashOfNobody = unmatchableHash();
+  readonly #dummyHash = unmatchableHash();
   readonly #macKey = randomBytes(32);
   /**
    * Results by a MAC of the credentials and the account's hash, since scrypt costs 50 ms and HTTP sends them each time.
@@ -65,7 +65,7 @@ export class Authenticator {
   /** The account entry against which a user's password was verified. */
   readonly #verifiedAgainst = new WeakMap<Identity, Account>();
   /** Checks in flight, keyed by the same MAC, so ten parallel connections from one page cost one scrypt. */
-  readonly #underWay = new Map<string, { network: string; result: Promise<LoginResult> }>();
+  readonly #inFlight = new Map<string, { network: string; result: Promise<LoginResult> }>();
 
   constructor(options: AuthenticatorOptions) {
     this.directory = new AccountDirectory(options.accounts);
@@ -79,10 +79,13 @@ export class Authenticator {
   mayReadReleases({ username, password, socket }: Omit<Login, 'address'>): boolean {
     const isValid = (): boolean => !this.directory.isRevoked(username, releaseIssueOf(password));
     const { siteKey, previousSiteKeys = [] } = this.#keys;
-    const fits = (key: string | undefined): boolean => key !== undefined && isReleasePassword(key, username, password);
-    const fitsPrevious = (key: PreviousSiteKey): boolean =>
-      isInGrace(key, this.#clock.wallMs()) && couldIssue(key, username, releaseIssueOf(password)) && fits(key.siteKey);
-    if (!(fits(siteKey) || previousSiteKeys.some(fitsPrevious)) || !isValid()) return false;
+    const matches = (key: string | undefined): boolean =>
+      key !== undefined && isReleasePassword(key, username, password);
+    const matchesPrevious = (key: PreviousSiteKey): boolean =>
+      isInGrace(key, this.#clock.wallMs()) &&
+      couldIssue(key, username, releaseIssueOf(password)) &&
+      matches(key.siteKey);
+    if (!(matches(siteKey) || previousSiteKeys.some(matchesPrevious)) || !isValid()) return false;
     if (!this.directory.isComplete) return false;
     if (socket !== undefined) this.openLogins.add(socket, username, isValid);
     return true;
@@ -130,7 +133,7 @@ export class Authenticator {
     if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
     const waitMs = this.#throttle.waitMs(address, username);
     if (waitMs > 0) return throttled(waitMs);
-    return cached ?? this.#underWay.get(mac)?.result ?? this.#compute(login, mac);
+    return cached ?? this.#inFlight.get(mac)?.result ?? this.#compute(login, mac);
   }
 
   #machine(username: string, password: string): Identity | undefined {
@@ -149,8 +152,8 @@ export class Authenticator {
   #deviceOfPreviousKey(username: string, password: string): Identity | undefined {
     for (const key of this.#keys.previousSiteKeys ?? []) {
       const issue = issueOf(key.siteKey, username, password);
-      const fits = issue !== undefined || equalSecrets(password, derivedPassword(key.siteKey, 'device', username));
-      if (fits && couldIssue(key, username, issue))
+      const matches = issue !== undefined || equalSecrets(password, derivedPassword(key.siteKey, 'device', username));
+      if (matches && couldIssue(key, username, issue))
         return { username, role: 'device', previousKeyId: keyIdOf(key.siteKey), ...(issue !== undefined && { issue }) };
     }
     return undefined;
@@ -158,20 +161,20 @@ export class Authenticator {
 
   #compute({ address, username, password }: Login, mac: string): Promise<LoginResult> | LoginResult {
     const network = networkOf(address);
-    const ofNetwork = [...this.#underWay.values()].filter((it) => it.network === network).length;
-    if (ofNetwork >= UNDER_WAY_PER_NETWORK_MAX) return throttled(RETRY_MS_WHEN_FULL);
+    const ofNetwork = [...this.#inFlight.values()].filter((it) => it.network === network).length;
+    if (ofNetwork >= IN_FLIGHT_PER_NETWORK_MAX) return throttled(RETRY_MS_WHEN_FULL);
     const account = this.directory.users.get(username);
-    const hash = account?.passwordHash ?? this.#hashOfNobody;
+    const hash = account?.passwordHash ?? this.#dummyHash;
     const verify = (): Promise<boolean> => verifyPassword(password, hash);
     // An imported fleet reconnects all at once, and would overflow the queue.
-    const fits = parseMosquittoHash(hash)?.isCheap ? verify() : scryptLine.enter(verify);
-    if (fits === undefined) return throttled(RETRY_MS_WHEN_FULL);
-    const takeBack = this.#throttle.tried(address, username);
+    const matches = parseMosquittoHash(hash)?.isCheap ? verify() : scryptQueue.enter(verify);
+    if (matches === undefined) return throttled(RETRY_MS_WHEN_FULL);
+    const undoAttempt = this.#throttle.tried(address, username);
     const conclude = async (): Promise<LoginResult> => {
       try {
         let result: LoginResult = { outcome: 'wrong' };
-        if ((await fits) && account !== undefined) {
-          takeBack();
+        if ((await matches) && account !== undefined) {
+          undoAttempt();
           result = { outcome: 'known', identity: { username, role: account.role } };
           this.#verifiedAgainst.set(result.identity, account);
         }
@@ -179,11 +182,11 @@ export class Authenticator {
         this.#results.set(mac, result);
         return result;
       } finally {
-        this.#underWay.delete(mac);
+        this.#inFlight.delete(mac);
       }
     };
     const result = conclude();
-    this.#underWay.set(mac, { network, result });
+    this.#inFlight.set(mac, { network, result });
     return result;
   }
 }

@@ -74,7 +74,7 @@ export function parseInt64(bytes: Buffer, start: number, end: number): number | 
 }
 
 /** Parses a timestamp in two numeric parts, because BigInt(string) costs more than the rest of the line. */
-export function parseStamp(bytes: Buffer, start: number, end: number): bigint | IntegerFault {
+export function parseTimestamp(bytes: Buffer, start: number, end: number): bigint | IntegerFault {
   const negative = bytes[start] === MINUS;
   const first = negative ? start + 1 : start;
   const length = end - first;

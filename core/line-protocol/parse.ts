@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { unescapeFieldName, unquoteString } from '../store-client/index.ts';
-import { isDigit, parseFloat64, parseInt64, parseStamp } from './numbers.ts';
+import { isDigit, parseFloat64, parseInt64, parseTimestamp } from './numbers.ts';
 import { parseSeriesKey } from './series-key.ts';
 import type { FieldType, FieldValue } from './types.ts';
 import { INVALID_UTF8, printableLine } from './utf8.ts';
@@ -201,7 +201,7 @@ function parseTail(bytes: Buffer, start: number, end: number, line: ParsedLine):
   line.stamp = undefined;
   if (start === end) return undefined;
   const stampEnd = unescaped(bytes, SPACE, start, end);
-  const stamp = parseStamp(bytes, start, stampEnd);
+  const stamp = parseTimestamp(bytes, start, stampEnd);
   if (stamp === 'syntax') return 'bad timestamp';
   // Only spaces may follow a timestamp; tabs are not allowed here.
   for (let at = stampEnd; at < end; at++) if (bytes[at] !== SPACE) return 'point is invalid';

@@ -139,7 +139,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       brokers: layout.brokers.map(({ id, port, remoteHost }) => ({ id, host: remoteHost ?? host, port })),
       gateways: layout.gateways.map((part) => ({ id: part.id, http: httpUrlOf(layout, part) })),
       store: external
-        ? readingSide(external)
+        ? consoleStoreConfig(external)
         : {
             url: storeUrl,
             others: layout.stores.slice(1).map((part) => httpUrlOf(layout, part)),
@@ -151,7 +151,16 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
 }
 
 /** The console's `store` section for an external store. */
-function readingSide({ driver, url, queryUrl, database, bucket, username, password, token }: StoreConfig): object {
+function consoleStoreConfig({
+  driver,
+  url,
+  queryUrl,
+  database,
+  bucket,
+  username,
+  password,
+  token,
+}: StoreConfig): object {
   const all = { driver, url, queryUrl, database, bucket, username, password, token };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
@@ -171,11 +180,11 @@ export function tlsOf(layout: MeshLayout, dataDir: string): TlsConfig {
 }
 
 export function accountsOf(secrets: MeshSecrets): Account[] {
-  const people = {
+  const users = {
     operator: secrets.operator,
     ...(secrets.reader && !secrets.reader.isRemoved && { reader: secrets.reader }),
   };
-  return Object.entries(people).map(([role, { username, passwordHash, updatedMs }]) => ({
+  return Object.entries(users).map(([role, { username, passwordHash, updatedMs }]) => ({
     username,
     passwordHash,
     role: role as Account['role'],
@@ -223,7 +232,7 @@ export function brokerUrlsOf(layout: MeshLayout): string[] {
   return layout.brokers.map((part) => `${layout.tls?.required ? 'mqtts' : 'mqtt'}://${addressOf(layout, part)}`);
 }
 
-const WRITTEN_ANEW = `# Regenerated at every start of the mesh. Put overrides in ../settings.yaml,
+const GENERATED_HEADER = `# Regenerated at every start of the mesh. Put overrides in ../settings.yaml,
 # in a section per process type ("gateway:") or per process name.
 `;
 
@@ -232,6 +241,6 @@ export async function writeConfig(dataDir: string, { name, config }: ProcessConf
   const directory = join(dataDir, 'config');
   await makePrivateDirectory(directory);
   const path = join(directory, `${name}.yaml`);
-  await writeProtectedFile(path, `${WRITTEN_ANEW}${stringify(config)}`);
+  await writeProtectedFile(path, `${GENERATED_HEADER}${stringify(config)}`);
   return path;
 }

@@ -31,12 +31,12 @@ export async function hostService(start: () => Promise<Service>): Promise<number
   try {
     service = await start();
   } catch (error) {
-    await tellParent({ type: 'failed', code: codeOf(error), detail: messageOf(error) });
+    await notifyParent({ type: 'failed', code: codeOf(error), detail: messageOf(error) });
     // A listener for 'disconnect' keeps the channel, and with it the process, alive.
     aborter.abort();
     throw error;
   }
-  await tellParent({ type: 'ready', detail: service.detail });
+  await notifyParent({ type: 'ready', detail: service.detail });
   await Promise.race([ending, ...(service.ended === undefined ? [] : [service.ended])]).finally(() => aborter.abort());
   const timer = setTimeout(() => process.exit(1), STOP_TIMEOUT_MS);
   await service.stop();
@@ -50,7 +50,7 @@ async function endOfProcess(aborter: AbortController): Promise<void> {
   aborter.abort();
 }
 
-function tellParent(message: ChildMessage): Promise<void> {
+function notifyParent(message: ChildMessage): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined || !process.connected) resolve();
     else process.send(message, () => resolve());

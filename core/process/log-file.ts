@@ -30,7 +30,7 @@ export class LogFile {
     }
     this.#bytes += chunk.byteLength;
     this.#stream?.write(chunk);
-    if (this.#bytes >= BYTES_MAX) this.#moveAside();
+    if (this.#bytes >= BYTES_MAX) this.#rotate();
   }
 
   close(): Promise<void> {
@@ -50,7 +50,7 @@ export class LogFile {
     this.#stream = stream;
   }
 
-  #moveAside(): void {
+  #rotate(): void {
     this.#stream?.end();
     try {
       renameSync(this.path, `${this.path}.1`);

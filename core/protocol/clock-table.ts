@@ -51,7 +51,7 @@ export function clockRows(clocks: readonly NamedClock[]): ClockRow[] {
       uncertaintyMs: time.uncertaintyMs,
       frequencyPpm: time.frequencyPpm,
       isAlarmed: time.isAlarmed,
-      refused: notNought({ ...time.refused, impossible, contradictions }),
+      refused: nonZero({ ...time.refused, impossible, contradictions }),
       ...(time.isPinned && { pinned: pinnedText(id, time) }),
       ...(path && { path }),
       ...(verdict && { verdict }),
@@ -95,7 +95,7 @@ function withTime<T extends NamedClock>(clocks: readonly T[]): (T & { time: Cloc
   return clocks.filter((clock): clock is T & { time: ClockStatus } => clock.time !== undefined);
 }
 
-function notNought(counts: Readonly<Record<string, number>>): Record<string, number> {
+function nonZero(counts: Readonly<Record<string, number>>): Record<string, number> {
   return Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
 }
 

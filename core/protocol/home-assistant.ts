@@ -44,12 +44,12 @@ export function discoveryMessages(
   // The device-level topic names the raw readings; each sensor overrides it.
   const common = { ...aboutDevice(input, id), stat_t: meshTopic(site, device, 'state'), qos: 1 };
   if (form === 'openhab') {
-    const away = hasAvailability ? { avty_t: meshTopic(site, device, 'availability') } : {};
+    const deviceAvailability = hasAvailability ? { avty_t: meshTopic(site, device, 'availability') } : {};
     return names.map((name) => {
       const { p: platform, ...sensor } = component(idOf(name), name, input);
       return {
         topic: `homeassistant/${platform}/${id}/${componentId(name)}/config`,
-        payload: { ...common, ...sensor, ...away },
+        payload: { ...common, ...sensor, ...deviceAvailability },
       };
     });
   }

@@ -43,14 +43,14 @@ export function parseShardTopic(text: string): Readonly<ShardTopic> | undefined 
   if (!text.startsWith(SHARD_ROOT)) return undefined;
   const known = parsed.get(text);
   if (known !== undefined) return known;
-  const found = takeApart(text);
+  const found = parseUncached(text);
   if (found === undefined) return undefined;
   if (parsed.size >= PARSED_MAX) parsed.clear();
   parsed.set(text, found);
   return found;
 }
 
-function takeApart(text: string): ShardTopic | undefined {
+function parseUncached(text: string): ShardTopic | undefined {
   const end = text.indexOf('/', SHARD_ROOT.length);
   const number = text.slice(SHARD_ROOT.length, end);
   if (end < 0 || end === text.length - 1 || !SHARD_NUMBER.test(number)) return undefined;

@@ -43,7 +43,7 @@ export const TOPIC_KINDS = [
   'time',
   /** The response to a device's time request: JSON, QoS 0. */
   'now',
-  /** Shared state from another site, whose name replaces the device: sealed, QoS 0. See gateway/devices/live-state. */
+  /** Shared state from another site, whose name replaces the device: encrypted, QoS 0. See gateway/devices/live-state. */
   'sync',
   ...SHADOW_KINDS,
 ] as const;
@@ -94,14 +94,14 @@ export function parseMeshTopic(topic: string): Readonly<MeshTopic> | undefined {
   if (!topic.startsWith('mesh/v1/')) return undefined;
   const known = parsed.get(topic);
   if (known !== undefined) return known;
-  const found = takeApart(topic);
+  const found = parseUncached(topic);
   if (found === undefined) return undefined;
   if (parsed.size >= PARSED_MAX) parsed.clear();
   parsed.set(topic, found);
   return found;
 }
 
-function takeApart(topic: string): MeshTopic | undefined {
+function parseUncached(topic: string): MeshTopic | undefined {
   const parts = topic.split('/');
   if (parts.length < 5) return undefined;
   const [, , site, device] = parts as [string, string, string, string];

@@ -91,7 +91,7 @@ export class HttpClient {
     let outgoing: http.ClientRequest;
     const start = (): Promise<RawAnswer> => {
       outgoing = startRequest(this.#config, request, this.#agent);
-      return answerTo(outgoing, this.#deps.clock);
+      return readResponse(outgoing, this.#deps.clock);
     };
     return this.limit(start, signal, () => outgoing.destroy());
   }
@@ -129,7 +129,7 @@ function startRequest(store: Endpoint, request: HttpRequest, agent?: http.Agent)
 
 class StaleConnectionError extends LatticeError {}
 
-function answerTo(outgoing: http.ClientRequest, clock: StoreDeps['clock']): Promise<RawAnswer> {
+function readResponse(outgoing: http.ClientRequest, clock: StoreDeps['clock']): Promise<RawAnswer> {
   return new Promise((resolve, reject) => {
     let isAnswered = false;
     outgoing.on('error', (cause) => {

@@ -25,9 +25,9 @@ export interface HlcPutBack {
 /** Further peers are counted under OTHERS. */
 const PEERS_MAX = 256;
 const OTHERS = 'others';
-const TOLD_INTERVAL_MS = 60_000;
+const REPORT_INTERVAL_MS = 60_000;
 /** Peers can legitimately push the clock up to the limit, and local events slightly past it; that must not trigger a reset. */
-const PUT_BACK_MARGIN_MS = 1_000;
+const RESET_MARGIN_MS = 1_000;
 
 /**
  * A node's hybrid logical clock (hlc.ts), driven by its wall clock.
@@ -41,7 +41,7 @@ export class HlcClock {
   readonly #aheadMsMax: number;
   readonly #uncertaintyMs: () => number;
   readonly #refused = new Map<string, number>();
-  readonly #toldAtMs = new Map<string, number>();
+  readonly #reportedAtMs = new Map<string, number>();
   readonly #putBackCallbacks = new Set<(putBack: HlcPutBack) => void>();
   /** Called for a rejected timestamp, at most once a minute per peer. */
   onRefused: (refusal: HlcRefusal) => void = () => {};
@@ -79,7 +79,7 @@ export class HlcClock {
     const wallMs = this.#clock.wallMs();
     const fromMs = this.#hlc.lastMs;
     const aboveMs = this.believedMsMax;
-    if (fromMs > aboveMs + PUT_BACK_MARGIN_MS) {
+    if (fromMs > aboveMs + RESET_MARGIN_MS) {
       this.#hlc.putBack(wallMs);
       const putBack = { fromMs, toMs: this.#hlc.lastMs, aboveMs };
       for (const callback of this.#putBackCallbacks) callback(putBack);
@@ -109,8 +109,8 @@ export class HlcClock {
     const name = this.#refused.has(peer) || this.#refused.size < PEERS_MAX ? peer : OTHERS;
     this.#refused.set(name, (this.#refused.get(name) ?? 0) + 1);
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - (this.#toldAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < TOLD_INTERVAL_MS) return;
-    this.#toldAtMs.set(name, nowMs);
+    if (nowMs - (this.#reportedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < REPORT_INTERVAL_MS) return;
+    this.#reportedAtMs.set(name, nowMs);
     this.onRefused({ peer, aheadMs: Math.round(aheadMs) });
   }
 }

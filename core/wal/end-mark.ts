@@ -92,7 +92,7 @@ export function mayLackTail(mark: EndMark | undefined, recoveredEnd: number, mac
  * Records below this position are certainly on disk. Unless the machine has rebooted, later ones may be only in the page cache,
  * even after a sync: a failed fsync marks its pages clean.
  */
-export function knownOnDiskTo(mark: EndMark | undefined, machineBoot: string): number {
+export function certainlyDurableEnd(mark: EndMark | undefined, machineBoot: string): number {
   if (mark === undefined) return 0;
   const isOtherBoot = mark.machineBoot !== '' && machineBoot !== '' && mark.machineBoot !== machineBoot;
   return isOtherBoot ? Number.POSITIVE_INFINITY : mark.end;

@@ -4,7 +4,7 @@ import { type Random, systemRandom } from '../random/index.ts';
 import type { Clock } from '../time/index.ts';
 import { CursorSet } from './cursor-set.ts';
 import { encryptSegments } from './encrypt.ts';
-import { END_MARK_FILE, knownOnDiskTo, mayLackTail, readEndMark, writeEndMark } from './end-mark.ts';
+import { certainlyDurableEnd, END_MARK_FILE, mayLackTail, readEndMark, writeEndMark } from './end-mark.ts';
 import { diskError, type LogFs } from './fs.ts';
 import type { Gaps } from './gaps.ts';
 import { GroupCommit, type GroupCounters } from './group-commit.ts';
@@ -49,7 +49,7 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const segmentFs = options.isMirrored ? withMirrors(fs) : fs;
       const mark = await readEndMark(fs, directory);
       const machineBoot = await fs.machineBoot();
-      const onDiskTo = knownOnDiskTo(mark, machineBoot);
+      const onDiskTo = certainlyDurableEnd(mark, machineBoot);
       const recovered = await recover(segmentFs, directory, random, onDiskTo, options, key);
       const first = recovered.segments[0]?.base ?? 0;
       const cursors = await CursorSet.open({ fs, directory, clock }, first, recovered.gaps);

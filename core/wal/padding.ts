@@ -14,7 +14,7 @@ export function growthBytesOf(segmentBytes: number, isSparing: boolean): number 
 }
 
 /** The zeros needed to reach the next multiple of growthBytes. */
-export function paddingBehind(offset: number, growthBytes = PAGE_BYTES): number {
+export function paddingAfter(offset: number, growthBytes = PAGE_BYTES): number {
   return (growthBytes - (offset % growthBytes)) % growthBytes;
 }
 

@@ -49,14 +49,14 @@ export interface Recovered {
 }
 
 /**
- * Records below `onDiskTo` are known to be on disk. Rejects only for an unreadable folder, a later format (FORMAT_UNSUPPORTED),
+ * Records below `durableEnd` are known to be on disk. Rejects only for an unreadable folder, a later format (FORMAT_UNSUPPORTED),
  * or a wrong or missing key. With a key, every segment must be encrypted.
  */
 export async function recover(
   fs: LogFs,
   directory: string,
   random: Random,
-  onDiskTo: number,
+  durableEnd: number,
   { checkRecord, correctsBits, onRepaired }: Pick<LogOptions, 'checkRecord' | 'correctsBits' | 'onRepaired'>,
   key?: EncryptionKey,
 ): Promise<Recovered> {
@@ -83,26 +83,26 @@ export async function recover(
       marker ??= own;
       const segment = new Segment(fs, directory, file.base, own ?? 0, key);
       const corrected: number[] = [];
-      const doubtfulFrom = scan(
+      const unsyncedFrom = scan(
         segment,
         bytes,
         limit,
         gaps,
-        onDiskTo,
+        durableEnd,
         checkRecord,
         correctsBits ? corrected : undefined,
       );
       for (const offset of corrected) {
         const frame = bytes.subarray(offset, offset + frameBytesAt(bytes, offset, bytes.length, segment.marker));
         // If this write fails, readers will find a gap here.
-        if (await settle(handle, frame, offset)) onRepaired?.(segment.path);
+        if (await rewriteAndSync(handle, frame, offset)) onRepaired?.(segment.path);
       }
       segments.push(segment);
       const isLast = index === found.length - 1;
       if (!isLast) return;
       const isWhole = segment.bytes <= file.size && isPadding(bytes.subarray(segment.bytes));
       isTailCut = !isWhole;
-      isDurable = await settle(handle, bytes.subarray(doubtfulFrom, segment.bytes), doubtfulFrom);
+      isDurable = await rewriteAndSync(handle, bytes.subarray(unsyncedFrom, segment.bytes), unsyncedFrom);
       const isCut = isWhole || segment.bytes >= file.size || (await cutTail(handle, segment.bytes));
       if (isDurable && isCut && file.header !== undefined) active = segment;
     });
@@ -149,13 +149,13 @@ function scan(
   bytes: Buffer,
   limit: number,
   gaps: Gaps,
-  onDiskTo: number,
+  durableEnd: number,
   checkRecord?: FormatCheck,
   corrected?: number[],
 ): number {
   const { marker, key } = segment;
   let offset = SEGMENT_HEADER_BYTES;
-  let doubtfulFrom = offset;
+  let unsyncedFrom = offset;
   let expected = segment.base;
   while (offset < bytes.length && expected < limit) {
     const length = frameBytesAt(bytes, offset, bytes.length, marker);
@@ -169,7 +169,7 @@ function scan(
       segment.note(expected, offset, length);
       expected++;
       offset += length;
-      if (expected <= onDiskTo) doubtfulFrom = offset;
+      if (expected <= durableEnd) unsyncedFrom = offset;
       continue;
     }
     if (length <= 0 && corrected !== undefined && correctFrame(bytes, offset, marker)) {
@@ -183,18 +183,18 @@ function scan(
     segment.skip(offset, { offset: next, position });
     expected = position;
     offset = next;
-    doubtfulFrom = next;
+    unsyncedFrom = next;
   }
-  return doubtfulFrom;
+  return unsyncedFrom;
 }
 
 /**
  * Rewrites and syncs bytes that may be only in the page cache, after a kill or a failed sync. A sync alone is not enough: after a
  * failed one, the next succeeds without writing. Returns false on failure.
  */
-async function settle(file: LogFile, anew: Buffer, offset: number): Promise<boolean> {
+async function rewriteAndSync(file: LogFile, bytes: Buffer, offset: number): Promise<boolean> {
   try {
-    if (anew.length > 0) await file.writev([anew], offset);
+    if (bytes.length > 0) await file.writev([bytes], offset);
     await file.datasync();
     return true;
   } catch {

@@ -3,7 +3,7 @@ import type { EncryptionKey } from '../files/index.ts';
 import { encodeFrame, FRAME_HEADER_BYTES, frameOverheadOf, SEGMENT_HEADER_BYTES } from './frame.ts';
 import { diskError, isDiskFull, type LogFile, type LogFs } from './fs.ts';
 import type { GroupSink } from './group-commit.ts';
-import { paddingBehind } from './padding.ts';
+import { paddingAfter } from './padding.ts';
 import type { Recovered } from './recovery.ts';
 import { type Appended, encodeRun, recordsIn } from './run.ts';
 import { Segment } from './segment.ts';
@@ -142,7 +142,7 @@ export class SegmentStore implements GroupSink {
       return frames.length;
     } catch (error) {
       // On a nearly full disk, retry with minimal padding.
-      const least = frames.subarray(0, bytes + paddingBehind(offset + bytes));
+      const least = frames.subarray(0, bytes + paddingAfter(offset + bytes));
       if (!isDiskFull(error) || least.length >= frames.length) throw error;
       await file.truncate(offset);
       await file.writev([least], offset);
@@ -247,7 +247,7 @@ export class SegmentStore implements GroupSink {
   /** Encodes the frames, with padding if they extend the file. */
   #encode(records: Appended[], bytes: number, first: number, fileOffset: number): Buffer {
     const end = fileOffset + bytes;
-    const length = end <= this.#fileBytes ? bytes : bytes + paddingBehind(end, this.#options.growthBytes);
+    const length = end <= this.#fileBytes ? bytes : bytes + paddingAfter(end, this.#options.growthBytes);
     if (this.#buffer.length < length) this.#buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES_MIN, length));
     const { marker, key } = this.#active!;
     let offset = 0;

@@ -1,6 +1,6 @@
 import type { FollowerNote } from '../mesh-time/index.ts';
 
-type Say = (fields: object, text: string) => void;
+type LogMethod = (fields: object, text: string) => void;
 
 const TEXTS = {
   synchronised: ['info', 'synchronized with the mesh'],
@@ -10,7 +10,7 @@ const TEXTS = {
   heardAgain: ['info', 'a mesh time source is reachable again'],
 } as const satisfies Record<FollowerNote['kind'], [string, string]>;
 
-export function logNote(log: { info: Say; warn: Say }, { kind, ...fields }: FollowerNote): void {
+export function logNote(log: { info: LogMethod; warn: LogMethod }, { kind, ...fields }: FollowerNote): void {
   const [level, text] = TEXTS[kind];
   log[level](fields, text);
 }

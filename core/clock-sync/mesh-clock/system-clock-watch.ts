@@ -1,7 +1,7 @@
 import { uptime } from 'node:os';
 import { type Clock, repeat, type Timer } from '../../time/index.ts';
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** The uptime has a resolution of 10 ms, and the process may be preempted between two readings. */
 const JUMP_MS_MIN = 500;
 const MS_PER_S = 1_000;
@@ -22,7 +22,7 @@ export class SystemClockWatch {
   readonly #options: SystemClockWatchOptions;
   #wallAheadMs = 0;
   #uptimeAheadMs = 0;
-  #looking: Timer | undefined;
+  #pollTimer: Timer | undefined;
 
   constructor(options: SystemClockWatchOptions) {
     this.#options = options;
@@ -32,12 +32,12 @@ export class SystemClockWatch {
     const { clock } = this.#options;
     this.#wallAheadMs = clock.wallMs() - clock.monotonicMs();
     this.#uptimeAheadMs = this.#readUptimeAheadMs();
-    this.#looking = repeat(clock, LOOK_MS, () => this.look());
+    this.#pollTimer = repeat(clock, POLL_MS, () => this.look());
   }
 
   stop(): void {
-    this.#looking?.cancel();
-    this.#looking = undefined;
+    this.#pollTimer?.cancel();
+    this.#pollTimer = undefined;
   }
 
   /** The system clock. A jump shows only once it is reported, so that each timestamp is on a known side of it. */
@@ -45,12 +45,12 @@ export class SystemClockWatch {
     const { clock } = this.#options;
     const wallMs = clock.wallMs();
     const heldMs = clock.monotonicMs() + this.#wallAheadMs;
-    return this.#looking === undefined || Math.abs(wallMs - heldMs) < JUMP_MS_MIN ? wallMs : Math.floor(heldMs);
+    return this.#pollTimer === undefined || Math.abs(wallMs - heldMs) < JUMP_MS_MIN ? wallMs : Math.floor(heldMs);
   }
 
   /** Reports a jump now rather than within a second. */
   look(): void {
-    if (this.#looking === undefined) return;
+    if (this.#pollTimer === undefined) return;
     const { clock, onJump } = this.#options;
     const wallAheadMs = clock.wallMs() - clock.monotonicMs();
     const uptimeAheadMs = this.#readUptimeAheadMs();

@@ -111,13 +111,13 @@ export class LineTracker {
     let roundTripMsMin = Number.POSITIVE_INFINITY;
     let samples = 0;
     for (const slot of this.#slots) {
-      upper = Math.min(upper, carried(slot.upper, nowMs, skew, uncertainty));
-      lower = Math.max(lower, carried(slot.lower, nowMs, skew, -uncertainty));
+      upper = Math.min(upper, extrapolate(slot.upper, nowMs, skew, uncertainty));
+      lower = Math.max(lower, extrapolate(slot.lower, nowMs, skew, -uncertainty));
       roundTripMsMin = Math.min(roundTripMsMin, slot.best.roundTripMs);
       samples += slot.samples;
     }
     if (upper < lower - NOISE_MS) {
-      this.#contradicted();
+      this.#dropOlderHalf();
       return this.estimate(nowMs);
     }
     const offsetMs = (upper + lower) / 2;
@@ -151,8 +151,8 @@ export class LineTracker {
     last.samples += 1;
     // The current rate estimate is accurate enough to compare bounds within a slot.
     const { skew } = this.#rate;
-    if (carried(upper, lower.atMs, skew, 0) < carried(last.upper, lower.atMs, skew, 0)) last.upper = upper;
-    if (carried(lower, lower.atMs, skew, 0) > carried(last.lower, lower.atMs, skew, 0)) last.lower = lower;
+    if (extrapolate(upper, lower.atMs, skew, 0) < extrapolate(last.upper, lower.atMs, skew, 0)) last.upper = upper;
+    if (extrapolate(lower, lower.atMs, skew, 0) > extrapolate(last.lower, lower.atMs, skew, 0)) last.lower = lower;
     if (best.roundTripMs < last.best.roundTripMs) last.best = best;
   }
 
@@ -179,7 +179,7 @@ export class LineTracker {
   }
 
   /** Drops the older half of the window, to converge quickly on the new state. */
-  #contradicted(): void {
+  #dropOlderHalf(): void {
     this.contradictions += 1;
     const newest = this.#slots.at(-1);
     this.#slots = this.#slots.slice(Math.ceil(this.#slots.length / 2));
@@ -206,9 +206,9 @@ export class LineTracker {
 }
 
 /** Extrapolates a bound to atMs by the skew, widened by the skew's uncertainty. */
-function carried(bound: { atMs: number; offsetMs: number }, atMs: number, skew: number, loosening: number): number {
+function extrapolate(bound: { atMs: number; offsetMs: number }, atMs: number, skew: number, widening: number): number {
   const passedMs = atMs - bound.atMs;
-  return bound.offsetMs + passedMs * skew + Math.abs(passedMs) * loosening;
+  return bound.offsetMs + passedMs * skew + Math.abs(passedMs) * widening;
 }
 
 /** The range of skews that satisfy all bounds; undefined if none is within the limit. */

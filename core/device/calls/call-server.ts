@@ -23,13 +23,13 @@ export interface CallServerOptions {
   answer: (reply: DeviceReply) => Promise<void>;
 }
 
-const UNDER_WAY_MAX = 16;
+const IN_FLIGHT_MAX = 16;
 /** How long to wait for a reply's acknowledgement. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
 export class CallServer {
   readonly #options: CallServerOptions;
-  readonly #underWay = new Map<string, Promise<void>>();
+  readonly #inFlight = new Map<string, Promise<void>>();
 
   constructor(options: CallServerOptions) {
     this.#options = options;
@@ -39,20 +39,20 @@ export class CallServer {
   async take(payload: Uint8Array): Promise<void> {
     const call = tryParseJson(payload, deviceCommandSchema);
     // A retry of a call in flight shares the original's reply.
-    if (call === undefined || this.#underWay.has(call.id)) return;
-    if (this.#underWay.size >= UNDER_WAY_MAX) {
-      const busy = new LatticeError('DEVICE_BUSY', `${UNDER_WAY_MAX} calls are already in flight.`);
+    if (call === undefined || this.#inFlight.has(call.id)) return;
+    if (this.#inFlight.size >= IN_FLIGHT_MAX) {
+      const busy = new LatticeError('DEVICE_BUSY', `${IN_FLIGHT_MAX} calls are already in flight.`);
       await this.#options.answer(refusal(call.id, busy));
       return;
     }
-    const done = this.#serve(call).finally(() => this.#underWay.delete(call.id));
-    this.#underWay.set(call.id, done);
+    const done = this.#serve(call).finally(() => this.#inFlight.delete(call.id));
+    this.#inFlight.set(call.id, done);
     await done;
   }
 
   /** Waits for the calls in flight. */
   async stop(): Promise<void> {
-    await Promise.all(this.#underWay.values());
+    await Promise.all(this.#inFlight.values());
   }
 
   async #serve(call: DeviceCommand): Promise<void> {

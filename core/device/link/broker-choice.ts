@@ -81,7 +81,7 @@ export class BrokerChoice {
     if (this.#entryAt(url)?.isDraining === true) return others.some((it) => !it.isDraining) ? 'draining' : undefined;
     // A preferred broker that is not listed may be down.
     const own = this.#own !== undefined && this.#entryAt(this.#own) !== undefined ? this.#own : undefined;
-    return others.some((other) => other.url === own && this.#isWell(other)) ? 'ownIsBack' : undefined;
+    return others.some((other) => other.url === own && this.#isHealthy(other)) ? 'ownIsBack' : undefined;
   }
 
   next(): string {
@@ -111,10 +111,10 @@ export class BrokerChoice {
     const choices = serving.length > 0 ? serving : open;
     if (this.#list.length === 0) return this.#pickInTurn(choices, all);
     const own = choices.find(({ url }) => url === this.#own);
-    return own !== undefined && this.#isWell(own) ? own : this.#pickByWeight(choices);
+    return own !== undefined && this.#isHealthy(own) ? own : this.#pickByWeight(choices);
   }
 
-  #isWell({ weight, isDraining }: Candidate): boolean {
+  #isHealthy({ weight, isDraining }: Candidate): boolean {
     const emptiest = Math.max(...this.#candidates().map((candidate) => candidate.weight));
     return !isDraining && weight >= OWN_SHARE_MIN * emptiest;
   }

@@ -117,10 +117,10 @@ export class DeviceLink implements Link {
   async stop(): Promise<void> {
     if (this.#stopping.signal.aborted) return this.#running;
     if (this.isUp) {
-      const said = new Promise<void>((resolve) => {
+      const published = new Promise<void>((resolve) => {
         this.publish('availability', this.#payloadOf('offline'), { qos: 1, retain: true }, resolve);
       });
-      await waitAtMost(this.#options.clock, OFFLINE_TIMEOUT_MS, said);
+      await waitAtMost(this.#options.clock, OFFLINE_TIMEOUT_MS, published);
     }
     this.#stopping.abort();
     this.#roaming.stop();

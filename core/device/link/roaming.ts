@@ -43,9 +43,9 @@ export class Roaming {
   readonly #choice: BrokerChoice;
   /** The only broker tried during failoverDelayMs. */
   #home: string | undefined;
-  #awaySinceMs: number;
+  #downSinceMs: number;
   #upSinceMs: number | undefined;
-  #present: string | undefined;
+  #currentUrl: string | undefined;
   #failures = 0;
   #waitMs = 0;
   #leaveTimer: Timer | undefined;
@@ -56,7 +56,7 @@ export class Roaming {
     this.#options = options;
     this.#choice = new BrokerChoice({ configured: brokers, own: ownBroker, random });
     this.#home = ownBroker === undefined ? undefined : brokers[ownBroker];
-    this.#awaySinceMs = clock.monotonicMs();
+    this.#downSinceMs = clock.monotonicMs();
   }
 
   /** Resolves when the next attempt is due, or when the signal aborts. */
@@ -66,13 +66,13 @@ export class Roaming {
 
   next(): string {
     const { clock, failoverDelayMs = 0 } = this.#options;
-    if (this.#home !== undefined && clock.monotonicMs() - this.#awaySinceMs < failoverDelayMs) return this.#home;
+    if (this.#home !== undefined && clock.monotonicMs() - this.#downSinceMs < failoverDelayMs) return this.#home;
     return this.#choice.next();
   }
 
   connected(url: string): void {
     this.#choice.connected(url);
-    this.#present = url;
+    this.#currentUrl = url;
     this.#home = url;
     this.#upSinceMs = this.#options.clock.monotonicMs();
   }
@@ -80,9 +80,9 @@ export class Roaming {
   /** Handles a message on BROKERS_TOPIC. Invalid ones are ignored: a third-party broker may use the topic differently. */
   takeList(payload: Uint8Array): void {
     const list = parseBrokerList(payload);
-    if (list === undefined || this.#present === undefined) return;
-    this.#choice.learn(this.#present, list);
-    const reason = this.#choice.leaveReason(this.#present);
+    if (list === undefined || this.#currentUrl === undefined) return;
+    this.#choice.learn(this.#currentUrl, list);
+    const reason = this.#choice.leaveReason(this.#currentUrl);
     if (reason === this.#leaveReason) return;
     this.stop();
     if (reason === undefined) return;
@@ -97,12 +97,12 @@ export class Roaming {
     const { clock, random } = this.#options;
     const nowMs = clock.monotonicMs();
     this.stop();
-    const wasGood = this.#upSinceMs !== undefined && nowMs - this.#upSinceMs >= STABLE_MS;
-    if (this.#upSinceMs !== undefined) this.#awaySinceMs = nowMs;
+    const wasStable = this.#upSinceMs !== undefined && nowMs - this.#upSinceMs >= STABLE_MS;
+    if (this.#upSinceMs !== undefined) this.#downSinceMs = nowMs;
     this.#upSinceMs = undefined;
-    this.#present = undefined;
+    this.#currentUrl = undefined;
     if (end !== 'failed') this.#home = undefined;
-    if (wasGood || end === 'left') this.#failures = 0;
+    if (wasStable || end === 'left') this.#failures = 0;
     // Back off only after trying every broker. Wait after a voluntary switch too, so that messages sent to the old broker are
     // forwarded before new ones.
     this.#waitMs = backoffMs(Math.floor(this.#failures++ / this.#choice.size), random);

@@ -86,7 +86,7 @@ export function stepUpdate(state: UpdateState, event: UpdateEvent): UpdateStep {
     case 'unwell':
       return state.trial === undefined
         ? { state, effects: [] }
-        : { state: returned(state, event.reason), effects: [{ type: 'restart' }] };
+        : { state: rolledBack(state, event.reason), effects: [{ type: 'restart' }] };
   }
 }
 
@@ -95,7 +95,7 @@ function onStarted(state: UpdateState): UpdateStep {
   if (trial === undefined) return { state, effects: [] };
   if (trial.starts >= STARTS_MAX) {
     const reason = `The release was started ${STARTS_MAX} times and never became healthy.`;
-    return { state: returned(state, reason), effects: [] };
+    return { state: rolledBack(state, reason), effects: [] };
   }
   return { state: { ...state, trial: { ...trial, starts: trial.starts + 1 } }, effects: [] };
 }
@@ -147,7 +147,7 @@ function onFetched(state: UpdateState, { version, attempt }: Wanted): UpdateStep
   };
 }
 
-function returned(state: UpdateState, reason: string): UpdateState {
+function rolledBack(state: UpdateState, reason: string): UpdateState {
   const { trial } = state;
   // Forget the failed release, so that it is never used as a fallback.
   const { [state.runs as Slot]: version = 0, ...slots } = state.slots;

@@ -49,17 +49,17 @@ export interface UpdaterOptions {
   random: Random;
 }
 
-const LOOK_MS = 250;
-const NOTE_AGAIN_MS = 5_000;
+const HEALTH_POLL_MS = 250;
+const SAVE_RETRY_MS = 5_000;
 const RETRY = { firstMs: 1_000, lastMs: 300_000 };
 /** Download attempts for a release that is damaged on every gateway. */
 const DAMAGED_MAX = 3;
 
-interface Fetching {
+interface Download {
   /** Its gateway list may be updated during the download. */
   release: WantedRelease;
   /** Aborted when another release is desired. */
-  givenUp: AbortController;
+  superseded: AbortController;
 }
 
 /** Follows the release that the device's shadow desires: downloads it, restarts, checks its health, and reports. */
@@ -69,7 +69,7 @@ export class Updater {
   #state: UpdateState;
   /** The shadow's value, raw and parsed. `wanted` is undefined for `keep`. */
   #desired: { raw: Json; wanted: WantedRelease | undefined } | undefined;
-  #fetching: Fetching | undefined;
+  #fetching: Download | undefined;
   /** Settles when the last download ends, even an aborted one: two must not write to one slot. */
   #fetched: Promise<void> = Promise.resolve();
   #gate: HealthGate | undefined;
@@ -96,16 +96,16 @@ export class Updater {
     if (this.#state.trial === undefined) return;
     const watching = new HealthGate({ ...GATE_LIMITS, ...gate }, clock.monotonicMs());
     this.#gate = watching;
-    this.#timer = repeat(clock, LOOK_MS, async () => {
-      const told = watching.look(clock.monotonicMs(), acknowledged());
-      if (told.verdict === 'waiting') return;
-      await this.#deliver(told.verdict === 'well' ? { type: 'well' } : { type: 'unwell', reason: told.reason });
+    this.#timer = repeat(clock, HEALTH_POLL_MS, async () => {
+      const health = watching.look(clock.monotonicMs(), acknowledged());
+      if (health.verdict === 'waiting') return;
+      await this.#deliver(health.verdict === 'well' ? { type: 'well' } : { type: 'unwell', reason: health.reason });
       if (this.#state.trial === undefined) {
         this.#timer?.cancel();
         this.#gate = undefined;
       } else {
         // Saving the verdict failed; retry later.
-        await delay(clock, NOTE_AGAIN_MS, this.#stopped.signal);
+        await delay(clock, SAVE_RETRY_MS, this.#stopped.signal);
       }
     });
   }
@@ -140,7 +140,7 @@ export class Updater {
     this.#desired = { raw: value, wanted };
     const fetching = this.#fetching;
     if (fetching !== undefined && (wanted === undefined || !isSame(fetching.release, wanted))) {
-      fetching.givenUp.abort();
+      fetching.superseded.abort();
       this.#fetching = undefined;
     }
     if (wanted !== undefined) void this.#deliver({ type: 'desired', wanted });
@@ -161,8 +161,8 @@ export class Updater {
     if (this.#desired === undefined) return {};
     const { raw, wanted } = this.#desired;
     const running = runningVersion(this.#state);
-    const isSo = wanted === undefined || (this.#state.trial === undefined && wanted.version === running);
-    if (isSo) return { [RELEASE_SETTING]: raw };
+    const isInSync = wanted === undefined || (this.#state.trial === undefined && wanted.version === running);
+    if (isInSync) return { [RELEASE_SETTING]: raw };
     return { [RELEASE_SETTING]: running === 0 ? null : [`${this.#options.program}@${running}`] };
   }
 
@@ -190,13 +190,13 @@ export class Updater {
   async #take(event: UpdateEvent): Promise<void> {
     const { store, onChange } = this.#options;
     const { state, effects } = stepUpdate(this.#state, event);
-    const isNews = state !== this.#state || effects.length > 0;
+    const hasChanged = state !== this.#state || effects.length > 0;
     if (state !== this.#state) {
       await store.save(state);
       this.#state = state;
     }
     for (const effect of effects) this.#perform(effect);
-    if (isNews) onChange();
+    if (hasChanged) onChange();
     // A newer release may have been requested meanwhile.
     const isSettled = event.type === 'well' || event.type === 'refused';
     const wanted = this.#desired?.wanted;
@@ -217,16 +217,16 @@ export class Updater {
       before.release = release;
       return;
     }
-    before?.givenUp.abort();
-    const fetching: Fetching = { release, givenUp: new AbortController() };
+    before?.superseded.abort();
+    const fetching: Download = { release, superseded: new AbortController() };
     this.#fetching = fetching;
     this.#fetched = this.#fetched.then(() => this.#fetch(slot, fetching));
   }
 
   /** Retries until the release is downloaded, refused or superseded. Never rejects. */
-  async #fetch(slot: Slot, fetching: Fetching): Promise<void> {
+  async #fetch(slot: Slot, fetching: Download): Promise<void> {
     const { store, trustedKeys, tls, clock, random, onFault } = this.#options;
-    const signal = AbortSignal.any([this.#stopped.signal, fetching.givenUp.signal]);
+    const signal = AbortSignal.any([this.#stopped.signal, fetching.superseded.signal]);
     const { version, attempt } = fetching.release;
     const wanted = { version, attempt };
     let damaged = 0;

@@ -13,9 +13,9 @@ export class PreAuthConnections<K, T> {
 
   /** Returns the evicted connection, if any. */
   add(key: K, unauthenticated: T, address: string): T | undefined {
-    const leaving = this.#members.size < this.#countMax ? undefined : this.#oldestOfMost();
+    const evicted = this.#members.size < this.#countMax ? undefined : this.#evict();
     this.#members.set(key, { unauthenticated, address });
-    return leaving;
+    return evicted;
   }
 
   delete(key: K): void {
@@ -26,7 +26,7 @@ export class PreAuthConnections<K, T> {
     return [...this.#members.values()].map(({ unauthenticated }) => unauthenticated);
   }
 
-  #oldestOfMost(): T | undefined {
+  #evict(): T | undefined {
     const counts = new Map<string, number>();
     for (const { address } of this.#members.values()) counts.set(address, (counts.get(address) ?? 0) + 1);
     const most = Math.max(...counts.values());

@@ -19,17 +19,17 @@ export interface PeerAddressesOptions {
   onUnresolved: (peer: string, host: string, reason: string) => void;
 }
 
-interface Known extends PeerAddress {
+interface ResolvedPeer extends PeerAddress {
   address: string | undefined;
   /** The time of the next lookup. */
-  askAtMs: number;
+  nextLookupMs: number;
   isReported: boolean;
 }
 
 /** Resolves peers' host names in the background, so that sending a datagram never waits for DNS. */
 export class PeerAddresses {
   readonly #options: PeerAddressesOptions;
-  #known = new Map<string, Known>();
+  #known = new Map<string, ResolvedPeer>();
 
   constructor(options: PeerAddressesOptions) {
     this.#options = options;
@@ -38,10 +38,10 @@ export class PeerAddresses {
   setPeers(peers: readonly PeerAddress[]): void {
     const before = this.#known;
     this.#known = new Map(
-      peers.map((peer): [string, Known] => {
+      peers.map((peer): [string, ResolvedPeer] => {
         const known = before.get(peer.name);
         if (known?.host === peer.host && known.port === peer.port) return [peer.name, known];
-        return [peer.name, { ...peer, address: undefined, askAtMs: Number.NEGATIVE_INFINITY, isReported: false }];
+        return [peer.name, { ...peer, address: undefined, nextLookupMs: Number.NEGATIVE_INFINITY, isReported: false }];
       }),
     );
     for (const name of this.#known.keys()) this.of(name);
@@ -51,20 +51,20 @@ export class PeerAddresses {
   of(name: string): { address: string; port: number } | undefined {
     const known = this.#known.get(name);
     if (known === undefined) return undefined;
-    if (this.#options.clock.monotonicMs() >= known.askAtMs) void this.#resolve(known);
+    if (this.#options.clock.monotonicMs() >= known.nextLookupMs) void this.#resolve(known);
     return known.address === undefined ? undefined : { address: known.address, port: known.port };
   }
 
   /** A failed lookup keeps the previous address. */
-  async #resolve(known: Known): Promise<void> {
+  async #resolve(known: ResolvedPeer): Promise<void> {
     const { clock, lookup, onUnresolved } = this.#options;
-    known.askAtMs = Number.POSITIVE_INFINITY;
+    known.nextLookupMs = Number.POSITIVE_INFINITY;
     try {
       known.address = await lookup(known.host);
-      known.askAtMs = clock.monotonicMs() + REFRESH_MS;
+      known.nextLookupMs = clock.monotonicMs() + REFRESH_MS;
       known.isReported = false;
     } catch (error) {
-      known.askAtMs = clock.monotonicMs() + RETRY_MS;
+      known.nextLookupMs = clock.monotonicMs() + RETRY_MS;
       if (!known.isReported) onUnresolved(known.name, known.host, messageOf(error));
       known.isReported = true;
     }

@@ -10,7 +10,7 @@ export interface DurableAckOptions {
   inFlightMax: number;
 }
 
-interface Taking {
+interface PendingAck {
   /** The connection that the message arrived on. */
   connection: number;
   isDurable: Promise<boolean>;
@@ -25,7 +25,7 @@ interface Taking {
  */
 export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOptions): void {
   const sendPacket = client['_sendPacket'].bind(client);
-  const takings = new Map<number, Taking>();
+  const pendingAcks = new Map<number, PendingAck>();
   let connection = 0;
   let inFlight = 0;
   let resume: (() => void) | undefined;
@@ -40,7 +40,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
 
   client.on('close', () => {
     connection++;
-    takings.clear();
+    pendingAcks.clear();
     acknowledged = [];
     resume = undefined;
   });
@@ -55,7 +55,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
         return false;
       },
     );
-    if (packet.messageId !== undefined) takings.set(packet.messageId, { connection: own, isDurable });
+    if (packet.messageId !== undefined) pendingAcks.set(packet.messageId, { connection: own, isDurable });
     inFlight++;
     void isDurable.then(() => {
       inFlight--;
@@ -72,10 +72,10 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
       return;
     }
     const { messageId } = packet;
-    const taking = takings.get(messageId);
-    takings.delete(messageId);
-    void taking?.isDurable.then((isDurable) => {
-      if (!isDurable || taking.connection !== connection) return;
+    const pending = pendingAcks.get(messageId);
+    pendingAcks.delete(messageId);
+    void pending?.isDurable.then((isDurable) => {
+      if (!isDurable || pending.connection !== connection) return;
       // All messages of one fsync resolve before this microtask, so their PUBACKs share one write.
       if (acknowledged.push(messageId) === 1) queueMicrotask(flush);
     });

@@ -47,12 +47,12 @@ export interface FollowerCounts {
   unready: number;
 }
 
-interface Asked {
+interface SentRequest {
   t1Ms: number;
   isAnswered: boolean;
 }
 
-const QUESTIONS_REMEMBERED_MAX = 64;
+const REQUESTS_TRACKED_MAX = 64;
 
 export class TimeFollower {
   readonly clock: SlewedClock;
@@ -61,7 +61,7 @@ export class TimeFollower {
   readonly #tracker: LineTracker;
   readonly #rounds: Rounds;
   /** Requests by id, oldest first. At the limit the oldest is evicted, and a response to it counts as `unasked`. */
-  readonly #questions = new Map<string, Asked>();
+  readonly #requests = new Map<string, SentRequest>();
   readonly #counts = { asked: 0, answered: 0, unasked: 0, replayed: 0, malformed: 0, impossible: 0, unready: 0 };
   #last: TimeAnswer | undefined;
   #isSilent = false;
@@ -130,15 +130,15 @@ export class TimeFollower {
 
   #ask(server: string, nowMs: number): void {
     const question: TimeQuestion = { id: this.#newId(), t1Ms: nowMs };
-    const [oldest] = this.#questions.keys();
-    if (this.#questions.size >= QUESTIONS_REMEMBERED_MAX && oldest !== undefined) this.#questions.delete(oldest);
-    this.#questions.set(question.id, { t1Ms: nowMs, isAnswered: false });
+    const [oldest] = this.#requests.keys();
+    if (this.#requests.size >= REQUESTS_TRACKED_MAX && oldest !== undefined) this.#requests.delete(oldest);
+    this.#requests.set(question.id, { t1Ms: nowMs, isAnswered: false });
     this.#counts.asked += 1;
     this.#effects.push({ type: 'ask', server, question });
   }
 
   #take(answer: TimeAnswer, receivedMs: number): void {
-    const asked = this.#questions.get(answer.id);
+    const asked = this.#requests.get(answer.id);
     if (asked === undefined) {
       this.#counts.unasked += 1;
       return;

@@ -53,7 +53,7 @@ export function timePacketKey(devicePassword: string): KeyObject {
 
 /** `device` must be a valid mesh name. */
 export function encodeQuestionPacket(device: string, question: TimeQuestion, key: KeyObject): Buffer {
-  return sealed(drafted(QUESTION, device, question), key);
+  return withTag(newPacket(QUESTION, device, question), key);
 }
 
 /** Prepares all of a response but t3, to minimise the work between reading the clock and sending. */
@@ -62,7 +62,7 @@ export function draftAnswerPacket(
   { serverId, kind, t2Ms, uncertaintyMs, ...question }: Omit<TimeAnswer, 't3Ms'>,
   key: KeyObject,
 ): (t3Ms: number) => Buffer {
-  const bytes = drafted(ANSWER, device, question);
+  const bytes = newPacket(ANSWER, device, question);
   bytes[AT.kind] = TIME_KINDS.indexOf(kind);
   writeName(bytes, AT.server, serverId);
   bytes.writeDoubleBE(t2Ms, AT.t2);
@@ -84,7 +84,7 @@ export function decodeQuestionPacket(bytes: Buffer, keyOf: (device: string) => K
   if (fault !== undefined) return { fault };
   const device = readName(bytes, AT.device);
   if (device === undefined) return { fault: 'name' };
-  if (!isSealed(bytes, keyOf(device))) return { fault: 'tag' };
+  if (!hasValidTag(bytes, keyOf(device))) return { fault: 'tag' };
   const t1Ms = bytes.readDoubleBE(AT.t1);
   const isPadded = bytes[AT.kind] === 0 && isZero(bytes, AT.server, AT.id) && isZero(bytes, AT.t2, AT.tag);
   if (!isPadded || !Number.isFinite(t1Ms)) return { fault: 'fields' };
@@ -97,7 +97,7 @@ export function decodeAnswerPacket(bytes: Buffer, device: string, key: KeyObject
   if (fault !== undefined) return { fault };
   const serverId = readName(bytes, AT.server);
   if (serverId === undefined || readName(bytes, AT.device) !== device) return { fault: 'name' };
-  if (!isSealed(bytes, key)) return { fault: 'tag' };
+  if (!hasValidTag(bytes, key)) return { fault: 'tag' };
   const kind = TIME_KINDS[bytes[AT.kind] as number];
   const [t1Ms, t2Ms, t3Ms] = [AT.t1, AT.t2, AT.t3].map((at) => bytes.readDoubleBE(at)) as [number, number, number];
   const uncertaintyMs = bytes.readDoubleBE(AT.uncertainty);
@@ -106,7 +106,7 @@ export function decodeAnswerPacket(bytes: Buffer, device: string, key: KeyObject
   return { answer: { id: readId(bytes), t1Ms, t2Ms, t3Ms, uncertaintyMs, kind, serverId } };
 }
 
-function drafted(type: number, device: string, { id, t1Ms }: TimeQuestion): Buffer {
+function newPacket(type: number, device: string, { id, t1Ms }: TimeQuestion): Buffer {
   if (!QUESTION_ID.test(id)) throw new RangeError(`"${id}" is not a valid request id.`);
   const bytes = Buffer.alloc(TIME_PACKET_BYTES);
   MAGIC.copy(bytes);
@@ -125,12 +125,12 @@ function headFault(bytes: Buffer, type: number): TimePacketFault | undefined {
   return bytes[AT.type] === type ? undefined : 'type';
 }
 
-function sealed(bytes: Buffer, key: KeyObject): Buffer {
+function withTag(bytes: Buffer, key: KeyObject): Buffer {
   tagOf(bytes, key).copy(bytes, AT.tag);
   return bytes;
 }
 
-function isSealed(bytes: Buffer, key: KeyObject): boolean {
+function hasValidTag(bytes: Buffer, key: KeyObject): boolean {
   return timingSafeEqual(tagOf(bytes, key), bytes.subarray(AT.tag));
 }
 

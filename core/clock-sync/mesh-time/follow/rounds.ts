@@ -70,10 +70,10 @@ export class Rounds {
   #end(nowMs: number): RoundOutcome {
     const { servers, asksPerRound, intervalMsMin, intervalMsMax, silentIntervalMsMax } = this.#options;
     const outcome = this.#outcome;
-    const wasWellBefore = this.#silentInRow === 0;
+    const isFirstFailure = this.#silentInRow === 0;
     this.#silentInRow = outcome === 'silent' ? this.#silentInRow + 1 : 0;
     if (outcome !== 'well') this.#server = (this.#server + 1) % servers.length;
-    if (outcome === 'unready' || (outcome === 'silent' && wasWellBefore)) this.#intervalMs = intervalMsMin;
+    if (outcome === 'unready' || (outcome === 'silent' && isFirstFailure)) this.#intervalMs = intervalMsMin;
     const isAnotherLeft = outcome === 'silent' && this.#silentInRow % servers.length !== 0;
     this.#begin(asksPerRound, nowMs + (isAnotherLeft ? 0 : this.#jittered(this.#intervalMs)));
     const longestMs = outcome === 'silent' ? silentIntervalMsMax : intervalMsMax;
