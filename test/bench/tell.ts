@@ -1,14 +1,14 @@
 import type { Figure } from './figures.ts';
 
-/** A figure that nobody is compared by. */
+/** A figure without a peer. */
 export type OwnFigure = Omit<Figure, 'peer' | 'ratio'> & { peer: null };
 
-/** Without a goal it is reached. */
+/** A figure without a goal counts as passed. */
 export function figureOf(name: string, value: number, unit: string, goal = '', ok = true): OwnFigure {
   return { name, value, unit, goal, ok, peer: null };
 }
 
-/** Prints them, a line each, and with --json all of them in one line more. The process ends with 1 when a goal is missed. */
+/** Prints one line per figure, plus a JSON line with --json. Sets exit code 1 if a goal is missed. */
 export function tellFigures(bench: string, figures: readonly OwnFigure[], json: boolean, more: object = {}): void {
   const texts = figures.map(({ value }) => value.toLocaleString('en'));
   const [nameWidth, valueWidth, unitWidth] = [

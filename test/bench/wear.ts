@@ -16,9 +16,7 @@ import { rounded } from './figures.ts';
 import { readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 
-/*
- * What a gateway's buffer writes to the disk for each reading, as it is and with `buffer.wear: low`. See --help.
- */
+/* Measures a gateway buffer's disk writes per reading, by default and with `buffer.wear: low`. See --help. */
 const PER_SECOND = 200;
 const SECONDS = 5;
 

@@ -4,7 +4,7 @@ import { run, type TestMesh } from '../support/mesh.ts';
 import { connectTo } from './scenario.ts';
 import { publishAs, type RecordedSite } from './serve-scenario.ts';
 
-/* What a running site prints, serves and publishes, as lines of a source and the path and type of a JSON field. */
+/* A running site's CLI, HTTP and MQTT outputs, as lines of source, JSON field path and type. */
 
 const COMMANDS = [
   'status',
@@ -43,7 +43,10 @@ export class Outputs {
     this.#node = node;
   }
 
-  /** Subscribes to everything, and causes an alert, a shadow update, a dead letter and a decoded message. Resolves with the call that ends it. */
+  /**
+   * Subscribes to everything, and triggers an alert, a shadow update, a dead letter and a decoded message. Resolves with a
+   * function that stops listening.
+   */
   async listen(site: RecordedSite): Promise<() => Promise<void>> {
     const { username, password } = this.#node.endpoints;
     const { client } = await connectTo(this.#node, { username, password });

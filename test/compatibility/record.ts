@@ -45,7 +45,7 @@ async function recordSurface(file: string): Promise<void> {
   writeFileSync(file, `${JSON.stringify(surface, null, 2)}\n`);
 }
 
-/** Only what two runs have in common, since some fields depend on timing. */
+/** Keeps only the lines common to two runs, since some fields depend on timing. */
 async function recordOutputs(release: string, file: string): Promise<void> {
   const runs: Set<string>[] = [];
   while (runs.length < 2) {

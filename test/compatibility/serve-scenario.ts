@@ -12,7 +12,7 @@ import { command, connectTo } from './scenario.ts';
 
 export const HOUR_MS = 3_600_000;
 export const HISTORY_START_MS = Date.UTC(2026, 0, 1);
-/** Three hours, ten minutes apart. `freezer` publishes them, and those of `cellar` are imported. */
+/** Three hours of readings, ten minutes apart. They are published for `freezer` and imported for `cellar`. */
 export const HISTORY = Array.from({ length: 18 }, (_, index) => ({
   ts: HISTORY_START_MS + (index * HOUR_MS) / 6,
   temperature: -40 + index,

@@ -9,7 +9,7 @@ import { watchesContract } from './coordinator/watches.ts';
 
 export type { CoordinatorCluster } from './coordinator/bench.ts';
 
-/** What every driver of Coordinator must do. One store serves the whole suite; each test has keys of its own. */
+/** The contract of every Coordinator driver. The suite shares one store, and each test has its own keys. */
 export function coordinatorContract(name: string, makeCluster: () => Promise<CoordinatorCluster>): void {
   describe(`coordinator: ${name}`, () => {
     const bench = new Bench();

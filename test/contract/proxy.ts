@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import net, { type Socket } from 'node:net';
 import { freePort } from '../support/free-port.ts';
 
-/** A way to a server that can break: it forwards, keeps the answers, takes requests and never answers, or refuses connections. */
+/** A proxy that can forward, drop responses, hang, or refuse connections. */
 export class FaultyProxy {
   readonly #target: URL;
   readonly #sockets = new Set<Socket>();
@@ -29,18 +29,18 @@ export class FaultyProxy {
     this.#server = server;
   }
 
-  /** From now on, requests arrive and their answers do not. */
+  /** Forwards requests but drops their responses. */
   keepAnswers(): void {
     this.#isKeepingAnswers = true;
   }
 
-  /** From now on, what is sent is swallowed. */
+  /** Discards all requests. */
   hang(): void {
     this.#isHanging = true;
     this.#cut();
   }
 
-  /** From now on, connections are refused. */
+  /** Refuses connections. */
   async stop(): Promise<void> {
     const server = this.#server;
     this.#server = undefined;

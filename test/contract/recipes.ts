@@ -6,7 +6,7 @@ import { sessionsContract } from './recipes/sessions.ts';
 
 export type { RecipeCluster } from './recipes/recipe-bench.ts';
 
-/** What sessions, locks, elections and fences do over every driver of Coordinator. */
+/** The contract of sessions, locks, elections and fences on every Coordinator driver. */
 export function recipesContract(name: string, makeCluster: () => Promise<RecipeCluster>): void {
   describe(`recipes: ${name}`, () => {
     const bench = new RecipeBench();

@@ -9,12 +9,12 @@ import { writtenStoreTests } from './written-store.ts';
 
 /** A driver and a server that it writes to. */
 export interface StoreUnderTest {
-  /** With the right user name and password, and no database yet. */
+  /** Has valid credentials. The database does not exist yet. */
   config: StoreConfig;
   open(config: StoreConfig): TimeSeriesStore;
-  /** Asks the server itself, past the driver; stamps in ns. The text of its JSON, so that no digit is lost. */
+  /** Queries the server directly, with timestamps in ns. Returns the raw JSON text, so that no digits are lost. */
   askExact(statement: string, database: string): Promise<string>;
-  /** Whether the server may lose sight of points when the first ones of a shard come at once; see contract.long.test.ts. */
+  /** Whether concurrent first writes to a shard may become invisible; see contract.long.test.ts. */
   needsShardFirst?: boolean;
   stop(): Promise<void>;
 }
@@ -25,7 +25,7 @@ function point(fields: Point['fields'], changes: Partial<Point> = {}): Point {
   return { measurement: 'reading', tags: { site: 'home', device: 'd1' }, fields, timeNs: TIME_NS, ...changes };
 }
 
-/** What every driver of TimeSeriesStore must do. */
+/** The contract of every TimeSeriesStore driver. */
 export function timeSeriesStoreContract(name: string, start: () => Promise<StoreUnderTest>): void {
   describe(`time-series store: ${name}`, () => {
     let under: StoreUnderTest;
@@ -196,7 +196,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
     });
 
     test('calls at once do not disturb each other', async () => {
-      // One of those that follow.
+      // Create the shard with a point that is written again below.
       if (under.needsShardFirst === true) await store.write([point({ v: 0 })]);
       const results = await Promise.all(
         Array.from({ length: 20 }, (_, n) =>

@@ -16,12 +16,12 @@ export const AUTHORIZATION = `Basic ${Buffer.from(`${ACCOUNT.username}:${ACCOUNT
 export const DATABASE = 'bench';
 const LATTICE = join(import.meta.dirname, '../../../lattice.ts');
 
-/** One store that runs, with its files in a folder of its own. */
+/** A running store with its own data folder. */
 export interface Contender {
   name: string;
   url: string;
   pid: number;
-  /** Packs the points as far as the store ever does; resolves with the bytes that they take on disk. */
+  /** Compacts fully and resolves with the size on disk. */
   settledBytes(): Promise<number>;
   stop(): Promise<void>;
 }
@@ -41,7 +41,7 @@ export async function startLattice(folder: string): Promise<Contender> {
     limits: { seriesMax: 1_000_000, newSeriesPerHourMax: 1_000_000, queryPointsMax: 1_000_000_000 },
   };
   writeFileSync(configFile, stringify(config));
-  // As `lattice up` starts it: compiled code is kept, so that from the second start on the compiler is not even loaded.
+  // Use the compile cache as `lattice up` does, so that later starts do not load the compiler.
   const env = { ...process.env, NODE_COMPILE_CACHE: join(dataDir, 'cache') };
   const run = async (): Promise<ChildProcess> => {
     const started = fork(LATTICE, ['store', '--config', configFile], {
@@ -74,10 +74,10 @@ export async function startLattice(folder: string): Promise<Contender> {
 
 const SETTLE_POLL_MS = 500;
 const LOG_BYTES_PACKED = 64 * 1024;
-/** Sizes that are equal so often count as final. */
+/** The size is final after this many equal polls. */
 const SETTLED_POLLS = 6;
 
-/** As its documentation sets it up, every write synced; but what is written goes to its packed form at once and not in hours. */
+/** influxd with its documented settings and every write synced, but compacting immediately instead of after hours. */
 export async function startInfluxd(folder: string): Promise<Contender> {
   const home = join(folder, 'influxd');
   await mkdir(home, { recursive: true });
@@ -129,7 +129,7 @@ level = "error"
         await sleep(SETTLE_POLL_MS);
         const log = sizeOf(join(home, 'wal'));
         const now = sizeOf(join(home, 'data')) + log;
-        // What is still in its log is not packed, however long that takes.
+        // Keep waiting while uncompacted data remains in the WAL.
         equal = now === bytes && log < LOG_BYTES_PACKED ? equal + 1 : 0;
         bytes = now;
       }
@@ -139,7 +139,7 @@ level = "error"
   };
 }
 
-/** Deduplicating, as docs/scaling.md asks. It acknowledges a write from memory. */
+/** VictoriaMetrics with the deduplication that docs/scaling.md recommends. It acknowledges writes from memory. */
 export async function startVictoriaMetrics(folder: string): Promise<Contender> {
   const home = join(folder, 'victoria');
   const address = `127.0.0.1:${await freePort()}`;
@@ -163,7 +163,7 @@ export async function startVictoriaMetrics(folder: string): Promise<Contender> {
 }
 
 function sizeOf(folder: string): number {
-  // A store makes some of its folders with the first point.
+  // Some folders are created only with the first point.
   if (!existsSync(folder)) return 0;
   let bytes = 0;
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {

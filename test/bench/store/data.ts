@@ -1,4 +1,4 @@
-/** Readings as sensors send them: tenths of degrees that wander, each device every 10 s, all devices in turn. */
+/** Sensor-like data: temperatures on a random walk in tenths, from each device every 10 s. */
 export interface DataSpec {
   measurement: string;
   devices: number;
@@ -9,11 +9,11 @@ export interface DataSpec {
 /** 2026-01-01, in s. */
 export const START_S = 1_767_225_600;
 export const INTERVAL_S = 10;
-/** Devices of a room share a tag, so that there is something to group by. */
+/** Devices share a room tag, for GROUP BY queries. */
 const ROOMS = 20;
 const JITTER_MS = 40;
 
-/** Bodies of line protocol, each with `batch` points; the same for the same spec. */
+/** Deterministic line protocol bodies of `batch` points each. */
 export function* bodies({ measurement, devices, points, batch }: DataSpec): Generator<Buffer> {
   const tenths = new Int32Array(devices).fill(215);
   let seed = 12_345;
@@ -36,7 +36,7 @@ export function* bodies({ measurement, devices, points, batch }: DataSpec): Gene
   }
 }
 
-/** Where the data ends, in s. */
+/** The data's end time, in s. */
 export function endS({ devices, points }: Pick<DataSpec, 'devices' | 'points'>): number {
   return START_S + Math.ceil(points / devices) * INTERVAL_S;
 }

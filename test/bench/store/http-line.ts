@@ -4,10 +4,7 @@ import { connect, type Socket } from 'node:net';
 const HEAD_END = Buffer.from('\r\n\r\n');
 const STORED = Buffer.from('HTTP/1.1 204');
 
-/**
- * A connection over which bodies are written one after the other, with as little of HTTP as that takes: at one point per
- * request a full client would be what is measured.
- */
+/** A minimal HTTP connection for sequential writes. At one point per request, a full client would be the bottleneck. */
 export class HttpLine {
   readonly #socket: Socket;
   readonly #head: string;
@@ -34,7 +31,7 @@ export class HttpLine {
     );
   }
 
-  /** Resolves when the store has answered that the body is stored; rejects with its answer when it has not. */
+  /** Resolves on 204, and otherwise rejects with the response. */
   write(body: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#answered = resolve;
@@ -51,7 +48,7 @@ export class HttpLine {
     this.#socket.destroy();
   }
 
-  /** An answer of 204 has no body, so it ends with its head. */
+  /** A 204 response has no body, so it ends with its headers. */
   #read(chunk: Buffer): void {
     this.#received = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
     if (!this.#received.includes(HEAD_END)) return;

@@ -5,13 +5,13 @@ import { type DataSpec, endS, START_S } from './data.ts';
 const HOUR_S = 3_600;
 const WARM_UP: Extent = { rounds: 30, ms: 400 };
 
-/** Of what is measured: so many rounds at least, and more for answers of a few milliseconds, whose times scatter. */
+/** Minimum rounds and duration of a measurement. Fast queries need more rounds, because their times are noisy. */
 export interface Extent {
   rounds: number;
   ms: number;
 }
 
-/** What dashboards ask, over data that begins at START_S. */
+/** Typical dashboard queries over data that starts at START_S. */
 export function queriesOver(data: DataSpec): { name: string; q: string }[] {
   const from = data.measurement;
   const end = endS(data);
@@ -42,11 +42,11 @@ export function queriesOver(data: DataSpec): { name: string; q: string }[] {
   ];
 }
 
-/** Medians of the times from request to the last byte of the answer, in ms, in the contenders' order; they take turns. */
+/** Each contender's median time to the last response byte, in ms. The contenders alternate. */
 export async function measureQuery(q: string, contenders: readonly Contender[], extent: Extent): Promise<number[]> {
   const times = contenders.map((): number[] => []);
   const answers: Shape[] = [];
-  // The first rounds fill the caches of both, and have what is asked often compiled.
+  // Warm-up rounds fill the caches and trigger JIT compilation.
   const warmUntilMs = performance.now() + WARM_UP.ms;
   let warmUps = 0;
   let untilMs = Number.POSITIVE_INFINITY;
@@ -77,7 +77,7 @@ async function ask({ url }: Contender, q: string): Promise<string> {
   return text;
 }
 
-/** A fast answer must be the same answer. */
+/** A summary of a response, to check that the contenders agree. */
 interface Shape {
   series: number;
   rows: number;
@@ -90,7 +90,7 @@ function shapeOf(answer: string): Shape {
   return { series: series.length, rows, last: series.at(-1)?.values.at(-1)?.at(-1) };
 }
 
-/** A sum depends on the order in which it is added up. */
+/** Allows for rounding, since a sum depends on the order of addition. */
 function isAlike(one: Shape, other: Shape): boolean {
   const isSame =
     typeof one.last === 'number' && typeof other.last === 'number'

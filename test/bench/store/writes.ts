@@ -3,7 +3,7 @@ import { AUTHORIZATION, type Contender, DATABASE } from './contenders.ts';
 import { bodies } from './data.ts';
 import { HttpLine } from './http-line.ts';
 
-/** Writers that send at the same time, as gateways and their lanes do. */
+/** Concurrent writers, like several gateways with parallel requests. */
 const CONNECTIONS = 8;
 
 export interface WriteCase {
@@ -24,7 +24,7 @@ export const WRITE_CASES: readonly WriteCase[] = [
   { batch: 5_000, devices: 100_000, isQuick: true },
 ];
 
-/** The case that VictoriaMetrics is compared by. */
+/** The case for the comparison with VictoriaMetrics. */
 export const TWO_CONNECTIONS: WriteCase = { batch: 5_000, devices: 1_000, isQuick: true, connections: 2 };
 
 export function titleOf({ batch, devices }: WriteCase): string {
@@ -32,13 +32,13 @@ export function titleOf({ batch, devices }: WriteCase): string {
   return `batches of ${batch.toLocaleString('en')}, ${series}`;
 }
 
-/** Points that a case writes: enough for some seconds, and each series twice at least. */
+/** Points per case: enough for a few seconds, and at least two per series. */
 export function pointsOf({ batch, devices }: WriteCase, scale: number): number {
   const requests = batch < 100 ? 20_000 : 2_000_000 / batch;
   return Math.max(2 * devices, Math.ceil(Math.min(2_000_000, requests * batch) * scale));
 }
 
-/** Writes all of it over several connections; resolves with points per second, each answered when synced. */
+/** Writes all bodies over several connections, and resolves with acknowledged points per second. */
 export async function writeAll(
   contender: Contender,
   all: readonly Buffer[],
@@ -64,12 +64,12 @@ export async function writeAll(
 }
 
 const ROUNDS = 3;
-/** Before the clock starts: compilers and caches of both are cold at first, and a store runs for months. */
+/** Unmeasured warm-up for JIT compilers and caches, since a real store runs for months. */
 const WARM_UP = { points: 500_000, requestsMin: 50, requestsMax: 20_000 };
 
 /**
- * One case on each contender, with the same bytes, in turn; medians of points/s in the contenders' order. What makes the series comes before the clock
- * starts: it happens once, and the speed is that of every day.
+ * Runs one case on each contender with the same data, and returns their median points/s. Series are created before timing starts,
+ * to measure the steady state.
  */
 export async function measureWrites(
   the: WriteCase,

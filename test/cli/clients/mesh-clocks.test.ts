@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { type ClockSample, contradictions, meshNow } from '../../../cli/clients/mesh-clocks.ts';
 import { clockStatus, NEW_YEAR_MS, unsynchronised } from '../../support/clocks.ts';
 
-/** What the true mesh time is ahead of our monotonic clock here. */
+/** Offset of true mesh time from the local monotonic clock. */
 const AHEAD_MS = NEW_YEAR_MS;
 
 interface Way {
@@ -11,11 +11,11 @@ interface Way {
   thereMs: number;
   backMs: number;
   errorMs: number;
-  /** Beyond the error. */
+  /** Stated uncertainty in excess of the error. */
   spareMs: number;
 }
 
-/** A gateway whose clock is off by errorMs and says so honestly, asked over a way of any asymmetry. */
+/** A gateway whose uncertainty covers its clock error, queried over a path with arbitrary asymmetry. */
 function honest(id: string, { askedMs, thereMs, backMs, errorMs, spareMs }: Way): ClockSample {
   const ms = AHEAD_MS + askedMs + thereMs + errorMs;
   const time = clockStatus({ ms, uncertaintyMs: Math.abs(errorMs) + spareMs });

@@ -8,7 +8,7 @@ import { CONNACK, CONNECT_TYPE, type FakeBroker, fakeBroker } from '../support/f
 
 let data: string;
 let broker: FakeBroker;
-/** What the broker was told at the last CONNECT. */
+/** The last CONNECT packet that the broker received. */
 let told: string;
 beforeEach(async () => {
   data = await mkdtemp(join(tmpdir(), 'lattice-account-'));

@@ -16,7 +16,7 @@ export interface FakeBroker {
   close(): void;
 }
 
-/** A peer that answers each packet as it is told, in ways that no real broker does on purpose. */
+/** A fake broker with scripted responses, for misbehaviour that a real one would not show. */
 export async function fakeBroker(answer: (type: number, packet: Buffer, socket: Socket) => void): Promise<FakeBroker> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

@@ -9,7 +9,7 @@ import { type GatewayStatus, sumAccounts } from '../../../core/protocol/index.ts
 
 type Time = GatewayStatus['time'];
 
-/** A status without anything remarkable. */
+/** A healthy gateway's status. */
 export function plainStatus(id: string, time?: Time): GatewayStatus {
   return {
     id,
@@ -27,10 +27,10 @@ export function plainStatus(id: string, time?: Time): GatewayStatus {
   };
 }
 
-/** Gateways that tell made-up clocks over HTTP, and a data folder that names them. */
+/** Fake gateways that report scripted clocks over HTTP, and a data folder that lists them. */
 export class FakeGateways {
   readonly data: string;
-  /** What GET /time and GET /status answer, by gateway; undefined: it takes no part. */
+  /** Each gateway's clock for GET /time and GET /status. Undefined means no clock sync. */
   readonly times: Map<string, () => Time>;
   readonly #servers = new Map<string, Server>();
 

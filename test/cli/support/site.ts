@@ -9,7 +9,7 @@ import { ENTRY, lattice } from '../../support/mesh.ts';
 
 type Tail<List extends unknown[]> = List extends [unknown?, ...infer Rest] ? Rest : never;
 
-/** Three gateways that agree, and the data folder by which the command line finds them. */
+/** A cluster of three gateways, and a data folder that points the CLI at them. */
 export class CliSite {
   readonly gateways: HttpSite;
   readonly data: string;
@@ -37,12 +37,12 @@ export class CliSite {
     return new CliSite(gateways, data);
   }
 
-  /** One command, to its end. */
+  /** Runs a command to completion. */
   run(command: string, ...args: string[]): ReturnType<typeof lattice> {
     return lattice(...command.split(' '), '--data', this.data, ...args);
   }
 
-  /** A command that goes on; what it has printed so far is in `stdout`. */
+  /** Starts a long-running command. Its output so far is in `stdout`. */
   begin(command: string, ...args: string[]): Running {
     const child = spawn(process.execPath, [ENTRY, ...command.split(' '), '--data', this.data, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -63,7 +63,7 @@ export class CliSite {
     return running;
   }
 
-  /** As its process would be; resolves with its name. */
+  /** Simulates a crash of the leader, and resolves with its name. */
   async killLeader(): Promise<string> {
     const { name } = await this.gateways.raft.leader();
     await this.gateways.kill(name);

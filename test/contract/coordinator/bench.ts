@@ -3,20 +3,20 @@ import type { Coordinator, KeyRange, WatchBatch } from '../../../gateway/cluster
 
 /** A store and its clients. */
 export interface CoordinatorCluster {
-  /** Three or more clients of the one store. */
+  /** At least three clients of the store. */
   coordinators: Coordinator[];
-  /** A client more, that the test closes. */
+  /** Opens an extra client, which the test must close. */
   connect(): Promise<Coordinator>;
   stop(): Promise<void>;
-  /** Lets time go by for the store and its clients; without it the suite waits. */
+  /** Advances virtual time for the store and its clients. Without it, the suite waits in real time. */
   advanceTime?(durationMs: number): Promise<void>;
-  /** Makes the store silent, not closed, until the function that it resolves with is called. */
+  /** Makes the store hang with its connections open. Resolves with a function that resumes it. */
   hang(): Promise<() => Promise<void>>;
-  /** Ends the store without warning and starts it again with what it has on disk. */
+  /** Crashes the store and restarts it from its disk. */
   restart(): Promise<void>;
 }
 
-/** What the tests of the contract stand on. */
+/** The shared fixture of the contract tests. */
 export class Bench {
   #cluster: CoordinatorCluster | undefined;
   #test = 0;
@@ -47,12 +47,12 @@ export class Bench {
     return this.cluster.coordinators[1]!;
   }
 
-  /** A key of this test alone. */
+  /** A key private to the current test. */
   key(name: string): string {
     return `t${this.#test}/${name}`;
   }
 
-  /** Every key of this test. */
+  /** The range of the current test's keys. */
   get all(): KeyRange {
     return { prefix: this.key('') };
   }
@@ -66,7 +66,7 @@ export class Bench {
     else await new Promise((resolve) => setTimeout(resolve, durationMs));
   }
 
-  /** Lets time go by until the check holds; throws after timeoutMs of it. */
+  /** Advances time until the check holds. Throws after timeoutMs. */
   async elapseUntil(check: () => Promise<boolean>, timeoutMs: number): Promise<void> {
     for (let elapsedMs = 0; elapsedMs <= timeoutMs; elapsedMs += 50) {
       if (await check()) return;
@@ -75,7 +75,7 @@ export class Bench {
     throw new Error(`Did not happen within ${timeoutMs} ms.`);
   }
 
-  /** The outcome of a call while time goes by. */
+  /** Advances time until the call settles. */
   async settle<T>(call: Promise<T>, timeoutMs = 10_000): Promise<T> {
     let isSettled = false;
     const mark = (): void => {
@@ -86,12 +86,12 @@ export class Bench {
     return call;
   }
 
-  /** The code that a call rejects with; 'resolved' when it does not. */
+  /** The call's error code, or 'resolved'. */
   async code(call: Promise<unknown>): Promise<ErrorCode | 'resolved'> {
     return call.then(() => 'resolved' as const, codeOf);
   }
 
-  /** The first batches of a watch; ends it. */
+  /** Takes the first `count` batches of a watch, then ends it. */
   async take(range: KeyRange, count: number, fromRevision: number, store = this.store): Promise<WatchBatch[]> {
     const aborter = new AbortController();
     const batches: WatchBatch[] = [];

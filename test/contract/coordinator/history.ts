@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Bench } from './bench.ts';
 
 export function historyContract(bench: Bench): void {
-  /** Three values of one key, and the revision of each. */
+  /** Writes three values to one key and returns their revisions. */
   async function threeLives(): Promise<number[]> {
     const revisions: number[] = [];
     for (const value of ['one', 'two', 'three']) {

@@ -101,7 +101,7 @@ export function keysContract(bench: Bench): void {
 
   describe('ranges', () => {
     test('come in the order of the UTF-8 bytes of their keys', async () => {
-      // By UTF-16 units, as JavaScript compares, the last two would change places.
+      // JavaScript's UTF-16 order would swap the last two.
       const names = ['', '!', '10', '9', 'Z', 'a', 'a!', 'aa', 'b', 'ä', '日', '\u{FFFD}', '\u{1F600}'];
       for (const name of names.toReversed()) await bench.store.put(bench.key(name), name);
       const { keyValues } = await bench.store.range(bench.all);

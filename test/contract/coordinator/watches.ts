@@ -3,7 +3,7 @@ import type { WatchBatch } from '../../../gateway/cluster/coordination/index.ts'
 import type { Bench } from './bench.ts';
 
 export function watchesContract(bench: Bench): void {
-  /** Revision after everything so far, so that a watch can begin there. */
+  /** The next revision, as a starting point for a watch. */
   const nextRevision = async (): Promise<number> => (await bench.store.range(bench.all)).revision + 1;
 
   describe('watches', () => {

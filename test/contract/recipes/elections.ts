@@ -6,7 +6,7 @@ import { altered, type RecipeBench, TTL_MS } from './recipe-bench.ts';
 export function electionsContract(bench: RecipeBench): void {
   const election = (): Election => new Election(bench.key('election'));
 
-  /** What an observer sees, as it comes. */
+  /** Records the leaders that an observer sees. */
   function observe(store = bench.other): { seen: (Leader | undefined)[]; stop: () => Promise<void> } {
     const aborter = new AbortController();
     const seen: (Leader | undefined)[] = [];

@@ -150,7 +150,7 @@ export function locksContract(bench: RecipeBench): void {
       await held.release();
       const next = await bench.settle(Promise.race(others));
       await bench.elapse(200);
-      // The next one looks at the queue, and then at its own key.
+      // The next waiter reads the queue, and then its own key.
       expect(ranges - before).toBeLessThanOrEqual(3);
       await next.release();
       await bench.settle(Promise.all(others.map((other) => other.then((got) => got.release()))));
@@ -180,7 +180,7 @@ export function locksContract(bench: RecipeBench): void {
     test('of a holder that stands still go on, and its late write is refused by the fence', async () => {
       const resource = new Resource();
       const fence = await Fence.open(resource);
-      // The process is stopped: its clock and its timers stand still, and it does not know it.
+      // Simulates a paused process: its clock and timers are frozen.
       const stopped = { ...bench.deps, clock: new VirtualClock() };
       const old = await lock(await bench.session(bench.store, stopped)).acquire();
       await fence.run(old.fencingToken, () => resource.write('by the old holder'));
@@ -276,7 +276,7 @@ export function locksContract(bench: RecipeBench): void {
   });
 }
 
-/** Something that has to be protected, with its token on its own disk. */
+/** A fenced resource that stores the highest token. */
 class Resource implements TokenStore {
   readonly written: string[] = [];
   #token = 0;

@@ -8,7 +8,7 @@ export interface RecipeCluster extends CoordinatorCluster {
   clock: Clock;
 }
 
-/** Time to live of the sessions of these tests, ms: short, since a real etcd is waited for. */
+/** Session TTL in ms. Short, because tests against a real etcd wait it out. */
 export const TTL_MS = 1_000;
 
 export class RecipeBench extends Bench {
@@ -24,12 +24,12 @@ export class RecipeBench extends Bench {
     return this.#deps;
   }
 
-  /** Of some client, or of the one that is given. */
+  /** Opens a session, by default on the first client. */
   session(coordinator: Coordinator = this.store, deps: RecipeDeps = this.deps): Promise<Session> {
     return Session.open(coordinator, deps, { ttlMs: TTL_MS });
   }
 
-  /** The keys of a queue, in the order in which they came. */
+  /** The create revisions of a queue's keys, in ascending order. */
   async queue(prefix: string): Promise<number[]> {
     const { keyValues } = await this.store.range({ prefix });
     return keyValues.map(({ createRevision }) => createRevision).toSorted((a, b) => a - b);

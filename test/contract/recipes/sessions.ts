@@ -28,7 +28,7 @@ export function sessionsContract(bench: RecipeBench): void {
     });
 
     test('know that they are lost before the store does', async () => {
-      // Its renewals are swallowed: the store goes on, and so does its count.
+      // Drop the renewals, so that the lease expires in the store.
       const cut = altered(bench.store, { keepAlive: () => new Promise(() => {}) });
       const session = await bench.session(cut);
       await session.putEphemeral(bench.key('a'), '1');
@@ -121,7 +121,7 @@ export function sessionsContract(bench: RecipeBench): void {
     });
   });
 
-  /** A process that stands still for a while: its clock has gone on when it wakes, and none of its timers has fired. */
+  /** Simulates a paused process: on waking, its clock has advanced but no timer has fired. */
   function standstill() {
     const clock = new VirtualClock();
     let skippedMs = 0;

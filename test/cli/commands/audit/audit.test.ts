@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { auditList } from '../../../../cli/commands/audit/audit.ts';
 import { freePort } from '../../../support/free-port.ts';
 
-/** A gateway's address; without an answer it takes requests and is silent, as one that was stopped. */
+/** Starts a fake gateway and returns its URL. Without `answer` it never responds, like a paused process. */
 async function gateway(answer?: string): Promise<string> {
   const server = createServer((_request, response) => {
     if (answer !== undefined) response.end(answer);

@@ -56,7 +56,7 @@ describe('lattice device call', () => {
     const forbidden = await call(READER, device, 'ping');
     expect(forbidden).toMatchObject({ code: 1, stderr: expect.stringMatching(/^PUBLISH_REFUSED/) });
 
-    // It is there, and does not listen.
+    // The device is online but not subscribed.
     const deaf = await connect(port, credentials('device', 'deaf'));
     await deaf.mqtt.publishAsync('mesh/v1/home/deaf/availability', 'online', { qos: 1, retain: true });
     const late = await call(OPERATOR, 'deaf', 'ping', '--timeout-s', '1');

@@ -20,7 +20,7 @@ it('ends also when a gateway is silent that has no shard by hashing, as gateway-
     gateways: Array.from({ length: 16 }, (_, index) => ({ id: `gateway-${index + 1}`, http: silent, pid: 0 })),
     store: { url: silent, db: 'lattice', pid: 0 },
   });
-  // In a process of its own, which can be ended whatever it does.
+  // Run in a child process, so that it can be killed if it hangs.
   const args = [ENTRY, 'doctor', '--data', data, '--timeout-s', '1', '--json'];
   const { code, stdout } = await new Promise<{ code: unknown; stdout: string }>((resolve) => {
     execFile(process.execPath, args, { timeout: 30_000, killSignal: 'SIGKILL' }, (error, stdout) =>

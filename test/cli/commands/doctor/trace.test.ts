@@ -30,7 +30,7 @@ describe("the doctor's dashboard query", () => {
     };
     const isThere = async (mark: number): Promise<boolean> =>
       hasMark(await queryStore(endpoints, dashboardStatement('d', mark)), mark);
-    // Two probes within one group of 10 s, the mark of the first below that of the second.
+    // Two probes in one 10 s bucket, the first with the lower mark.
     expect(await isThere(7)).toBe(true);
     expect(await isThere(4_000_000_000)).toBe(true);
     expect(await isThere(8)).toBe(false);

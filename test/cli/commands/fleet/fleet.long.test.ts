@@ -85,7 +85,7 @@ test('a roll-out over two sites of real gateways, from the command line', async 
   await eventually(async () => expect(await fleetStatus({ ...options, json: true })).toBe(0));
   printed = [];
 
-  // A site that begins enters nothing before its ledger is begun.
+  // Retry until the new site's audit log is initialized.
   const pairs = ['pump/mode', 'eco', 'pump/level', '3', 'lamp/on', 'true'];
   await eventually(async () => expect(await fleetSet(options, pairs)).toBe(0));
   expect(printed.join('')).toContain('south/lamp: desired version 1.');
@@ -100,7 +100,7 @@ test('a roll-out over two sites of real gateways, from the command line', async 
   );
   expect(await fleetGet({ data: folder, json: false }, 'fridge')).toBe(1);
 
-  // One truth: what was set for the fleet stands in the shadow.
+  // Fleet settings and shadows share one desired state.
   const shadowOptions = { data: folder, json: false };
   printed = [];
   expect(await shadowSet(shadowOptions, 'pump', ['level', '4', 'plan', '{"day":20}'])).toBe(0);

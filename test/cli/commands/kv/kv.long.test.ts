@@ -42,7 +42,7 @@ describe('lattice kv', () => {
       stderr: expect.stringMatching(/^USAGE: .*base64/),
     });
     expect((await site.run('kv put piped')).code).toBe(2);
-    // A reader that is slower than the command.
+    // Pipe into a slow reader.
     const read = `"${process.execPath}" "${ENTRY}" kv get piped --data "${site.data}" | (sleep 2; wc -c)`;
     expect((await run('sh', ['-c', read])).stdout.trim()).toBe(String(value.length + 1));
   });

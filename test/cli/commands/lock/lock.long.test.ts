@@ -96,7 +96,7 @@ describe('lattice lock', () => {
     const goOn = site.gateways.hang();
     try {
       holder.kill('SIGTERM');
-      // It goes on trying: the others would have to wait for an hour.
+      // It keeps trying to release the lock, or the others would wait an hour.
       expect(await Promise.race([holder.ended, delay(systemClock, 2_000)])).toBeUndefined();
       holder.kill('SIGTERM');
       expect(await holder.ended).toBe(3);

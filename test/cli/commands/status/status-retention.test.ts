@@ -51,7 +51,7 @@ it('takes readings that the store was told to let go for no loss', async () => {
   const lines = stamps.map((ms, seq) => `reading,device=d seq=${seq} ${ms}000000`);
   await post('/write?db=lattice', lines.join('\n'));
   expect(await told()).toEqual({ code: 0, closed: true, storeCount: 3 });
-  // As `lattice up --keep-days 3` has the gateways do.
+  // The retention that `lattice up --keep-days 3` sets.
   await post('/query', new URLSearchParams({ q: 'ALTER RETENTION POLICY "autogen" ON "lattice" DURATION 3d' }));
   expect(await told()).toEqual({ code: 0, closed: true, storeCount: 1 });
 });

@@ -26,7 +26,7 @@ describeWithPeers('migrating readings that share a millisecond to VictoriaMetric
       const copied = await destination!.copy(points).finally(() => target.close());
       return { present: copied.present, rejected: copied.rejected.length };
     };
-    // Another selector each time, since VictoriaMetrics caches which series match.
+    // Vary the selector, since VictoriaMetrics caches which series match.
     let polls = 0;
     const stored = () => victoria.values(`{__name__=~"reading_(v|other)",poll!="${polls++}"}`);
 

@@ -37,7 +37,7 @@ afterEach(async () => {
   folder.remove();
 });
 
-/** Starts a store on a folder, as that of the mesh. */
+/** Starts a store on a folder and registers it as the mesh's. */
 async function start(dataDir: string): Promise<string> {
   await service?.stop();
   service = await startStore(await storeConfig(dataDir), { clock: systemClock, log: pino({ level: 'silent' }) });

@@ -9,7 +9,7 @@ import { FakeGateways, plainStatus } from '../../support/gateways.ts';
 let mesh: FakeGateways;
 let printed: string[];
 
-/** A clock that shows this machine's time, give or take. */
+/** A clock status at about this machine's time. */
 const now = (fields: Partial<ClockStatus> = {}) => clockStatus({ ms: Date.now(), ...fields });
 
 const members = [memberStatus('gateway-1'), memberStatus('gateway-3', { behindMs: -1.5, path: 'tcp' })];

@@ -2,7 +2,7 @@ import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hostService } from '../../../../core/process/index.ts';
 
-/** Stands for lattice.ts: a process that is ready at once and writes down when it starts and when it has stopped. */
+/** A stand-in for lattice.ts that is ready at once and records when it starts and stops. */
 const kind = process.argv[2] as string;
 const note = (what: string): void => appendFileSync(process.env['FAKE_PROCESS_NOTES'] as string, `${what} ${kind}\n`);
 const alive = setInterval(() => {}, 1_000);
@@ -11,7 +11,7 @@ await hostService(async () => {
   return {
     detail: {},
     async stop() {
-      // Long enough for the next stage to overtake it if that did not wait.
+      // Long enough to reveal a next stage that does not wait.
       await sleep(30);
       note('stop');
       clearInterval(alive);

@@ -8,9 +8,7 @@ import { loadEndpoints, readCounts } from '../../../../core/local-mesh/index.ts'
 import { eventually } from '../../../support/eventually.ts';
 import { freePortBase } from '../../../support/free-port.ts';
 
-/*
- * A mesh whose processes say that they are ready and listen nowhere, so that no path opens.
- */
+/* A mesh whose processes report ready but do not listen, so that every path probe fails. */
 const entry = fileURLToPath(new URL('fake-process.ts', import.meta.url));
 const warnings: string[] = [];
 let dataDir: string;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { combine, parseAclFile, parsePasswordFile } from '../../../../cli/commands/user/mosquitto-files.ts';
 import { grantsSchema, mergeGrants, verifyPassword } from '../../../../core/auth/index.ts';
 
-/** Of `pässword`, by the reference `argon2` program with the parameters of Mosquitto 2.1. */
+/** Hash of `pässword`, made by the reference `argon2` program with Mosquitto 2.1's parameters. */
 const ARGON2 = `$argon2id$v=19$m=47104,t=1,p=1$${'c3Nz'.repeat(21)}cw$jwnABj2isRagO4hHVYC2EbMLrGLt2606gI3rp+0+LKDHRTak+VAiGYdMyANhJUDp17onWnQjLUNVHNRGJP0g9g`;
 
 it('verifies an Argon2id hash from a file with a BOM, comments and CRLF', async () => {
