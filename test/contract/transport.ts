@@ -3,13 +3,13 @@ import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import type { GatewayIdentity, PeerDown, Transport } from '../../gateway/cluster/transport/index.ts';
 import { eventually } from '../support/eventually.ts';
 
-/** Gateways that can be told of each other. */
+/** A factory for transports that can be connected to each other. */
 export interface TransportsUnderTest {
-  /** Started; its wall clock ahead of the others' by aheadMs. */
+  /** Starts a transport whose wall clock is `aheadMs` ahead. */
   open(own: GatewayIdentity, aheadMs?: number): Promise<Transport>;
-  /** Makes `other` a peer of `one`; over a line that can be cut when it says so. */
+  /** Makes `other` a peer of `one`. With `isCuttable`, the link can be cut later. */
   introduce(one: Transport, other: Transport, isCuttable?: boolean): void;
-  /** Nothing passes over that line any more. */
+  /** Cuts the link. */
   cut(one: Transport, other: Transport): void;
   close(): Promise<void>;
 }
@@ -17,7 +17,7 @@ export interface TransportsUnderTest {
 const A = { site: 'home', name: 'a' };
 const B = { site: 'home', name: 'b' };
 
-/** What every Transport must do. */
+/** The contract of every Transport. */
 export function transportContract(name: string, setUp: () => Promise<TransportsUnderTest>): void {
   describe(`transport: ${name}`, () => {
     let under: TransportsUnderTest;
@@ -178,7 +178,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
         expect(b.counters().stampsRefused).toBe(2);
         expect(b.hlc.refused.get('ahead')).toBe(2);
         expect(b.hlc.now() - before).toBeLessThan(60_000);
-        // To the one that is ahead the other's are of the past, and welcome.
+        // The transport that is ahead sees the other's timestamps as past, and accepts them.
         const received: unknown[] = [];
         ahead.onFrame('back', (_peer, _bytes, stampMs) => received.push(stampMs));
         b.send('ahead', 'back', Buffer.of(1));

@@ -10,18 +10,18 @@ import { FaultyProxy } from './proxy.ts';
 /** Longer than a test may run. */
 const NEVER_MS = 600_000;
 
-/** What the tests of a store get from the suite around them. */
+/** The fixture that the enclosing suite provides. */
 export interface WrittenStore {
   config(): StoreConfig;
-  /** On the same database, with some settings changed; closed after the test. */
+  /** Opens a driver on the same database with changed settings. It is closed after the test. */
   open(changes: Partial<StoreConfig>): TimeSeriesStore;
-  /** Whether it answers queries. */
+  /** Whether the store supports queries. */
   isAsked: boolean;
-  /** What the server does with a point that comes again. */
+  /** How the server handles a duplicate point. */
   rewrites: Rewrites;
 }
 
-/** What every driver does that gateways write by, whether its store can be asked or not. To be called within a suite. */
+/** The contract of every driver that gateways write to, with or without query support. Call it inside a suite. */
 export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenStore): void {
   const nowNs = BigInt(Date.now()) * 1_000_000n;
   const point = (v: number): Point => ({
@@ -30,7 +30,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     fields: { v },
     timeNs: nowNs + BigInt(v) * 1_000_000n,
   });
-  /** Each way to call the store, as the code that it fails with. */
+  /** Makes each kind of call and returns their error codes. */
   const codesOf = (store: TimeSeriesStore): Promise<string[]> => {
     const calls = [store.write([point(1)]), store.ping(), ...(isAsked ? [store.query('SELECT v FROM written')] : [])];
     return Promise.all(calls.map((call) => (call as Promise<unknown>).then(() => 'answered', codeOf)));

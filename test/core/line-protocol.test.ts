@@ -68,7 +68,7 @@ describe('line protocol', () => {
       tsMs: fc.nat(1_800_000_000_000),
       timeQuality: fc.constantFrom(...TIME_QUALITIES),
       tieBreak: fc.option(fc.nat(999_999), { nil: undefined }),
-      // What stands in the header of a reading is never a metric.
+      // Header field names are never metrics.
       metrics: fc.dictionary(
         fc.stringMatching(/^[a-z][a-z0-9_]{0,8}$/).filter((key) => !['ts', 'seq', 'boot', 'tq'].includes(key)),
         metric,
@@ -90,7 +90,7 @@ describe('line protocol', () => {
     const isLine = (line: string): boolean => /^[^#]/.test(line.replace(/\r$/, '').replace(/^[ \t\0]+/, ''));
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 60 }), (some) => {
-        // A backslash takes the end of its line with it.
+        // A trailing backslash would escape the newline.
         const text = some.join('').replace(/\\+\n/g, '\n');
         const { lines, faults } = parse(Buffer.from(text));
         expect(lines.length + faults.length).toBe(text.split('\n').filter(isLine).length);

@@ -13,9 +13,10 @@ import { SEED } from '../support/seed.ts';
 import { accepted, lostData, type Recording, recordNode } from './recorded-node.ts';
 
 /*
- * Flips and truncates every kind of file that a stopped node has, and starts a copy of the node on the result. No damage may keep
- * it from starting, or change who can log in. A file with a copy, and one that is listed below, may cost nothing at all. Any other
- * may cost data, if `status` then fails and names a command that accepts the loss; it gets a start of its own, so that its report hides no other loss.
+ * Flips and truncates every kind of file of a stopped node, and starts a copy of the node on the result. No damage may prevent
+ * startup or change who can log in. Damage to a mirrored file, or one listed below, must lose nothing. Other files may lose data
+ * if `status` then fails and names a command that accepts the loss. Each of those gets its own start, so that its report hides no
+ * other loss.
  *
  * `npm run soak:damage` sets LATTICE_DAMAGE_SEEDS: that many seeds, with a start for each file. LATTICE_DAMAGE_ONLY picks files.
  */
@@ -23,7 +24,7 @@ const SOAK_SEEDS = Number(process.env['LATTICE_DAMAGE_SEEDS'] ?? 0);
 const ONLY = new RegExp(process.env['LATTICE_DAMAGE_ONLY'] ?? '');
 /** Rebuilt at each start, or from another file. */
 const REDUNDANT = /(\.reserve|^mesh\.json|^gateway-#\/buffer\/.*|^store\/indexes\/.*)$/;
-/** Whatever else is lost, these are not. */
+/** Data that no damage may lose. */
 const PROTECTED = ['alert rules', 'labels', 'KV data', 'audit log', 'backup'];
 const SETTLE_MS = 30_000;
 
@@ -62,7 +63,7 @@ function plan(): Start[] {
   );
 }
 
-/** Resolves with the outcome, in words. */
+/** Resolves with a description of the outcome. */
 async function check(node: TestMesh, mayLose: boolean): Promise<string> {
   const { valid, revoked } = recording;
   await node.up();
@@ -146,7 +147,7 @@ it(
       for (let start = starts.pop(); start !== undefined; start = starts.pop()) {
         const failure = await run(start);
         if (failure === undefined) continue;
-        // A soak run takes long.
+        // Log at once, since a soak run takes long.
         console.error(failure);
         failures.push(failure);
       }

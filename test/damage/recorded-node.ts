@@ -15,10 +15,10 @@ import { command, connectTo } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 
-/* A `serve` folder with data of every kind, and the checks of what a copy of it still has. */
+/* Records a `serve` folder with data of every kind, and checks what a copy of it still has. */
 
 const SETTINGS = { broker: { journal: { bytesMax: 2 * 1024 * 1024 } } };
-/** Named for a place that has their readings when the node stops. */
+/** Each is named for where its readings are when the node stops. */
 const DEVICES = ['in-chunk', 'in-buffer', 'in-journal'] as const;
 const READINGS = 50;
 
@@ -107,7 +107,7 @@ async function rollJournalOver(node: TestMesh): Promise<void> {
   await client.endAsync();
 }
 
-/** As a power cut does, but only once the end marks have caught up: they follow their logs by up to 100 ms. */
+/** Kills the node once the end marks have caught up. They lag their logs by up to 100 ms. */
 async function kill(node: TestMesh): Promise<void> {
   const marks = (): Promise<unknown[]> =>
     Promise.all(['broker-1/journal', 'store/log'].map((log) => readEndMark(nodeLogFs, join(node.dataDir, log))));
@@ -186,7 +186,7 @@ async function fill(node: TestMesh): Promise<Recording> {
   await kill(node);
   const settingsFile = join(node.dataDir, 'settings.yaml');
   await writeMirrored(settingsFile, JSON.stringify(SETTINGS), { isPlain: true });
-  // A change to a file that is not older than its mirror may be the user's.
+  // Backdate the file, or damage to it could be taken for a user's edit.
   utimesSync(settingsFile, 1, 1);
   const { username, password } = node.endpoints;
   return { node, valid: [{ username, password }, user, inChunk, rotated], revoked, data };

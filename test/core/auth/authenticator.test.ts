@@ -59,12 +59,12 @@ describe('who is who', () => {
     const [old, young] = [issuedPassword(SITE_KEY, 'd1', 100), issuedPassword(SITE_KEY, 'd1', 200)];
     const plain = derivedPassword(SITE_KEY, 'device', 'd1');
     for (const password of [old, young, plain]) expect(await outcome('d1', password)).toBe('known');
-    // Neither another's, nor one whose number was changed.
+    // A password is invalid for another device, or with a changed issue number.
     expect(await outcome('d2', old)).toBe('wrong');
     expect(await outcome('d1', old.replace('100.', '300.'))).toBe('wrong');
     authenticator.directory.setLockOut('d1', 200);
     expect(await Promise.all([old, plain, young].map((it) => outcome('d1', it)))).toEqual(['wrong', 'wrong', 'known']);
-    // What it is derived from is no name to come by.
+    // The derivation input is not usable as a user name.
     expect(await outcome('issue/100/d1', old.replace('100.', ''))).toBe('wrong');
   });
 
@@ -79,7 +79,7 @@ describe('how often one may try', () => {
     const { clock, login } = setUp();
     for (let guess = 0; guess < 10; guess++) expect(await login(name, `guess ${guess}`)).toEqual(WRONG);
     clock.advance(1_500);
-    // Not even the right password, or an eleventh guess could be told from a wrong one.
+    // Even the right password is throttled, or an eleventh guess could still be tested.
     expect(await login(name, 'right')).toEqual({ outcome: 'throttled', retryAfterS: 29 });
     expect(await login('operator', 'right', '10.0.0.2')).toEqual(OPERATOR);
     expect(await login('d1', derivedPassword(SITE_KEY, 'device', 'd1'))).toMatchObject({ outcome: 'known' });
@@ -98,14 +98,14 @@ describe('how often one may try', () => {
     const wave = async (name: string) =>
       outcomesOf(await Promise.all(Array.from({ length: 30 }, (_, at) => login('operator', `${name} ${at}`))));
     expect(await wave('first')).toEqual({ wrong: 8, throttled: 22 });
-    // Two are left of the ten, and count before anybody knows that they are wrong.
+    // Two of the ten attempts are left, and attempts count before they are verified.
     expect(await wave('second')).toEqual({ wrong: 2, throttled: 28 });
   });
 
   it('computes a bounded number at once, wherever the tries come from', async () => {
     const { login } = setUp();
     const guesses = Array.from({ length: 40 }, (_, at) => login(`name ${at}`, 'guess', `10.0.1.${at}`));
-    // A machine does not stand in that line.
+    // Machine logins bypass the hashing queue.
     expect(await login('d1', derivedPassword(SITE_KEY, 'device', 'd1'))).toMatchObject({ outcome: 'known' });
     expect(outcomesOf(await Promise.all(guesses))).toEqual({ wrong: 17, throttled: 23 });
     expect(await login('name 39', 'guess', '10.0.1.39')).toEqual(WRONG);

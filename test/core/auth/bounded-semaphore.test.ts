@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { BoundedSemaphore } from '../../../core/auth/bounded-semaphore.ts';
 
-/** Tasks that end when told to, in the order in which they began. */
+/** Tasks that the test completes by hand. `ends` is in start order. */
 function tasks() {
   const ends: PromiseWithResolvers<string>[] = [];
   const task = (): Promise<string> => {
@@ -12,7 +12,7 @@ function tasks() {
   return { ends, task };
 }
 
-/** Lets everything that was resolved run on. */
+/** Lets pending promise callbacks run. */
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('BoundedSemaphore', () => {

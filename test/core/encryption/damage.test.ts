@@ -19,7 +19,7 @@ const CONTENT = Buffer.from('content');
 const HASH = chunkHash(CONTENT);
 const artifactsIn = (directory: string): Promise<ChunkFiles> => ChunkFiles.open({ directory, bytesMax: 1_000 });
 
-/** The file, its reader, and what that reports for a damaged plain file. */
+/** Each case: a name, the file, its reader, and the reader's result for a damaged unencrypted file. */
 const READERS: [string, string, (folder: string) => Promise<unknown>, unknown][] = [
   ['broker checkpoint', 'checkpoint', (folder) => readBrokerCheckpoint(folder, {} as BrokerState), 'damaged'],
   ['CRDT checkpoint', 'checkpoint', (folder) => readCheckpoint(join(folder, 'checkpoint')), 'STATE_DAMAGED'],

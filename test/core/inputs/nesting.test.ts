@@ -16,7 +16,7 @@ const MESSAGES = readFileSync(new URL('messages.txt', import.meta.url), 'utf8')
   .filter((line) => /^\w/.test(line));
 const SCALAR = /(?<=":)(?:"[^"]*"|[-\d.]+|true|false|null)/g;
 
-/** The payload with a deep value in each place; also encoded twice, which is repaired by a path of its own. */
+/** The payload with a deeply nested value in each position. Also double-encoded, which has its own repair path. */
 function* variantsOf(payload: string, deep: string): Generator<string> {
   yield deep;
   for (const { index, 0: scalar } of payload.matchAll(SCALAR)) {

@@ -45,7 +45,7 @@ function check(model: string, exposes: Expose[]): void {
   const decode = decoder();
   decode('zigbee2mqtt/bridge/devices', [{ friendly_name: 'a', definition: { exposes } }]);
   counts.definitions++;
-  // Of a property that is exposed twice, the last applies.
+  // If a property is exposed twice, the last one applies.
   for (const [path, expose] of new Map(leavesOf(exposes).map((leaf) => [leaf[0].join('.'), leaf])).values()) {
     const read = (sent: unknown) => {
       const state = path.reduceRight((value, key) => ({ [key]: value }), sent);

@@ -41,7 +41,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 const plan = (brokers: number, gateways: number, stores = 1): MeshLayout =>
   planMesh({ brokers, gateways, stores, devices: 0, demo: true, portBase: 21_000 });
 
-/** Host and port of a link's peer are one address once they are loaded, and a server of time is no text any more. */
+/** Converts the fields that loading transforms: a peer's host and port become an address, and time servers are parsed. */
 function withAddresses(config: object): object {
   const { links, time } = config as {
     links?: { peers: { id: string; host: string; port: number }[] };

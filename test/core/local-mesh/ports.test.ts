@@ -22,7 +22,7 @@ describe('checkPorts', () => {
 
   it('does not call another failure taken', async () => {
     const layout = planMesh({ brokers: 1, gateways: 1, devices: 0, demo: true, portBase: 21_000 });
-    // TEST-NET-1 (RFC 5737): no address of this machine.
+    // TEST-NET-1 (RFC 5737) is never a local address.
     const fault = await checkPorts({ ...layout, host: '192.0.2.1' }).catch((error) => error);
     expect(fault).toMatchObject({ code: 'PORT_UNUSABLE', message: expect.stringContaining('EADDRNOTAVAIL') });
     expect(fault.message).not.toContain('in use');

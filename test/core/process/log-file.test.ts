@@ -18,7 +18,7 @@ describe('LogFile', () => {
     const path = join(directory, 'logs', 'it.log');
     const emit = vi.spyOn(WriteStream.prototype, 'emit');
     onTestFinished(() => emit.mockRestore());
-    // There is no such folder, so that the first try fails.
+    // The folder does not exist yet, so the first open fails.
     const log = new LogFile(path, clock);
     await eventually(() => expect(emit).toHaveBeenCalledWith('error', expect.objectContaining({ path })));
     mkdirSync(join(directory, 'logs'));

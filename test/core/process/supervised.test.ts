@@ -18,7 +18,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** A real child process whose service does what the body says. */
+/** A real child process that runs `body` as its service. */
 function child(body: string, options: { execPath?: string } = {}): Supervised {
   const entry = join(directory, 'entry.ts');
   writeFileSync(entry, `import { hostService } from '${HOST}';\n${body}`);
@@ -103,7 +103,7 @@ describe('Supervised', () => {
   it('tells why it cannot be started at all', async () => {
     supervised = child(WELL, { execPath: join(directory, 'no-node') });
     await expect(supervised.start()).rejects.toThrow(/could not be started.*ENOENT/);
-    // Arguments that no system takes: here spawn throws.
+    // An oversized argument makes spawn throw synchronously.
     supervised = new Supervised({ name: 'it', args: ['x'.repeat(10_000_000)], entry: 'x', logPath: '/dev/null' });
     await expect(supervised.start()).rejects.toThrow(/could not be started.*E2BIG/);
   });

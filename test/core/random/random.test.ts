@@ -9,7 +9,7 @@ describe('seededRandom', () => {
     };
     expect(numbers('a')).toEqual(numbers('a'));
     expect(numbers('a')).not.toEqual(numbers('b'));
-    // Recorded: a change of the algorithm would break every seed that stands in a test or a report.
+    // Pinned, because changing the algorithm would invalidate every seed in tests and reports.
     expect(numbers('lattice').map((x) => x.toFixed(6))).toMatchInlineSnapshot(`
       [
         "0.912173",

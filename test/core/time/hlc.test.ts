@@ -9,7 +9,7 @@ const NODES = 4;
 
 const counterOf = (stampMs: number): number => (stampMs % 1) * HLC_COUNTS;
 
-/** What happens in a history: time passes, an error of a node's clock changes, a node does something, sends, or receives. */
+/** A step of a history: time passes, a node's clock error changes, or a node has a local event, sends or receives. */
 type Step =
   | { type: 'pass'; ms: number }
   | { type: 'err'; node: number; errorMs: number }
@@ -39,7 +39,7 @@ interface Happened {
   wallMs: number;
 }
 
-/** Runs a history on nodes whose clocks differ, and step back whenever their error shrinks. Messages come late, twice, or in any order. */
+/** Runs a history on nodes whose clocks differ and can step back. Messages are delayed, duplicated and reordered. */
 function run(steps: readonly Step[], aheadMsMax: number): { events: Happened[]; refusals: number } {
   const clocks = Array.from({ length: NODES }, () => new Hlc({ aheadMsMax }));
   const errorsMs = Array.from({ length: NODES }, () => 0);
@@ -133,12 +133,12 @@ describe('a hybrid logical clock', () => {
     const ERROR_MS_MAX = 500;
     const property = fc.property(histories(ERROR_MS_MAX), (steps) => {
       const { events, refusals } = run(steps, 2 * ERROR_MS_MAX);
-      // Clocks within the bound of each other are never refused.
+      // Clocks within the limit of each other are never refused.
       expect(refusals).toBe(0);
       for (const { stampMs, wallMs } of events) {
         expect(Math.floor(stampMs)).toBeGreaterThanOrEqual(Math.floor(wallMs));
         expect(Math.floor(stampMs) - wallMs).toBeLessThanOrEqual(2 * ERROR_MS_MAX);
-        // There were no more events than that.
+        // A history has at most this many events.
         expect(counterOf(stampMs)).toBeLessThan(120);
       }
     });

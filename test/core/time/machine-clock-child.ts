@@ -1,4 +1,4 @@
-/** Tells the machine-wide clock of a thread or a process each time that it is asked. */
+/** Responds to each message with this thread's or process's monotonic time. */
 import { parentPort } from 'node:worker_threads';
 import { systemClock } from '../../../core/time/index.ts';
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { inBuckets, newest, type Span, union, without } from '../../../core/time/spans.ts';
 
-/** Each ms of a set, which is what the spans stand for. */
+/** Expands spans to the set of milliseconds that they cover. */
 const timesOf = (spans: readonly Span[]): Set<number> =>
   new Set(spans.flatMap(([from, to]) => Array.from({ length: to - from }, (_, index) => from + index)));
 

@@ -16,9 +16,9 @@ function hrtimeMs(): number {
   return seconds * 1_000 + nanoseconds / 1_000_000;
 }
 
-/** Asks for readings, each of which has to lie between two of ours. */
+/** Asserts that each remote reading lies between two local ones. */
 async function expectSameClock(ask: () => Promise<number>): Promise<void> {
-  // The first answer takes as long as the start of the other side.
+  // The first response includes the other side's startup time.
   await ask();
   for (let round = 0; round < ROUNDS; round++) {
     const beforeMs = systemClock.monotonicMs();

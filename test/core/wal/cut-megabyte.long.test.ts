@@ -6,9 +6,9 @@ import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
 import { endOfFrames, payloadOf, readAll } from './support.ts';
 
 /*
- * A full megabyte of log that is cut off anywhere. Opening reads every segment from its start, so small ones make a million openings bearable; and since no
- * segment is read otherwise for what lies two before it, those are left out as if they had been trimmed. All bytes take some minutes
- * (npm run soak:log); usually every so many are tried, another one of them in each frame.
+ * Truncates a megabyte of log at any byte. Opening reads every segment, so small segments keep a million opens affordable.
+ * Segments more than one before the cut cannot affect recovery, so they are omitted as if trimmed. Trying every byte takes
+ * minutes (npm run soak:log); by default a stride hits a different offset in each frame.
  */
 const MEGABYTE = 1024 * 1024;
 const SEGMENT_BYTES = 4_096;
@@ -43,7 +43,7 @@ it.each(KEYS)('keeps what lies before the cut ($mode)', { timeout: 1_800_000 }, 
       const after = new PowerCutFs(key);
       after.setContent(before, fs.contentOf(before));
       after.setContent(path, content.subarray(0, cut));
-      // It was written when the log was opened, and says nothing of these positions.
+      // The end mark dates from when the log was opened, so it does not cover these positions.
       after.setContent('/log/end-mark', mark);
       const again = await open(after);
       const whole = positionBehind(content, cut, first);
@@ -61,7 +61,7 @@ it.each(KEYS)('keeps what lies before the cut ($mode)', { timeout: 1_800_000 }, 
   expect(cuts).toBeGreaterThanOrEqual(Math.floor(MEGABYTE / STRIDE) - paths.length);
 });
 
-/** The position behind the last frame that is whole, worked out from the lengths alone. */
+/** The position after the last complete frame, computed from the lengths alone. */
 function positionBehind(content: Buffer, cut: number, first: number): number {
   let position = first;
   const end = Math.min(cut, endOfFrames(content));

@@ -92,7 +92,7 @@ describe('a disk in trouble', () => {
     fs.failing.truncates = 1;
     await expect(log.append(payloadOf(3))).rejects.toMatchObject({ code: 'DISK_FAILED' });
     expect(await log.append(payloadOf(4))).toBe(3);
-    // What failed is still in the old file, and must not be believed again: the positions were given to a new one.
+    // The failed record is still in the old file and must be ignored: a new segment has reused its position.
     expect(fs.pathsLike(SEGMENT_PATH).length).toBe(2);
     const expected = [0, 1, 2, 4].map((index) => payloadOf(index).toString());
     expect([...(await readAll(log)).values()]).toEqual(expected);

@@ -21,7 +21,7 @@ async function written(key?: EncryptionKey): Promise<PowerCutFs> {
   return fs.clone();
 }
 
-/** Views of the disk. */
+/** The frames, as views into the disk's contents. */
 function framesOf(fs: PowerCutFs): Buffer[] {
   return fs.pathsLike(SEGMENT_PATH).flatMap((path) => {
     const content = fs.contentOf(path);

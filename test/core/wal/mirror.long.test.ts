@@ -15,7 +15,7 @@ function open(fs: PowerCutFs, isMirrored = true): Promise<SegmentedLog> {
   return openLog({ directory: '/log', segmentBytes: 500, isMirrored }, { clock: systemClock, fs });
 }
 
-/** What a killed process leaves. */
+/** The disk of a killed process. */
 async function written(key?: EncryptionKey, isMirrored = true): Promise<PowerCutFs> {
   const fs = new PowerCutFs(key);
   const log = await open(fs, isMirrored);
@@ -23,7 +23,7 @@ async function written(key?: EncryptionKey, isMirrored = true): Promise<PowerCut
   return fs.clone();
 }
 
-/** The log is whole, and so are its mirrors alone afterwards. */
+/** Asserts that the log is intact, and then that its mirrors alone are too. */
 async function expectHealed(fs: PowerCutFs, about = ''): Promise<void> {
   for (let round = 0; round < 2; round++) {
     const log = await open(fs);

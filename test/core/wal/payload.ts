@@ -1,4 +1,4 @@
-/** A payload that names its record, so that one that is given back for another is noticed. */
+/** A payload that contains its index, so that a mixed-up record is detected. */
 export function payloadOf(index: number, bytes = 24): Buffer {
   return Buffer.from(`record ${index} `.padEnd(bytes, 'abcdefgh'));
 }

@@ -23,7 +23,7 @@ it.each([
   const trimmed: { position: number; step: number }[] = [];
   const cursor = await log.cursor('reader');
   for (let round = 0; round < 30; round++) {
-    // A failed write or sync now and then: what was refused must not cost what was not.
+    // Occasionally fail a write or sync: a rejected append must not lose accepted ones.
     if (round % 9 === 4) fs.failing.syncs = 1;
     if (round % 9 === 7) fs.failing.writes = 1;
     const appends = Array.from({ length: 1 + random.below(6) }, async (_, index) => {

@@ -70,13 +70,13 @@ describe('the log of a process', () => {
     await first.close();
     const [, pid, start, boot] = lock!.split('-');
     expect(Number(pid)).toBe(process.pid);
-    // The same pid, started at another time; and the same process of another boot.
+    // Stale locks: the same pid with another start time, and the same process in another boot.
     await writeFile(join(directory, `lock-${pid}-${Number(start) - 1}-${boot}`), '');
     await writeFile(join(directory, `lock-${pid}-${start}-0123456789abcdef`), '');
     const log = await openLog({ directory }, { clock: systemClock });
     expect((await readdir(directory)).filter((name) => name.startsWith('lock-'))).toEqual([lock]);
     await log.close();
-    // One that lives and is not us.
+    // A lock held by another live process.
     const { child, lines } = startAppender(await scratchFolder());
     await eventually(() => expect(lines().length).toBeGreaterThan(0));
     const { readFile } = await import('node:fs/promises');

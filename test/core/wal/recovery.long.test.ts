@@ -16,7 +16,7 @@ function open(fs: PowerCutFs, segmentBytes = 100_000): Promise<SegmentedLog> {
   return openLog({ directory: '/log', segmentBytes }, { clock: systemClock, fs });
 }
 
-/** What is there when the process is killed, or was closed cleanly. */
+/** The disk after the process was killed or the log was closed cleanly. */
 async function written(
   key: EncryptionKey | undefined,
   segmentBytes: number,
@@ -30,7 +30,7 @@ async function written(
   return ending === 'killed' ? killed : fs;
 }
 
-/** Where each record lies, worked out from the lengths alone. */
+/** Each record's location, computed from the lengths alone. */
 function framesOf(fs: PowerCutFs): { path: string; start: number; end: number; position: number }[] {
   return fs.pathsLike(SEGMENT_PATH).flatMap((path) => {
     const content = fs.contentOf(path);
@@ -48,7 +48,7 @@ function framesOf(fs: PowerCutFs): { path: string; start: number; end: number; p
 
 const textOf = (position: number) => payloadOf(position, 10 + (position % 7) * 9).toString();
 
-/** More of them take longer: LATTICE_BIT_FLIPS=10000. */
+/** For a longer run, set LATTICE_BIT_FLIPS=10000. */
 const FLIPS = Number(process.env['LATTICE_BIT_FLIPS'] ?? 1500);
 const MS_PER_FLIP_MAX = 50;
 
@@ -67,7 +67,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
       expect([...(await readAll(log)).keys()], `cut at ${cut}`).toEqual(kept);
       expect(log.nextPosition).toBe(kept.length);
       expect(log.gaps).toEqual([]);
-      // The log's marker is random, and one of 256 begins with a zero: all that such a cut leaves of a frame is padding.
+      // The log's marker is random and may start with a zero byte, in which case a cut frame looks like padding.
       const endOfKept = Math.max(
         SEGMENT_HEADER_BYTES,
         ...frames.filter((frame) => frame.path === path && frame.end <= cut).map((frame) => frame.end),
@@ -102,7 +102,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
         const places: string[] = [];
         for (let count = 1 + random.below(4); count > 0; count--, flips++) {
           const path = paths[random.below(paths.length)]!;
-          // Of the padding only some bytes, which are as good as the others.
+          // Include only a few bytes of padding, since they are all alike.
           const bytes = Math.min(fs.contentOf(path).length, endOfFrames(original.contentOf(path)) + 30);
           const bit = random.below(bytes * 8);
           places.push(`${path}:${bit}`);
@@ -143,7 +143,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     for (const cut of [frames[40]!.end, frames[40]!.end + 7]) {
       const fs = original.clone();
       fs.setContent(frames[0]!.path, original.contentOf(frames[0]!.path).subarray(0, cut));
-      // Nor does a life that ends before its first record forget it.
+      // The gap also survives a run that ends before its first append.
       await open(fs);
       const log = await open(fs.clone());
       expect([log.isTailCut, log.nextPosition]).toEqual([true, RECORDS]);
@@ -160,7 +160,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     await sameBoot.close();
     const stopped = killed.clone();
     stopped.boot++;
-    // Whole records are gone: nothing in what is left tells.
+    // Whole records are lost, which the remaining data cannot reveal.
     const [path] = stopped.pathsLike(SEGMENT_PATH);
     stopped.setContent(path!, stopped.contentOf(path!).subarray(0, framesOf(stopped)[40]!.end));
     const log = await open(stopped);
@@ -260,7 +260,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     for (let index = 6; index < 12; index++)
       end = encodeFrame(forged, end, (ownMarker ^ 1) >>> 0, index, payloadOf(666));
     await log.append(Buffer.concat([older, forged.subarray(0, end)]));
-    // A copy of what a later record will be, marker and all: only its place tells.
+    // An exact copy of a later frame, including the marker. Only its location distinguishes it.
     const copied = Buffer.alloc(100);
     await log.append(copied.subarray(0, encodeFrame(copied, 0, ownMarker, 7, payloadOf(666))));
     await log.append(payloadOf(7));
@@ -269,9 +269,9 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
 
     const [path] = fs.pathsLike(SEGMENT_PATH);
     const frames = framesOf(fs);
-    // Marker and length of the record that holds forged frames: only a search can find the next one.
+    // Destroy the marker and length of the record with the forged frames, so that recovery must search for the next one.
     fs.contentOf(path!).fill(0xff, frames[5]!.start, frames[5]!.start + 12);
-    // The payload's CRC alone of the one that holds the copy.
+    // Break only the payload CRC of the record that holds the copy.
     fs.flipBit(path!, (frames[6]!.end - 1) * 8);
     const again = await open(fs);
     expect([...(await readAll(again)).keys()]).toEqual([0, 1, 2, 3, 4, 7, 8]);

@@ -6,14 +6,14 @@ import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
 
 export { payloadOf } from './payload.ts';
 
-/** A folder on the real disk that goes with the test. */
+/** A temporary folder that is removed after the test. */
 export async function scratchFolder(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'lattice-log-'));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));
   return folder;
 }
 
-/** Everything that can be read, by position. */
+/** All readable records, by position. */
 export async function readAll(log: DurableLog, bytesMax = 300): Promise<Map<number, string>> {
   const all = new Map<number, string>();
   let position = log.firstPosition;
@@ -31,7 +31,7 @@ export function positionsOf(gaps: readonly LogGap[]): number[] {
   );
 }
 
-/** Where the padding of a segment begins, worked out from the lengths alone: no frame begins with zeros. */
+/** The offset of a segment's padding, computed from the lengths alone. No frame starts with zeros. */
 export function endOfFrames(content: Buffer): number {
   let end = 32;
   while (end + 20 <= content.length && content.readUInt32LE(end) !== 0) end += 20 + content.readUInt32LE(end + 8);

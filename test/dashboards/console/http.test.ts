@@ -127,7 +127,7 @@ describe('the console over HTTP', () => {
   it('refuses a login that another page sends, and a host name that is not its own', async () => {
     expect((await post('/login', OPERATOR, { origin: 'http://evil.example' })).status).toBe(403);
     expect((await post('/login', OPERATOR, { origin: mesh.url })).status).toBe(303);
-    // fetch sets Host itself, so a plain request it is.
+    // fetch overrides Host, so use a plain request.
     const status = await new Promise((resolve, reject) => {
       httpRequest(`${mesh.url}/health`, { headers: { host: 'evil.example' } }, (response) => {
         response.resume();

@@ -203,7 +203,7 @@ describe('the overview', () => {
       closed: true,
     });
     apply({ type: 'gatewayStatus', id: 'g2', status: status('g2', { sent: 53, stored: 50, missing: 3 }) });
-    // What is missing for a moment is on its way; what stays missing is lost.
+    // Briefly missing readings are in flight. Only those that stay missing count as lost.
     expect(overview().account).toMatchObject({ closed: false, missing: 3, overdue: 0 });
     const later = (missing: number) => {
       clock.advance(8_000);
@@ -307,7 +307,7 @@ describe('the time of the mesh', () => {
       ],
       faults: [],
     });
-    // What a gateway said of its clock before it went is no longer so.
+    // An offline gateway's last clock status is discarded.
     apply({ type: 'gatewayStatus', id: 'g2', status: undefined });
     expect(overview().time).toMatchObject({ master: null, reference: null, rows: [{ id: 'g1' }] });
   });

@@ -4,14 +4,14 @@ import { LineTracker, shownAt, TRACKER_DEFAULTS } from '../../../../core/clock-s
 import { type Random, seededRandom } from '../../../../core/random/index.ts';
 
 interface Path {
-  /** Of the other clock to ours: what it shows at our 0, and how much faster it goes. */
+  /** The remote clock's reading at local time 0, and its drift in ppm. */
   offsetMs: number;
   ppm: number;
   out: (random: Random) => number;
   back: (random: Random) => number;
 }
 
-/** An exchange at nowMs of ours; the other clock is shown at by its own line. */
+/** Simulates an exchange that starts at local time `nowMs`. */
 function exchange(path: Path, nowMs: number, random: Random) {
   const shown = (ms: number): number => path.offsetMs + ms * (1 + path.ppm * 1e-6);
   const arrivedMs = nowMs + path.out(random);
@@ -126,7 +126,7 @@ describe('LineTracker', () => {
     tracker.addReading(1_000, 1_000_100, 10);
     tracker.addReading(2_000, 1_001_104, 10);
     const estimate = tracker.estimate(2_000)!;
-    // The two overlap from 94 + … to 110 ms: the middle of both.
+    // The estimate is the middle of the two readings' overlap.
     expect(shownAt(estimate.line, 2_000)).toBeCloseTo(1_001_102, 6);
     tracker.addExchange({ t1Ms: 3_000, t2Ms: 1_002_102, t3Ms: 1_002_102, t4Ms: 3_000.2 }, 3);
     expect(tracker.estimate(3_000)!.uncertaintyMs).toBeGreaterThan(3);

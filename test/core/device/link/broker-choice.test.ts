@@ -14,7 +14,7 @@ function entry(id: string, parts: Partial<BrokerEntry> = {}): BrokerEntry {
 const choiceOf = (configured: string[], own?: number, seed = 1): BrokerChoice =>
   new BrokerChoice({ configured, own, random: seededRandom(seed) });
 
-/** What each of many clients takes first after its broker has told it of the list and was lost. */
+/** Counts each client's first choice after it learned the list and then lost its broker. */
 function picks(list: BrokerEntry[], clients: number, configured = [A]): Map<string, number> {
   const counts = new Map<string, number>();
   for (let seed = 0; seed < clients; seed++) {

@@ -82,7 +82,7 @@ describe("a device's link", () => {
     await first.kill();
     await eventually(() => expect(said).toContain(`up ${second.url}`));
     await eventually(() => expect(second.received.at(-1)).toMatchObject({ kind: 'availability', payload: 'online' }));
-    // The will of the broker that died, coming over a link late.
+    // The will from the dead broker arrives late over a link.
     const late = await connectAsync(second.url, { protocolVersion: 4 });
     await late.publishAsync('mesh/v1/home/d/availability', 'offline', { qos: 1, retain: true });
     await eventually(() =>
@@ -138,12 +138,12 @@ describe("a device's link", () => {
     await own.stop();
     await own.stop();
     expect(own.isUp).toBe(false);
-    // It left with a DISCONNECT: one offline, and no will after it.
+    // A clean DISCONNECT gives one `offline` and no will.
     expect(only.received.filter(({ payload }) => payload === 'offline')).toHaveLength(1);
   });
 });
 
-/** What a broker that drains says of itself and another. */
+/** The broker list of a draining broker with one peer. */
 function drainingList(other: string): string {
   const entry = { weight: 1, atMs: 0 };
   return JSON.stringify([

@@ -27,7 +27,7 @@ function setUp(options: Partial<RoamingOptions> = {}) {
     ];
     roaming.takeList(Buffer.from(JSON.stringify(list)));
   };
-  /** How long the next attempt has to wait, ms. */
+  /** The delay before the next attempt, in ms. */
   const waitMs = async (): Promise<number> => {
     const startMs = clock.monotonicMs();
     const waited = roaming.wait(new AbortController().signal);

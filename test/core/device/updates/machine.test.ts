@@ -70,7 +70,7 @@ it('does not go on with a release that was not well when the one that runs is lo
   expect(after(back, { type: 'lost' })).toMatchObject({ runs: undefined, trial: undefined });
 });
 
-/** As it can happen: a release is fetched only when that was asked for. */
+/** As in practice, a release is fetched only after it was requested. */
 it('always has a whole release to run, whatever happens in whatever order', () => {
   const version = fc.integer({ min: 1, max: 5 });
   const event = fc.oneof(

@@ -12,7 +12,7 @@ import { eventually } from '../../../support/eventually.ts';
 import { freePortBase } from '../../../support/free-port.ts';
 
 const KEY = createSigningKey();
-/** What is waited for takes a hundredth of its time. */
+/** Timers run a hundred times faster. */
 const QUICK: Clock = { ...systemClock, setTimer: (delayMs, callback) => systemClock.setTimer(delayMs / 100, callback) };
 
 const servers: Server[] = [];
@@ -22,7 +22,7 @@ afterEach(async () => {
   for (const server of servers.splice(0)) server.closeAllConnections();
 });
 
-/** A gateway as devices see it; `spoil` changes what it sends. */
+/** A fake gateway that serves releases. `spoil` alters the chunks that it sends. */
 async function gateway(spoil: (chunk: Buffer, at: number) => Buffer = (chunk) => chunk) {
   const releases = new Map<string, Release>();
   const chunks = new Map<string, Buffer>();
@@ -47,7 +47,7 @@ async function gateway(spoil: (chunk: Buffer, at: number) => Buffer = (chunk) =>
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, put, served };
 }
 
-/** A device that starts again whenever it is told to, and is well when `isWell` says so. */
+/** A device that restarts on request and is healthy when `isWell` returns true. */
 async function device(isWell: () => boolean = () => true) {
   const store = new MemoryReleases();
   let updater: Updater;

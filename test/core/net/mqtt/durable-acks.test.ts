@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { acknowledgeWhenDurable, readPublishes } from '../../../../core/net/mqtt/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 
-/** A broker that we did not write tells which messages were acknowledged. */
+/** Use an independent broker to observe which messages were acknowledged. */
 let broker: Aedes;
 let server: Server;
 let url: string;
@@ -36,7 +36,7 @@ interface Options {
   inFlightMax: number;
 }
 
-/** Two that do the same: one for every version of MQTT, and one that is quick. */
+/** Two equivalent implementations: one for every MQTT version, and a fast one. */
 const WAYS: Record<string, (client: MqttClient, take: Take, options: Options) => void> = {
   acknowledgeWhenDurable: (client, take, options) =>
     acknowledgeWhenDurable(client, { ...options, take: (packet) => take(String(packet.payload)) }),
@@ -107,7 +107,7 @@ describe.each(Object.keys(WAYS))('%s', (way) => {
       taken.push(payload);
       await durable.passed;
     }, 5);
-    // Each as large as what is read at once.
+    // Each message fills a whole socket read.
     for (let index = 0; index < 20; index++) void publish(`m${index}`.padEnd(70_000));
     await eventually(() => expect(taken.length).toBe(5));
     await new Promise(setImmediate);

@@ -36,7 +36,7 @@ it('takes what others write, as the RFC has it', () => {
     { ts: 1_276_020_071_001, current: 1.2 },
     { ts: 1_276_020_072_001, current: 1.3 },
   ]);
-  // Without a time it is now, and with a small one that much before or after.
+  // A missing time means now, and a small one is relative to now.
   expect(
     parse([
       { n: 'temperature', v: 20 },

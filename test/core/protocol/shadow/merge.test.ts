@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { difference, isSame, mergePatch, type ShadowState } from '../../../../core/protocol/index.ts';
 
-/** Without nulls, as states are. */
+/** States never contain nulls. */
 const value = fc.letrec<{ value: unknown; state: ShadowState }>((tie) => ({
   value: fc.oneof(
     { depthSize: 'small' },

@@ -138,7 +138,7 @@ describe('TimeFollower', () => {
     const open = world.asked.length;
     while (world.asked.length === open) world.run(1);
     const question = world.asked.at(-1)!.question;
-    // It claims to have been on the way for longer than there was time.
+    // The claimed processing time exceeds the round trip.
     world.answer({ ...lie, ...question, t3Ms: lie.t2Ms + 1_000 });
     expect(world.follower.counts.impossible).toBe(1);
     expect(world.error().errorMs).toBeCloseTo(before.errorMs, 1);

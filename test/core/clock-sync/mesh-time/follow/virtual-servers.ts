@@ -15,7 +15,7 @@ export const START_MS = 1_763_800_000_000.125;
 
 export interface VirtualServer {
   isUp: boolean;
-  /** What its clock is ahead of the truth; at most what it says it does not know. */
+  /** The server's clock error, at most its stated uncertainty. */
   aheadMs: number;
   uncertaintyMs: number;
   kind: TimeAnswer['kind'];
@@ -23,7 +23,7 @@ export interface VirtualServer {
 
 export interface World {
   seed: string | number;
-  /** How much faster than the truth the device's monotonic clock goes. */
+  /** Drift of the device's monotonic clock. */
   ppm: number;
   outMs: number;
   backMs: number;
@@ -31,7 +31,7 @@ export interface World {
   loss: number;
   servers: Record<string, Partial<VirtualServer>>;
   options: Partial<FollowerOptions>;
-  /** What the machine's wall clock says at the start. */
+  /** The device's wall clock at the start. */
   wallMs: number;
 }
 
@@ -53,7 +53,7 @@ const QUIET: World = {
   wallMs: 0,
 };
 
-/** A follower on a device whose clock drifts, on a network that delays and loses, in true time. */
+/** A follower on a device with a drifting clock and a slow, lossy network, simulated in true time. */
 export class VirtualServers {
   readonly follower: TimeFollower;
   readonly servers: Record<string, VirtualServer>;
@@ -64,7 +64,7 @@ export class VirtualServers {
   readonly #random: Random;
   #arrivals: Arrival[] = [];
   #order = 0;
-  /** Ms of true time since the device started. */
+  /** True time since the device started. */
   trueMs = 0;
 
   constructor(world: Partial<World> = {}) {
@@ -88,13 +88,13 @@ export class VirtualServers {
     return this.monotonicAt(this.trueMs);
   }
 
-  /** What the follower's clock is ahead of the truth now, and whether that is within what it says. */
+  /** The follower's current error and stated uncertainty. */
   error(): { errorMs: number; uncertaintyMs: number } {
     const { ms, uncertaintyMs } = this.follower.at(this.nowMs);
     return { errorMs: ms - START_MS - this.trueMs, uncertaintyMs };
   }
 
-  /** Runs on; `look` is called after everything that happens. */
+  /** Advances the simulation, calling `look` after every event. */
   run(forMs: number, look: () => void = () => {}): void {
     const endMs = this.trueMs + forMs;
     for (;;) {
