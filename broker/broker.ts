@@ -174,9 +174,9 @@ class RunningBroker implements Broker {
     });
     const dispatch = new ShareDispatch({ store, router: shares, counters: this.#counters, log });
     messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
-    messageRouter.onDetached = (session, isKept) => dispatch.memberGone(session, isKept);
+    messageRouter.onDetached = (session, isPersistent) => dispatch.memberGone(session, isPersistent);
     const volatile = {
-      onVolatile: (message: VolatileMessage, targets?: readonly ShareTarget[]) => port.tellVolatile(message, targets),
+      onVolatile: (message: VolatileMessage, targets?: readonly ShareTarget[]) => port.emitVolatile(message, targets),
       mustFollow: (topic: string) => this.#federation.mustFollow(topic),
       isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
     };
@@ -231,7 +231,7 @@ class RunningBroker implements Broker {
     store.onPublished = (position, record) => {
       const messages = record.kind === 'batch' ? record.messages : [record];
       if (messages.some(isWanted)) port.noteWanted(position);
-      for (const { qos, topic } of messages) if (qos === 0) port.tellJournalledVolatile(topic, position);
+      for (const { qos, topic } of messages) if (qos === 0) port.emitJournalledVolatile(topic, position);
     };
     const onWanted = (position: number): void => port.noteWanted(position);
     const onRefused = (error: unknown): void => ingress.noteRefusal(error);
@@ -318,7 +318,7 @@ class RunningBroker implements Broker {
       publishHealth: () => this.#publishHealth(),
       publishSystem,
       publish: (topic, payload) => this.#ingress.publishOwn(topic, payload),
-      leavers: () => this.#server.leavers(),
+      drainableClients: () => this.#server.drainableClients(),
       wasDraining,
       remember: (isDraining) => drainMark.set(isDraining),
     });
@@ -401,7 +401,7 @@ class RunningBroker implements Broker {
       repeat(clock, HEALTH_INTERVAL_MS, () => {
         this.#counters.rotate();
         this.#balancer.publishHealth();
-        this.#linkGaps.tell();
+        this.#linkGaps.flush();
       }),
       repeat(clock, SWEEP_INTERVAL_MS, () => this.#sweep()),
     );
@@ -422,7 +422,7 @@ class RunningBroker implements Broker {
     this.#offline.stop();
     await this.#metrics?.stop();
     await this.#federation.stop();
-    this.#linkGaps.tell();
+    this.#linkGaps.flush();
     await this.#bridges.stop();
     await this.#server.stop();
     // Also closes sockets that never sent CONNECT, which the server does not track.
@@ -445,8 +445,8 @@ class RunningBroker implements Broker {
     const health = measureHealth(this.#healthSources);
     const topic = meshTopic(this.#config.site, this.#config.id, 'health');
     this.#ingress.publishOwn(topic, Buffer.from(JSON.stringify(health)), { retain: true });
-    this.#systemTopics.tell(health);
-    const offline = [...this.#store.state.sessions.values()].filter((each) => each.awaySinceMs !== undefined).length;
+    this.#systemTopics.update(health);
+    const offline = [...this.#store.state.sessions.values()].filter((each) => each.offlineSinceMs !== undefined).length;
     this.#mosquittoTopics.update(health, { ...this.#traffic.totals(), offline });
     return health;
   }

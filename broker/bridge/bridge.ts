@@ -43,7 +43,7 @@ export class Bridge {
   #connection: BridgeConnection | undefined;
   #state: BridgeState['state'] = 'connecting';
   #reason: string | undefined;
-  #saysBridge: boolean;
+  #setsBridgeBit: boolean;
   /** Since process start: an earlier process may have had different routes. */
   #wasSubscribed = false;
   #hasSentRetained = false;
@@ -53,7 +53,7 @@ export class Bridge {
     const { config, port, breaker, clock, log } = options;
     this.#options = options;
     this.#log = log.child({ bridge: config.id, url: config.url });
-    this.#saysBridge = config.bridgeBit;
+    this.#setsBridgeBit = config.bridgeBit;
     this.#routes = new Routes(config.routes);
     this.sessionId = `${BRIDGE_SESSION_PREFIX}${config.id}`;
     this.#inbox = new Inbox({
@@ -146,7 +146,7 @@ export class Bridge {
       const end = (error: unknown): void => {
         this.#outbox?.close();
         this.#connection = undefined;
-        if (error instanceof UnacceptableVersion) this.#saysBridge = false;
+        if (error instanceof UnacceptableVersion) this.#setsBridgeBit = false;
         if (!this.#stopping.signal.aborted) this.#note(codeOf(error) === 'BRIDGE_REFUSED' ? 'refused' : 'down', error);
         resolve(wasUp);
       };
@@ -166,7 +166,7 @@ export class Bridge {
       config,
       secrets,
       clientId: config.clientId ?? `lattice/${port.nodeName()}/${config.id}`,
-      saysBridge: this.#saysBridge,
+      setsBridgeBit: this.#setsBridgeBit,
       echoes: this.#echoes,
       packetBytesMax: port.packetBytesMax,
       subscriptions: this.#routes.remoteSubscriptions,

@@ -15,7 +15,7 @@ export interface ConnectionOptions {
   secrets: BridgeSecrets;
   clientId: string;
   /** Whether an MQTT 3.1.1 CONNECT sets the bridge bit. */
-  saysBridge: boolean;
+  setsBridgeBit: boolean;
   /** Outlives the connection, because the remote broker may queue echoes while the bridge is down. */
   echoes: EchoMemory;
   packetBytesMax: number;
@@ -39,7 +39,7 @@ export interface ConnectionOptions {
 const CONNECT_TIMEOUT_MS = 10_000;
 /** Received messages awaiting fsync. Reading pauses at the limit. */
 const INBOUND_MAX = 1_000;
-const FOR_EVER_S = 0xff_ff_ff_ff;
+const NO_EXPIRY_S = 0xff_ff_ff_ff;
 /** Fixed header, length of the topic, packet id, and the path. */
 const PACKET_BYTES_EXTRA = 1_024;
 
@@ -54,7 +54,7 @@ export class BridgeConnection {
   /** Throws if MQTT.js rejects the options, such as an invalid certificate. */
   constructor(options: ConnectionOptions) {
     this.#options = options;
-    const { config, saysBridge, echoes, take } = options;
+    const { config, setsBridgeBit, echoes, take } = options;
     const client = mqtt.connect(config.url, this.#clientOptions());
     this.#client = client;
     acknowledgeWhenDurable(client, {
@@ -65,7 +65,7 @@ export class BridgeConnection {
     });
     client.on('packetsend', (packet) => {
       // mqtt-packet writes the bit, and MQTT.js has no option for it.
-      const isMarked = packet.cmd === 'connect' && config.protocolVersion === 4 && saysBridge;
+      const isMarked = packet.cmd === 'connect' && config.protocolVersion === 4 && setsBridgeBit;
       if (isMarked) Object.assign(packet, { bridgeMode: true });
     });
     client.on('connect', (connack) => this.#connected(connack));
@@ -121,7 +121,7 @@ export class BridgeConnection {
   }
 
   #channelOf({ properties, sessionPresent }: IConnackPacket): Channel {
-    const { config, saysBridge, echoes } = this.#options;
+    const { config, setsBridgeBit, echoes } = this.#options;
     const client = this.#client;
     const isV5 = config.protocolVersion === 5;
     const mayRetain = properties?.retainAvailable !== false;
@@ -131,7 +131,7 @@ export class BridgeConnection {
       carriesPath: isV5,
       echoesOf: (retain) => {
         // MQTT 5 messages carry their path. A broker that honours the bridge bit echoes only retained messages, on SUBSCRIBE.
-        const comesBack = !saysBridge && (this.#hasAsked || sessionPresent);
+        const comesBack = !setsBridgeBit && (this.#hasAsked || sessionPresent);
         return !isV5 && (comesBack || (retain && !this.#hasAsked)) ? echoes : undefined;
       },
       isFull: () => client.stream.writableNeedDrain,
@@ -149,7 +149,7 @@ export class BridgeConnection {
   #clientOptions(): IClientOptions {
     const { config, secrets, clientId, packetBytesMax } = this.#options;
     const { username, keepaliveS, cleanStart, protocolVersion } = config;
-    const sessionExpiryInterval = cleanStart ? 0 : FOR_EVER_S;
+    const sessionExpiryInterval = cleanStart ? 0 : NO_EXPIRY_S;
     const properties = { sessionExpiryInterval, receiveMaximum: INBOUND_MAX, maximumPacketSize: packetBytesMax };
     return {
       ...secrets,

@@ -57,14 +57,14 @@ export interface OutboxOptions {
  */
 export class Outbox implements SessionConsumer {
   readonly session: Session;
-  readonly isKept = true;
+  readonly isPersistent = true;
   readonly #options: OutboxOptions;
   #channel: Channel | undefined;
   #isHeld = false;
   #isSending = false;
   /** Unacknowledged messages on this connection. */
   #outstanding = 0;
-  #again: Delivery[] = [];
+  #toResend: Delivery[] = [];
   #backlog: { left: number; onSent: () => void } | undefined;
 
   constructor(options: OutboxOptions) {
@@ -75,20 +75,20 @@ export class Outbox implements SessionConsumer {
   open(channel: Channel): void {
     this.#channel = channel;
     this.#outstanding = 0;
-    this.#again = [...this.session.queue.inflight];
+    this.#toResend = [...this.session.queue.inflight];
     this.wake();
   }
 
   /** Calls back once everything now queued has been sent, unless the connection ends first. */
   afterBacklog(onSent: () => void): void {
-    this.#backlog = { left: this.#again.length + this.session.queue.waiting, onSent };
-    this.#lookAtBacklog();
+    this.#backlog = { left: this.#toResend.length + this.session.queue.waiting, onSent };
+    this.#checkBacklog();
   }
 
   /** Call on disconnect. In-flight and queued messages stay in the session, except for QoS 0. */
   close(): void {
     this.#channel = undefined;
-    this.#again = [];
+    this.#toResend = [];
     this.#backlog = undefined;
     this.#shed();
   }
@@ -123,13 +123,13 @@ export class Outbox implements SessionConsumer {
     } finally {
       this.#isSending = false;
     }
-    this.#lookAtBacklog();
+    this.#checkBacklog();
   }
 
-  #lookAtBacklog(): void {
+  #checkBacklog(): void {
     const { left, onSent } = this.#backlog ?? {};
     // Part of the backlog may have been dropped at the queue limit.
-    const hasMore = this.#again.length + this.session.queue.waiting > 0;
+    const hasMore = this.#toResend.length + this.session.queue.waiting > 0;
     if (left === undefined || (left > 0 && hasMore)) return;
     this.#backlog = undefined;
     onSent?.();
@@ -138,9 +138,9 @@ export class Outbox implements SessionConsumer {
   /** False if nothing can be sent now. */
   #sendNext(channel: Channel): boolean {
     const { queue } = this.session;
-    const next = this.#again[0] ?? queue.peek();
+    const next = this.#toResend[0] ?? queue.peek();
     if (next === undefined || (next.qos > 0 && this.#outstanding >= channel.inflightMax)) return false;
-    const isAgain = this.#again.shift() !== undefined;
+    const isAgain = this.#toResend.shift() !== undefined;
     if (!isAgain) queue.take(next.qos > 0 ? this.session.takeMessageId() : undefined);
     if (this.#backlog !== undefined) this.#backlog.left -= 1;
     this.#send(channel, next, isAgain);

@@ -15,12 +15,12 @@ export interface CatchUpOptions {
   hasReached: (node: string, position: number) => boolean;
 }
 
-interface Question {
+interface CatchUpRequest {
   missing: Set<string>;
   finish: (hasCaughtUp: boolean) => void;
 }
 
-interface Owed {
+interface PendingReply {
   from: string;
   id: string;
   position: number;
@@ -31,11 +31,11 @@ export const CATCH_UP = 'catch-up';
 export const CAUGHT_UP = 'caught-up';
 const RETRY_MS = 200;
 /** A pending request expires after this long. */
-const OWED_MS_MAX = 10_000;
+const PENDING_MS_MAX = 10_000;
 /** Limit on pending requests. Further ones are ignored, and their senders retry. */
-const OWED_MAX = 4_096;
+const PENDING_MAX = 4_096;
 
-const questionSchema = z.object({ id: z.string().max(64), node: z.string().max(256) });
+const requestSchema = z.object({ id: z.string().max(64), node: z.string().max(256) });
 const answerSchema = z.object({ id: z.string().max(64) });
 
 /**
@@ -44,11 +44,11 @@ const answerSchema = z.object({ id: z.string().max(64) });
  */
 export class CatchUp {
   readonly #options: CatchUpOptions;
-  readonly #questions = new Map<string, Question>();
+  readonly #requests = new Map<string, CatchUpRequest>();
   /** Pending requests, by target broker and request. */
-  readonly #owed = new Map<string, Map<string, Owed>>();
+  readonly #pending = new Map<string, Map<string, PendingReply>>();
   #asked = 0;
-  #owedCount = 0;
+  #pendingCount = 0;
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
@@ -63,25 +63,25 @@ export class CatchUp {
       const missing = new Set([brokerId, ...reachable()].filter((each) => each !== node));
       const ask = (): void => {
         for (const to of missing) {
-          if (to === brokerId) this.#owe(brokerId, id, node);
+          if (to === brokerId) this.#addPending(brokerId, id, node);
           else send(to, CATCH_UP, body);
         }
       };
       const timers: Timer[] = [repeat(clock, RETRY_MS, ask), clock.setTimer(timeoutMs, () => finish(false))];
       const finish = (hasCaughtUp: boolean): void => {
         for (const timer of timers) timer.cancel();
-        this.#questions.delete(id);
+        this.#requests.delete(id);
         resolve(hasCaughtUp);
       };
-      this.#questions.set(id, { missing, finish });
+      this.#requests.set(id, { missing, finish });
       ask();
     });
   }
 
   /** Handles a request to report when a third broker has caught up with this one. */
   onQuestion(from: string, body: Buffer): void {
-    const question = tryParseJson(body, questionSchema);
-    if (question !== undefined) this.#owe(from, question.id, question.node);
+    const question = tryParseJson(body, requestSchema);
+    if (question !== undefined) this.#addPending(from, question.id, question.node);
   }
 
   onAnswer(from: string, body: Buffer): void {
@@ -91,7 +91,7 @@ export class CatchUp {
 
   /** `node` has acknowledged more of this broker's stream. */
   onAdvanced(node: string): void {
-    for (const { from, id, position } of this.#owed.get(node)?.values() ?? []) {
+    for (const { from, id, position } of this.#pending.get(node)?.values() ?? []) {
       if (!this.#options.hasReached(node, position)) continue;
       this.#settle(node, from, id);
       if (from === this.#options.brokerId) this.#answered(from, id);
@@ -101,40 +101,40 @@ export class CatchUp {
 
   /** Stops waiting for brokers that became unreachable. */
   onLeft(nodes: readonly string[]): void {
-    for (const id of [...this.#questions.keys()]) for (const node of nodes) this.#answered(node, id);
+    for (const id of [...this.#requests.keys()]) for (const node of nodes) this.#answered(node, id);
   }
 
   onTick(): void {
-    const deadlineMs = this.#options.clock.monotonicMs() - OWED_MS_MAX;
-    for (const [node, owed] of this.#owed) {
+    const deadlineMs = this.#options.clock.monotonicMs() - PENDING_MS_MAX;
+    for (const [node, owed] of this.#pending) {
       for (const { from, id, sinceMs } of owed.values()) if (sinceMs < deadlineMs) this.#settle(node, from, id);
     }
   }
 
   stop(): void {
-    for (const { finish } of [...this.#questions.values()]) finish(false);
+    for (const { finish } of [...this.#requests.values()]) finish(false);
   }
 
-  #owe(from: string, id: string, node: string): void {
+  #addPending(from: string, id: string, node: string): void {
     const { clock, position } = this.#options;
-    const owed = this.#owed.get(node) ?? new Map<string, Owed>();
+    const owed = this.#pending.get(node) ?? new Map<string, PendingReply>();
     const key = keyOf(from, id);
-    if (!owed.has(key) && this.#owedCount < OWED_MAX) {
-      this.#owed.set(node, owed.set(key, { from, id, position: position(), sinceMs: clock.monotonicMs() }));
-      this.#owedCount += 1;
+    if (!owed.has(key) && this.#pendingCount < PENDING_MAX) {
+      this.#pending.set(node, owed.set(key, { from, id, position: position(), sinceMs: clock.monotonicMs() }));
+      this.#pendingCount += 1;
     }
     this.onAdvanced(node);
   }
 
   #settle(node: string, from: string, id: string): void {
-    const owed = this.#owed.get(node);
+    const owed = this.#pending.get(node);
     if (owed?.delete(keyOf(from, id)) !== true) return;
-    this.#owedCount -= 1;
-    if (owed.size === 0) this.#owed.delete(node);
+    this.#pendingCount -= 1;
+    if (owed.size === 0) this.#pending.delete(node);
   }
 
   #answered(from: string, id: string): void {
-    const question = this.#questions.get(id);
+    const question = this.#requests.get(id);
     if (question?.missing.delete(from) === true && question.missing.size === 0) question.finish(true);
   }
 }

@@ -56,7 +56,7 @@ export interface LinkFederation extends Federation {
 /** Limit on unauthenticated connections; a new one evicts an older one. */
 const PRE_AUTH_MAX = 64;
 const LEAVES_MAX = 256;
-const STRANGE_LOGS_MAX = 100;
+const REFUSAL_LOGS_MAX = 100;
 /** The handshake key of a link whose ends TLS has authenticated by their pins. It survives a change of the site key. */
 const NO_SECRET = Buffer.alloc(32);
 
@@ -79,7 +79,7 @@ class LinkedFederation implements LinkFederation {
   readonly #node: FederationNode;
   readonly #links = new Map<string, Link>();
   readonly #preAuth = new PreAuthConnections<Connection, Connection>(PRE_AUTH_MAX);
-  readonly #strangeLogged = new Set<string>();
+  readonly #refusalsLogged = new Set<string>();
   #peers: readonly LinkPeer[];
   #listener: LinkListener | undefined;
   #isStopped = false;
@@ -99,7 +99,7 @@ class LinkedFederation implements LinkFederation {
       clock,
       log,
       onRenewed: () => {
-        for (const link of this.#links.values()) link.beginAnew();
+        for (const link of this.#links.values()) link.reconnect();
       },
     });
     for (const peer of config.peers) this.#addLink(peer, port.brokerId < peer.id);
@@ -303,9 +303,9 @@ class LinkedFederation implements LinkFederation {
       return;
     }
     const key = `${claimed ?? address} ${error.message}`;
-    if (this.#strangeLogged.has(key)) return;
-    if (this.#strangeLogged.size >= STRANGE_LOGS_MAX) this.#strangeLogged.clear();
-    this.#strangeLogged.add(key);
+    if (this.#refusalsLogged.has(key)) return;
+    if (this.#refusalsLogged.size >= REFUSAL_LOGS_MAX) this.#refusalsLogged.clear();
+    this.#refusalsLogged.add(key);
     const { log } = this.#options;
     log.warn({ node: claimed, from: address, code: error.code, reason: error.message }, 'link refused');
   }

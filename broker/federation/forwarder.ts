@@ -79,8 +79,8 @@ export class Forwarder {
 
 /** Applies the link's export filters. The frame's range is unchanged, so filtered messages are not resent. */
 function filtered(frame: DataFrame, { filters, counters }: Neighbour): DataFrame {
-  if (filters.letsAllOut) return frame;
-  const messages = frame.messages.filter(({ topic }) => filters.letsOut(topic));
+  if (filters.allowsAllExports) return frame;
+  const messages = frame.messages.filter(({ topic }) => filters.allowsExport(topic));
   counters.dropped.filtered += frame.messages.length - messages.length;
   return messages.length === frame.messages.length ? frame : { ...frame, messages };
 }

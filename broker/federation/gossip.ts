@@ -40,7 +40,7 @@ export class Gossip {
         this.#onInterest(neighbour, frame);
         return;
       case 'filters':
-        neighbour.filters.peerHas(frame);
+        neighbour.filters.setPeerFilters(frame);
         return;
       case 'interestPull':
         for (const answer of this.#snapshotOf(frame.node)) neighbour.control(answer);

@@ -13,7 +13,7 @@ export interface InterestFollowerOptions {
   /** The next hop to `node`. */
   neighbourTo: (node: string) => Neighbour | undefined;
   /** Reports to `node` which version of its filters is applied here. */
-  tellApplied: (node: string, boot: string, version: number) => void;
+  reportApplied: (node: string, boot: string, version: number) => void;
 }
 
 /** An unanswered snapshot request is repeated after this long. */
@@ -44,7 +44,7 @@ export class InterestFollower {
   }
 
   onAdvertisement(neighbour: Neighbour, node: string): void {
-    const { database, tellApplied, table } = this.#options;
+    const { database, reportApplied, table } = this.#options;
     if ((database.of(node)?.interestVersion ?? 0) === 0) return;
     if (!this.isCurrent(node)) {
       this.#pull(neighbour, node);
@@ -52,18 +52,18 @@ export class InterestFollower {
     }
     // The previous acknowledgement may have been lost.
     const known = table.version(node);
-    if (known !== undefined) tellApplied(node, known.boot, known.version);
+    if (known !== undefined) reportApplied(node, known.boot, known.version);
   }
 
   /** Returns true if the frame was new and should be forwarded. */
   onFrame(neighbour: Neighbour, frame: InterestFrame): boolean {
-    const { brokerId, table, tellApplied, log } = this.#options;
+    const { brokerId, table, reportApplied, log } = this.#options;
     const { node, boot, version } = frame;
     if (node === brokerId) return false;
     switch (table.apply(frame)) {
       case 'applied':
         this.#pulls.delete(node);
-        tellApplied(node, boot, version);
+        reportApplied(node, boot, version);
         if (!this.isCurrent(node)) this.#pull(neighbour, node);
         return true;
       case 'partial':
@@ -85,10 +85,10 @@ export class InterestFollower {
 
   /** Newly reachable brokers may have lost earlier acknowledgements, so repeat them. */
   onJoined(nodes: readonly string[]): void {
-    const { table, tellApplied } = this.#options;
+    const { table, reportApplied } = this.#options;
     for (const node of nodes) {
       const known = table.version(node);
-      if (known !== undefined) tellApplied(node, known.boot, known.version);
+      if (known !== undefined) reportApplied(node, known.boot, known.version);
     }
   }
 

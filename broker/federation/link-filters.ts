@@ -23,7 +23,7 @@ export class LinkFilters {
   }
 
   /** Sets the remote end's filters. */
-  peerHas({ exports, imports }: FilterLists): void {
+  setPeerFilters({ exports, imports }: FilterLists): void {
     this.#peersOut = new TopicGate(exports);
     this.#peersIn = new TopicGate(imports);
   }
@@ -34,13 +34,13 @@ export class LinkFilters {
   }
 
   /** Whether both ends allow the topic outbound. */
-  mayGo(topic: string): boolean {
-    return this.#out.lets(topic) && this.#peersIn.lets(topic);
+  allowsOutbound(topic: string): boolean {
+    return this.#out.allows(topic) && this.#peersIn.allows(topic);
   }
 
   /** Whether both ends allow the topic inbound. */
-  mayCome(topic: string): boolean {
-    return this.#in.lets(topic) && this.#peersOut.lets(topic);
+  allowsInbound(topic: string): boolean {
+    return this.#in.allows(topic) && this.#peersOut.allows(topic);
   }
 
   /** The filter lists that an inbound topic must match. */
@@ -48,16 +48,16 @@ export class LinkFilters {
     return [this.#in.filters, this.#peersOut.filters].filter((filters) => filters !== undefined);
   }
 
-  get letsAllOut(): boolean {
+  get allowsAllExports(): boolean {
     return this.#out.isOpen;
   }
 
-  letsOut(topic: string): boolean {
-    return this.#out.lets(topic);
+  allowsExport(topic: string): boolean {
+    return this.#out.allows(topic);
   }
 
-  letsIn(topic: string): boolean {
-    return this.#in.lets(topic);
+  allowsImport(topic: string): boolean {
+    return this.#in.allows(topic);
   }
 }
 
@@ -73,7 +73,7 @@ export class TopicGate {
     return this.filters === undefined;
   }
 
-  lets(topic: string): boolean {
+  allows(topic: string): boolean {
     if (this.filters === undefined) return true;
     let allowed = this.#known.get(topic);
     if (allowed === undefined) {

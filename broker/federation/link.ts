@@ -119,7 +119,7 @@ export class Link {
       fail: (error) => this.#onFailed(connection, error),
     });
     connection.onFrame = (frame) => neighbour.onFrame(frame);
-    connection.onHeard = () => neighbour.onHeard();
+    connection.onActivity = () => neighbour.onActivity();
     connection.onDrain = () => neighbour.onDrain();
     this.#neighbour = neighbour;
     this.#upSinceMs = clock.monotonicMs();
@@ -128,7 +128,7 @@ export class Link {
   }
 
   /** Closes the connection, because its handshake named this broker's previous incarnation. */
-  beginAnew(): void {
+  reconnect(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
     connection.close();

@@ -80,10 +80,10 @@ export class Neighbour {
   #uncredited = 0;
   #consumed = 0;
   #isOver = false;
-  #heardAtMs: number;
+  #receivedAtMs: number;
   #tickedAtMs: number;
   /** The last tick was late, so it skipped the silence check. */
-  #isExcused = false;
+  #wasStalled = false;
   #pingedAtMs: number;
   #pingId = 0;
   #roundTripMs: number | undefined;
@@ -91,9 +91,9 @@ export class Neighbour {
   constructor(options: NeighbourOptions) {
     this.#options = options;
     this.#encoder = new DataEncoder(options.compression);
-    this.#heardAtMs = options.clock.monotonicMs();
-    this.#pingedAtMs = this.#heardAtMs;
-    this.#tickedAtMs = this.#heardAtMs;
+    this.#receivedAtMs = options.clock.monotonicMs();
+    this.#pingedAtMs = this.#receivedAtMs;
+    this.#tickedAtMs = this.#receivedAtMs;
   }
 
   get peer(): string {
@@ -178,24 +178,24 @@ export class Neighbour {
     const { limits, clock } = this.#options;
     const nowMs = clock.monotonicMs();
     // A late tick means that this process stalled. Timers run before socket reads, so wait one more tick.
-    this.#isExcused = !this.#isExcused && nowMs - this.#tickedAtMs > limits.keepAliveMs;
+    this.#wasStalled = !this.#wasStalled && nowMs - this.#tickedAtMs > limits.keepAliveMs;
     this.#tickedAtMs = nowMs;
-    if (nowMs - this.#heardAtMs >= limits.silenceMsMax && !this.#isExcused) {
-      this.#fail(new LatticeError('LINK_DOWN', `No data received for ${Math.round(nowMs - this.#heardAtMs)} ms.`));
+    if (nowMs - this.#receivedAtMs >= limits.silenceMsMax && !this.#wasStalled) {
+      this.#fail(new LatticeError('LINK_DOWN', `No data received for ${Math.round(nowMs - this.#receivedAtMs)} ms.`));
     } else if (nowMs - this.#pingedAtMs >= limits.keepAliveMs) {
       this.#ping();
     }
   }
 
   /** Call on any received bytes, even a partial frame. */
-  onHeard(): void {
-    this.#heardAtMs = this.#options.clock.monotonicMs();
+  onActivity(): void {
+    this.#receivedAtMs = this.#options.clock.monotonicMs();
   }
 
   /** Never throws: a protocol error closes the connection. */
   onFrame(frame: Frame): void {
     if (this.#isOver) return;
-    this.onHeard();
+    this.onActivity();
     this.#options.counters.bytesReceived += frame.body.length;
     try {
       this.#take(frame);

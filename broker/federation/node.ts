@@ -57,7 +57,7 @@ export class FederationNode {
   readonly #retained: RetainedSync;
   readonly #catchUp: CatchUp;
   readonly #streams: Streams;
-  readonly #life: OwnIncarnation;
+  readonly #ownIncarnation: OwnIncarnation;
   readonly #gossip: Gossip;
   readonly #datagramHandlers = new Map<string, (from: string, body: Buffer) => void>();
   readonly #reachableCallbacks = new Set<ReachableCallback>();
@@ -73,7 +73,7 @@ export class FederationNode {
     this.#database = new LinkStateDatabase({ node: brokerId, incarnation, boot, isLeaf });
     this.#interest = new InterestTable((node) => this.#database.of(node)?.boot);
     const routes = (): Routes => this.#database.routes();
-    this.#life = new OwnIncarnation({
+    this.#ownIncarnation = new OwnIncarnation({
       port,
       clock,
       log,
@@ -90,7 +90,7 @@ export class FederationNode {
       clock,
       log,
       neighbourTo: (node) => this.#neighbours.get(routes().nextHop(node) ?? ''),
-      tellApplied: (node, ofBoot, version) => void this.send(node, APPLIED, encodeApplied(ofBoot, version)),
+      reportApplied: (node, ofBoot, version) => void this.send(node, APPLIED, encodeApplied(ofBoot, version)),
     });
     this.#gossip = new Gossip({
       port,
@@ -100,7 +100,7 @@ export class FederationNode {
       follower: this.#follower,
       neighbours: () => this.#neighbours.values(),
       ownSnapshot: () => this.#announcer.snapshot(),
-      onOutbid: (count) => this.#life.outbid(count),
+      onOutbid: (count) => this.#ownIncarnation.outbid(count),
       onRoutes: () => this.#routesChanged(),
       onLearned: () => this.#streams.outflow.onInterest(),
     });
@@ -113,7 +113,7 @@ export class FederationNode {
       database: this.#database,
       isCurrent: (node) => this.#follower.isCurrent(node),
       neighbourOf: (peer) => this.#neighbours.get(peer),
-      onOlder: (node) => this.#life.renew(node),
+      onRollback: (node) => this.#ownIncarnation.renew(node),
       onAdvanced: (node) => this.#catchUp.onAdvanced(node),
       onDatagram: ({ kind, from, body }) => this.#datagramHandlers.get(kind)?.(from, Buffer.from(body)),
     });
@@ -183,12 +183,12 @@ export class FederationNode {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const timer of this.#timers) timer.cancel();
-    this.#life.stop();
+    this.#ownIncarnation.stop();
     this.#announcer.stop();
     this.#catchUp.stop();
     this.#retained.stop();
     await this.#streams.stop();
-    await this.#life.settled();
+    await this.#ownIncarnation.settled();
   }
 
   get reachable(): readonly string[] {
@@ -214,7 +214,7 @@ export class FederationNode {
   streams(): StreamState[] {
     return this.#streams.outflow.destinations().map((to) => {
       const path = this.pathTo(to) ?? [];
-      const droppedBy = this.#streams.tally.lostOf(to);
+      const droppedBy = this.#streams.counters.lostOf(to);
       const dropped = Object.values(droppedBy).reduce((sum, count) => sum + count, 0);
       return { to, isReachable: path.length > 0, path: [...path], ...this.behind(to), dropped, droppedBy };
     });
@@ -268,7 +268,7 @@ export class FederationNode {
     const { shares } = this.#interest.routeOf(topic);
     if (shares.size === 0) return shares;
     const closed = new Set<string>();
-    for (const { peer, filters } of this.#neighbours.values()) if (!filters.mayGo(topic)) closed.add(peer);
+    for (const { peer, filters } of this.#neighbours.values()) if (!filters.allowsOutbound(topic)) closed.add(peer);
     if (closed.size === 0) return shares;
     const routes = this.#database.routes();
     const open = new Map<string, readonly string[]>();

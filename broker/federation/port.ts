@@ -89,7 +89,7 @@ export interface FederationPort {
   /** Includes tombstones. */
   retained(): Iterable<RetainedEntry>;
   /** Called when a retained entry is removed, added or replaced. */
-  onRetained(callback: (gone: RetainedEntry | undefined, come: RetainedEntry | undefined) => void): () => void;
+  onRetained(callback: (removed: RetainedEntry | undefined, added: RetainedEntry | undefined) => void): () => void;
   /** Stores and delivers each entry whose timestamp is newer and plausible. Resolves with their number, once durable. */
   mergeRetained(entries: readonly RetainedEntry[]): Promise<number>;
 

@@ -46,9 +46,9 @@ export class RetainedSync {
   start(): void {
     const { port } = this.#options;
     for (const entry of port.retained()) this.#digest.add(entry);
-    this.#unsubscribe = port.onRetained((gone, come) => {
-      if (gone !== undefined) this.#digest.remove(gone);
-      if (come !== undefined) this.#digest.add(come);
+    this.#unsubscribe = port.onRetained((removed, added) => {
+      if (removed !== undefined) this.#digest.remove(removed);
+      if (added !== undefined) this.#digest.add(added);
     });
   }
 
@@ -91,15 +91,15 @@ export class RetainedSync {
         neighbour.bulk(onKeys(body, () => this.#entriesOf(outgoing(neighbour))));
         return;
       case 'entries': {
-        const entries = decodeEntries(body).filter(({ topic }) => neighbour.filters.letsIn(topic));
-        const isOnItsWay = ({ stampBroker }: RetainedEntry): boolean => this.#options.isReachable(stampBroker);
+        const entries = decodeEntries(body).filter(({ topic }) => neighbour.filters.allowsImport(topic));
+        const isInTransit = ({ stampBroker }: RetainedEntry): boolean => this.#options.isReachable(stampBroker);
         await this.#merge(
           neighbour,
-          entries.filter((entry) => !isOnItsWay(entry)),
+          entries.filter((entry) => !isInTransit(entry)),
         );
         // Wait for the origin's stream: earlier messages on the topic would be discarded as stale if these were merged first.
-        const coming = entries.filter(isOnItsWay);
-        if (coming.length > 0 && (await this.#streamsAreThrough())) await this.#merge(neighbour, coming);
+        const coming = entries.filter(isInTransit);
+        if (coming.length > 0 && (await this.#streamsCaughtUp())) await this.#merge(neighbour, coming);
         return;
       }
       default:
@@ -114,7 +114,7 @@ export class RetainedSync {
   }
 
   /** Calls made during one catch-up request share the next one. */
-  #streamsAreThrough(): Promise<boolean> {
+  #streamsCaughtUp(): Promise<boolean> {
     this.#following ??= this.#asked.then(() => {
       this.#following = undefined;
       this.#asked = this.#options.caughtUp();
@@ -145,9 +145,9 @@ export class RetainedSync {
 type Crossing = 'everything' | ((topic: string) => boolean);
 
 function outgoing({ filters }: Neighbour): Crossing {
-  return filters.isOpen ? 'everything' : (topic) => filters.mayGo(topic);
+  return filters.isOpen ? 'everything' : (topic) => filters.allowsOutbound(topic);
 }
 
 function incoming({ filters }: Neighbour): Crossing {
-  return filters.isOpen ? 'everything' : (topic) => filters.mayCome(topic);
+  return filters.isOpen ? 'everything' : (topic) => filters.allowsInbound(topic);
 }

@@ -6,7 +6,7 @@ import type { LinkLimits } from './limits.ts';
 import type { Neighbour } from './neighbour.ts';
 import type { FederationPort } from './port.ts';
 import { FollowedTopics, Inflow, Outflow, VolatileOutflow } from './stream/index.ts';
-import { Tally } from './tally.ts';
+import { StreamCounters } from './stream-counters.ts';
 import type { LinkStateDatabase, Routes } from './topology/index.ts';
 import type { DataFrame, Datagram } from './wire/index.ts';
 
@@ -21,7 +21,7 @@ export interface StreamsOptions {
   isCurrent: (node: string) => boolean;
   neighbourOf: (peer: string) => Neighbour | undefined;
   /** A destination is ahead of this journal. */
-  onOlder: (node: string) => void;
+  onRollback: (node: string) => void;
   onAdvanced: (node: string) => void;
   onDatagram: (datagram: Datagram) => void;
 }
@@ -33,17 +33,17 @@ export class Streams {
   readonly followed: FollowedTopics;
   readonly inflow: Inflow;
   readonly forwarder: Forwarder;
-  readonly tally: Tally;
+  readonly counters: StreamCounters;
   readonly #port: FederationPort;
   #unsubscribes: (() => void)[] = [];
 
   constructor(options: StreamsOptions) {
-    const { port, limits, clock, log, interest, database, isCurrent, neighbourOf, onOlder, onAdvanced, onDatagram } =
+    const { port, limits, clock, log, interest, database, isCurrent, neighbourOf, onRollback, onAdvanced, onDatagram } =
       options;
     const { brokerId } = port;
     this.#port = port;
     const routes = (): Routes => database.routes();
-    this.tally = new Tally({
+    this.counters = new StreamCounters({
       port,
       log,
       countersOf: (neighbour) => neighbourOf(neighbour)?.counters,
@@ -52,7 +52,7 @@ export class Streams {
     const outlet = {
       hasRoom: (hop: string) => neighbourOf(hop)?.hasRoom === true,
       send: (hop: string, frame: DataFrame) => void neighbourOf(hop)?.data(frame),
-      lets: (hop: string, topic: string) => neighbourOf(hop)?.filters.letsOut(topic) === true,
+      allows: (hop: string, topic: string) => neighbourOf(hop)?.filters.allowsExport(topic) === true,
     };
     const shared = {
       port,
@@ -60,23 +60,23 @@ export class Streams {
       routes,
       outlet,
       limits,
-      onSent: (hop: string, messages: number) => this.tally.sent(hop, messages),
+      onSent: (hop: string, messages: number) => this.counters.sent(hop, messages),
     };
     this.outflow = new Outflow({
       ...shared,
       clock,
       isCurrent,
       incarnationOf: (node) => database.of(node)?.incarnation,
-      onResend: (node) => this.tally.resent(node),
-      onOlder,
-      onDropped: (node, cause, count) => this.tally.dropped(node, cause, count),
+      onResend: (node) => this.counters.resent(node),
+      onRollback,
+      onDropped: (node, cause, count) => this.counters.dropped(node, cause, count),
       onFailed: (error) => log.error({ error }, 'streams to remote brokers stopped'),
       onAdvanced,
     });
     this.volatile = new VolatileOutflow({
       ...shared,
-      onDropped: (hop, count) => this.tally.shed(hop, count),
-      onUnreachable: (node) => this.tally.unreachable(node),
+      onDropped: (hop, count) => this.counters.shed(hop, count),
+      onUnreachable: (node) => this.counters.unreachable(node),
     });
     this.followed = new FollowedTopics((until) => this.outflow.haveAllReached(until));
     this.inflow = new Inflow({

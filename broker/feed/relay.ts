@@ -152,7 +152,7 @@ export class FeedRelay {
       return;
     }
     const gates = envelope.gates.map((filters) => new TopicGate(filters));
-    const allows = (topic: string): boolean => gates.every((gate) => gate.lets(topic));
+    const allows = (topic: string): boolean => gates.every((gate) => gate.allows(topic));
     const result = await origin.answer(request, { site, isGateway, bytesMax: LINK_BATCH_BYTES, allows });
     const response = encodeFeedResponse({ ...result, id: request.id });
     for (const part of splitResponse(token, response, compresses)) federation.send(replyTo, RESPONSE, part);

@@ -27,7 +27,7 @@ export interface BalancerOptions {
   publishSystem: (topic: string, payload: Buffer) => void;
   /** Publishes as the broker itself. */
   publish: (topic: string, payload: Buffer) => void;
-  leavers: () => { close(): void }[];
+  drainableClients: () => { close(): void }[];
   /** Whether the broker was draining when it last stopped. */
   wasDraining: boolean;
   /** Persists the drain state; resolves once it is on disk. */
@@ -96,14 +96,14 @@ export class Balancer {
     } else if (identity.role !== 'operator') {
       this.#refuse(identity, id, 'COMMAND_INVALID', 'Broker commands require the operator role.');
     } else {
-      void this.#carryOut(identity, command.method).then(() => {
-        this.#reply({ id, isDraining: this.isDraining, clientsLeft: this.#options.leavers().length });
+      void this.#execute(identity, command.method).then(() => {
+        this.#reply({ id, isDraining: this.isDraining, clientsLeft: this.#options.drainableClients().length });
       });
     }
   }
 
   /** Never rejects. */
-  async #carryOut({ username }: Identity, method: 'drain' | 'undrain'): Promise<void> {
+  async #execute({ username }: Identity, method: 'drain' | 'undrain'): Promise<void> {
     const hasChanged = method === 'drain' ? this.#drain.begin() : this.#drain.undo();
     if (!hasChanged) return;
     const text = method === 'drain' ? 'broker draining; rejecting new clients' : 'broker accepting clients again';

@@ -6,7 +6,7 @@ export interface DrainOptions {
   clock: Clock;
   random: Random;
   /** The connected clients that a drain disconnects. */
-  leavers: () => { close(): void }[];
+  drainableClients: () => { close(): void }[];
 }
 
 /** Time for clients that follow the broker list to finish in-flight work and move. */
@@ -53,12 +53,12 @@ export class Drain {
   }
 
   #batchSize(): number {
-    return Math.max(BATCH_MIN, Math.ceil(this.#options.leavers().length / BATCHES));
+    return Math.max(BATCH_MIN, Math.ceil(this.#options.drainableClients().length / BATCHES));
   }
 
   #closeBatch(size: number): void {
-    const { clock, random, leavers } = this.#options;
-    for (const client of leavers().slice(0, size)) client.close();
+    const { clock, random, drainableClients } = this.#options;
+    for (const client of drainableClients().slice(0, size)) client.close();
     const delayMs = BATCH_INTERVAL_MS * (0.5 + random.next());
     this.#timer = clock.setTimer(delayMs, () => this.#closeBatch(size));
   }

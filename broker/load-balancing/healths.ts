@@ -15,8 +15,8 @@ export function followHealths(
     else healths.delete(topic);
   };
   for (const entry of retained.entries()) note(entry);
-  retained.onChange((_, come) => {
-    if (come !== undefined) note(come);
+  retained.onChange((_, added) => {
+    if (added !== undefined) note(added);
   });
   return () => healths.values();
 }

@@ -46,7 +46,7 @@ export class Roster {
 
   /** Sorted by id. `own` is this broker's health, which may be newer than the retained copy. */
   list(own: BrokerHealth): BrokerList {
-    this.#look();
+    this.#refresh();
     const entries = [entryOf(own, true)];
     const nowMs = this.#options.clock.monotonicMs();
     for (const { health, heardMs } of this.#seen.values()) {
@@ -57,7 +57,7 @@ export class Roster {
     return entries.slice(0, BROKERS_LISTED_MAX).sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  #look(): void {
+  #refresh(): void {
     const { clock, healths } = this.#options;
     const found = new Map<string, Seen>();
     for (const { topic, payload } of healths()) {

@@ -25,7 +25,7 @@ export class LinkGaps {
   }
 
   /** Publishes the pending gaps. Failed ones are retried by the next call. */
-  tell(): void {
+  flush(): void {
     const gaps = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const gap of gaps) this.#options.publish(gap, () => this.#add(gap));

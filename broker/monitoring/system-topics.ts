@@ -8,21 +8,21 @@ const ROOT = '$SYS/lattice';
  */
 export class SystemTopics {
   readonly #publish: (topic: string, payload: Buffer) => void;
-  #told = new Set<string>();
+  #published = new Set<string>();
 
   constructor(publish: (topic: string, payload: Buffer) => void) {
     this.#publish = publish;
   }
 
-  tell({ links, streams, bridges, ...broker }: BrokerHealth): void {
+  update({ links, streams, bridges, ...broker }: BrokerHealth): void {
     const values = new Map<string, unknown>([
       [`${ROOT}/broker`, broker],
       ...links.map((link) => [`${ROOT}/links/${link.peer}`, link] as const),
       ...streams.map((stream) => [`${ROOT}/streams/${stream.to}`, stream] as const),
       ...bridges.map((bridge) => [`${ROOT}/bridges/${bridge.id}`, bridge] as const),
     ]);
-    for (const topic of this.#told) if (!values.has(topic)) this.#publish(topic, Buffer.alloc(0));
+    for (const topic of this.#published) if (!values.has(topic)) this.#publish(topic, Buffer.alloc(0));
     for (const [topic, value] of values) this.#publish(topic, Buffer.from(JSON.stringify(value)));
-    this.#told = new Set(values.keys());
+    this.#published = new Set(values.keys());
   }
 }

@@ -1,11 +1,11 @@
-import type { Answer, ToldClaim } from './claim.ts';
+import type { Answer, SentClaim } from './claim.ts';
 
 /** Inputs of ClaimMachine. */
 export type ClaimEvent =
   | { type: 'connect'; clientId: string; connection: number; username: string; isClean: boolean }
   /** The connection ended, whether admitted or not. */
   | { type: 'gone'; clientId: string; connection: number }
-  | { type: 'claims'; from: string; claims: readonly ToldClaim[] }
+  | { type: 'claims'; from: string; claims: readonly SentClaim[] }
   | { type: 'answers'; from: string; answers: readonly Answer[] }
   | { type: 'reachable'; joined: readonly string[]; left: readonly string[] }
   /** The clock stepped back; timestamps above `aboveMs` are invalid. */
@@ -14,7 +14,7 @@ export type ClaimEvent =
 
 /** Outputs of ClaimMachine. */
 export type ClaimEffect =
-  | { type: 'claim'; to: string; claims: ToldClaim[] }
+  | { type: 'claim'; to: string; claims: SentClaim[] }
   | { type: 'answer'; to: string; answers: Answer[] }
   /** Admit the client. `holders` are the brokers that have a session for it. */
   | { type: 'admit'; clientId: string; connection: number; holders: string[] }

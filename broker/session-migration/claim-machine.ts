@@ -1,5 +1,5 @@
 import { HLC_AHEAD_MS_MAX, HLC_COUNTS, type HlcClock } from '../../core/time/index.ts';
-import { type Answer, type Claim, isGreater, type ToldClaim } from './claim.ts';
+import { type Answer, type Claim, isGreater, type SentClaim } from './claim.ts';
 import type { ClaimEffect, ClaimEvent } from './claim-events.ts';
 import { SeenClaims } from './seen-claims.ts';
 
@@ -108,7 +108,7 @@ export class ClaimMachine {
 
   /** Whether no newer claim is known. Only the newest may take over the session. */
   isCurrent(clientId: string, stampMs: number, broker: string): boolean {
-    return this.#seen.isCurrent(clientId, this.#readHere(stampMs, broker), broker);
+    return this.#seen.isCurrent(clientId, this.#toLocalTime(stampMs, broker), broker);
   }
 
   /** The timestamp of this broker's claim, which authorizes session transfers. */
@@ -145,7 +145,7 @@ export class ClaimMachine {
       return;
     }
     this.#waiting.add(entry);
-    for (const to of entry.unanswered) this.#tell(to, [entry]);
+    for (const to of entry.unanswered) this.#sendClaims(to, [entry]);
   }
 
   #gone(clientId: string, connection: number): void {
@@ -155,16 +155,16 @@ export class ClaimMachine {
     if (entry.connections.length === 0) this.#forget(entry);
   }
 
-  #judge(claim: ToldClaim, from: string): Answer {
+  #judge(claim: SentClaim, from: string): Answer {
     const { clientId, stampMs, sentMs, isLive, username } = claim;
     this.#compareClocks(sentMs, from);
-    const isBelieved = this.#hears(stampMs, from);
+    const isPlausible = this.#observe(stampMs, from);
     const isLatest = this.isCurrent(clientId, stampMs, from);
     const answer = (verdict: Answer['verdict'], hasSession: boolean): Answer => {
       return { clientId, stampMs, isLive, verdict, hasSession, seenStampMs: this.#options.hlc.now() };
     };
-    if (!isBelieved) return answer('ahead', false);
-    if (isLatest) this.#seen.note(clientId, this.#readHere(stampMs, from), from);
+    if (!isPlausible) return answer('ahead', false);
+    if (isLatest) this.#seen.note(clientId, this.#toLocalTime(stampMs, from), from);
     const entry = this.#entries.get(clientId);
     if (entry !== undefined) {
       const isSame = entry.claim.username === username;
@@ -186,12 +186,12 @@ export class ClaimMachine {
   }
 
   #answered(answer: Answer, from: string, nowMs: number): void {
-    this.#hears(answer.seenStampMs, from);
+    this.#observe(answer.seenStampMs, from);
     const entry = this.#entries.get(answer.clientId);
     if (entry === undefined || claimFor(entry, from).stampMs !== answer.stampMs) return;
     const { isLive, isClean } = entry.claim;
     if (answer.verdict === 'ahead') {
-      this.#stampAnew(entry, from, answer.seenStampMs);
+      this.#restamp(entry, from, answer.seenStampMs);
       return;
     }
     if (answer.verdict === 'taken' && answer.isLive !== isLive) return;
@@ -219,7 +219,7 @@ export class ClaimMachine {
       if (joined.length > 0) this.#delayRetry(entry, nowMs, RETRY_DELAY_MS);
       this.#settle(entry, nowMs);
     }
-    for (const to of joined) this.#tell(to, this.#entries.values());
+    for (const to of joined) this.#sendClaims(to, this.#entries.values());
   }
 
   #tick(nowMs: number): void {
@@ -234,10 +234,10 @@ export class ClaimMachine {
       }
       this.#delayRetry(entry, nowMs, Math.min(entry.retryDelayMs * 2, RETRY_DELAY_MS_MAX));
     }
-    for (const [to, entries] of again) this.#tell(to, entries);
+    for (const [to, entries] of again) this.#sendClaims(to, entries);
   }
 
-  #tell(to: string, entries: Iterable<Entry>): void {
+  #sendClaims(to: string, entries: Iterable<Entry>): void {
     const sentMs = this.#options.hlc.now();
     const claims = [...entries].map((entry) => ({ ...claimFor(entry, to), sentMs }));
     if (claims.length > 0) this.#effects.push({ type: 'claim', to, claims });
@@ -263,7 +263,7 @@ export class ClaimMachine {
    * Picks a timestamp that a broker with a slower clock accepts: just above the one that it reported. The first attempt also
    * exceeds its earlier claims, so that earlier decisions stand; those claims may predate a step of its clock.
    */
-  #stampAnew(entry: Entry, to: string, seenStampMs: number): void {
+  #restamp(entry: Entry, to: string, seenStampMs: number): void {
     entry.stampsMs ??= new Map();
     const aboveMs = entry.stampsMs.has(to) ? seenStampMs : (this.#heardMs.get(to) as number);
     entry.stampsMs.set(to, aboveMs + 1 / HLC_COUNTS);
@@ -272,7 +272,7 @@ export class ClaimMachine {
   }
 
   /** Observes a remote timestamp; false if it is too far ahead. */
-  #hears(stampMs: number, from: string): boolean {
+  #observe(stampMs: number, from: string): boolean {
     this.#heardMs.set(from, Math.max(this.#heardMs.get(from) ?? 0, stampMs));
     return this.#options.hlc.receive(stampMs, from);
   }
@@ -285,7 +285,7 @@ export class ClaimMachine {
   }
 
   /** Translates a remote timestamp to the local clock. */
-  #readHere(stampMs: number, broker: string): number {
+  #toLocalTime(stampMs: number, broker: string): number {
     return stampMs + (this.#aheadMs.get(broker) ?? 0);
   }
 
@@ -305,7 +305,7 @@ export class ClaimMachine {
     if (isClean) {
       for (const to of holders) {
         entry.unanswered = including(entry.unanswered, to);
-        this.#tell(to, [entry]);
+        this.#sendClaims(to, [entry]);
       }
       if (holders.length > 0) this.#delayRetry(entry, nowMs, RETRY_DELAY_MS);
     }

@@ -14,7 +14,7 @@ export interface Claim {
 }
 
 /** A claim as sent over the network. */
-export interface ToldClaim extends Claim {
+export interface SentClaim extends Claim {
   /** The sender's hybrid clock at send time. */
   sentMs: number;
 }
@@ -63,7 +63,7 @@ const answers = z.array(
   }),
 );
 
-export function decodeClaims(body: Uint8Array): ToldClaim[] | undefined {
+export function decodeClaims(body: Uint8Array): SentClaim[] | undefined {
   return tryParseJson(body, claims);
 }
 

@@ -41,13 +41,13 @@ export interface MoverOptions {
  * With several source brokers, deliveries are fetched only after every image has arrived, because images list what was already
  * delivered.
  */
-interface Others {
+interface ImageBarrier {
   arrived: Promise<unknown>;
   onImage?: (() => void) | undefined;
 }
 
 const RETRY_DELAY_MS = 5_000;
-const ALONE: Others = { arrived: Promise.resolve() };
+const NO_BARRIER: ImageBarrier = { arrived: Promise.resolve() };
 
 /** Imports and exports persistent sessions as clients move between brokers. */
 export class Mover {
@@ -61,12 +61,12 @@ export class Mover {
     this.#options = options;
     const { cluster, isCurrent } = options;
     const { sessionOf, forget, end } = options.store;
-    const makeStill = (clientId: string): boolean => {
+    const quiesce = (clientId: string): boolean => {
       // The requester has the newer claim, so it takes over any import still in progress here.
       this.abort(clientId);
       return !this.#importers.has(clientId) && !options.store.isConnected(clientId);
     };
-    const exporter = new SessionExporter({ sessionOf, forget, end, isCurrent, makeStill });
+    const exporter = new SessionExporter({ sessionOf, forget, end, isCurrent, quiesce });
     this.#stops.push(
       cluster.onDatagram(MOVE, (from, body) => {
         const request = decodeMoveRequest(body);
@@ -107,7 +107,7 @@ export class Mover {
 
   /** Imports a session from a holder that was discovered late. */
   fetch(clientId: string, stampMs: number, from: string): void {
-    if (this.#importers.get(clientId)?.has(from) !== true) void this.#takeFrom(clientId, stampMs, from, ALONE);
+    if (this.#importers.get(clientId)?.has(from) !== true) void this.#takeFrom(clientId, stampMs, from, NO_BARRIER);
   }
 
   /** Stops importing and keeps what has arrived. Call when the client moves on or starts a clean session. */
@@ -121,7 +121,7 @@ export class Mover {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  #takeFrom(clientId: string, stampMs: number, from: string, others: Others): Promise<void> {
+  #takeFrom(clientId: string, stampMs: number, from: string, barrier: ImageBarrier): Promise<void> {
     const importers = this.#importers.get(clientId) ?? new Map<string, SessionImporter>();
     this.#importers.set(clientId, importers);
     importers.get(from)?.abort();
@@ -137,10 +137,10 @@ export class Mover {
           // Two accounts took the client id on different sides of a partition; each keeps its session.
           if (owner === undefined || owner === image.username) await store.install(clientId, from, image);
           else importer.abort();
-          others.onImage?.();
+          barrier.onImage?.();
         },
         settle: async () => {
-          await Promise.race([others.arrived, delay(clock, settleTimeoutMs)]);
+          await Promise.race([barrier.arrived, delay(clock, settleTimeoutMs)]);
           await cluster.interestSettled(settleTimeoutMs);
           // Wait for messages that were routed only to the source broker before the new subscriptions propagated.
           await cluster.caughtUp(from, settleTimeoutMs);
@@ -154,12 +154,12 @@ export class Mover {
         adopt: (deliveries) => store.adopt(clientId, from, deliveries),
         finish: () => store.finish(clientId, from),
         onReady: () => {
-          others.onImage?.();
+          barrier.onImage?.();
           onReady();
         },
       });
       importers.set(from, importer);
-      void this.#run(importer, clientId, from, () => this.#takeFrom(clientId, stampMs, from, ALONE));
+      void this.#run(importer, clientId, from, () => this.#takeFrom(clientId, stampMs, from, NO_BARRIER));
     });
   }
 

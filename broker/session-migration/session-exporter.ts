@@ -3,16 +3,16 @@ import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
 import { PAGE_BYTES } from './move-protocol.ts';
 
 /** A persistent session prepared for export. */
-export interface GivenSession {
+export interface ExportedSession {
   image: SessionImage;
   /** A snapshot: in flight in send order, then queued in arrival order. */
   deliveries: () => MovedDelivery[];
 }
 
 export interface SessionExporterOptions {
-  sessionOf: (clientId: string) => GivenSession | undefined;
+  sessionOf: (clientId: string) => ExportedSession | undefined;
   /** Quiesces the session, so that only new messages change it. False until that is achieved. */
-  makeStill: (clientId: string) => boolean;
+  quiesce: (clientId: string) => boolean;
   /** Whether no claim newer than the requester's is known. */
   isCurrent: (clientId: string, stampMs: number, broker: string) => boolean;
   /** Durably removes deliveries by identity. */
@@ -58,7 +58,7 @@ export class SessionExporter {
     const session = this.#options.sessionOf(clientId);
     if (session === undefined) return reply('gone');
     if (!this.#options.isCurrent(clientId, stampMs, from)) return reply('stale');
-    if (!this.#options.makeStill(clientId)) return reply('busy');
+    if (!this.#options.quiesce(clientId)) return reply('busy');
     if (step === 'confirm') {
       const transfer = this.#transferTo(asker, clientId);
       // After a restart the transfer is unknown, so its deliveries are sent again in `rest`.
@@ -76,7 +76,7 @@ export class SessionExporter {
   }
 
   /** Advances to the requested page. Undefined unless that is the current page, the next, or the first of a new run. */
-  #pageFor(asker: string, session: GivenSession, { clientId, step, run, page }: MoveRequest): Transfer | undefined {
+  #pageFor(asker: string, session: ExportedSession, { clientId, step, run, page }: MoveRequest): Transfer | undefined {
     let transfer = this.#transferTo(asker, clientId);
     if (page === 0 && (transfer === undefined || transfer.run < run)) transfer = this.#begin(asker, session, step, run);
     if (transfer?.run !== run) return undefined;
@@ -96,7 +96,7 @@ export class SessionExporter {
     return transfer?.asker === asker ? transfer : undefined;
   }
 
-  #begin(asker: string, session: GivenSession, step: MoveStep, run: number): Transfer {
+  #begin(asker: string, session: ExportedSession, step: MoveStep, run: number): Transfer {
     const given = new Set<string>();
     const pieces =
       step === 'session' ? [Buffer.from(JSON.stringify(session.image))] : encodeAll(session.deliveries(), given);

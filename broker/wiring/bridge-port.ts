@@ -34,7 +34,7 @@ export class BrokerBridgePort implements BridgePort {
     const { sessions } = store.state;
     await store.commit({ kind: 'session', clientId, username: clientId });
     const session = sessions.get(clientId) as Session;
-    session.awaySinceMs = undefined;
+    session.offlineSinceMs = undefined;
     const filters = [...session.subscriptions.keys()].filter(
       (filter) => !subscriptions.some((s) => s.topic === filter),
     );

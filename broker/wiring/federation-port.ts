@@ -67,9 +67,9 @@ export class BrokerFederationPort implements FederationPort {
     // Persistent and clean sessions have separate indexes. Report a filter only when neither had it before, or neither has it
     // now.
     const [kept, clean] = [store.state.index, messageRouter.clean];
-    kept.onFilterChanged = (filter, isWanted) => this.#tellFilter(filter, isWanted, clean.has(filter));
-    clean.onFilterChanged = (filter, isWanted) => this.#tellFilter(filter, isWanted, kept.has(filter));
-    messageRouter.advertised.onChanged = (filter, isAdvertised) => this.#tellFilter(filter, isAdvertised, false);
+    kept.onFilterChanged = (filter, isWanted) => this.#emitFilter(filter, isWanted, clean.has(filter));
+    clean.onFilterChanged = (filter, isWanted) => this.#emitFilter(filter, isWanted, kept.has(filter));
+    messageRouter.advertised.onChanged = (filter, isAdvertised) => this.#emitFilter(filter, isAdvertised, false);
   }
 
   get incarnation(): string {
@@ -111,7 +111,7 @@ export class BrokerFederationPort implements FederationPort {
     return () => this.#journalledVolatileCallbacks.delete(callback);
   }
 
-  tellJournalledVolatile(topic: string, position: number): void {
+  emitJournalledVolatile(topic: string, position: number): void {
     for (const callback of this.#journalledVolatileCallbacks) callback(topic, position);
   }
 
@@ -125,7 +125,7 @@ export class BrokerFederationPort implements FederationPort {
   }
 
   /** Passes a local QoS 0 message to the links. */
-  tellVolatile({ topic, payload, properties }: VolatileMessage, shares?: readonly ShareTarget[]): void {
+  emitVolatile({ topic, payload, properties }: VolatileMessage, shares?: readonly ShareTarget[]): void {
     if (topic.startsWith('$')) return;
     const message: FederatedMessage = { topic, payload, qos: 0, retain: false };
     if (properties !== undefined) message.properties = properties;
@@ -160,7 +160,7 @@ export class BrokerFederationPort implements FederationPort {
     return this.#store.state.retained.entries();
   }
 
-  onRetained(callback: (gone: RetainedEntry | undefined, come: RetainedEntry | undefined) => void): () => void {
+  onRetained(callback: (removed: RetainedEntry | undefined, added: RetainedEntry | undefined) => void): () => void {
     return this.#store.state.retained.onChange(callback);
   }
 
@@ -217,7 +217,7 @@ export class BrokerFederationPort implements FederationPort {
     return this.#shares.localTarget(share.filter) ?? share;
   }
 
-  #tellFilter(filter: string, isWanted: boolean, isElsewhere: boolean): void {
+  #emitFilter(filter: string, isWanted: boolean, isElsewhere: boolean): void {
     if (isElsewhere || filter.startsWith('$SYS/')) return;
     for (const callback of this.#filterCallbacks) callback(filter, isWanted);
   }

@@ -5,18 +5,18 @@ import { VirtualClock } from '../../core/time/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { connect, startBroker } from './support/harness.ts';
 
-describe('what a broker gives up for another', () => {
-  it('is told of in one message for each destination and cause, once', () => {
+describe('messages dropped for another broker', () => {
+  it('are reported once per destination and cause', () => {
     const clock = new VirtualClock(1_000);
     const told: LinkGap[] = [];
     const gaps = new LinkGaps({ brokerId: 'a', clock, publish: (gap) => told.push(gap) });
-    gaps.tell();
+    gaps.flush();
     gaps.note('b', 'volatile', 1);
     clock.advance(500);
     gaps.note('b', 'volatile', 2);
     gaps.note('b', 'journal-bound', 7);
     gaps.note('c', 'volatile', 4);
-    gaps.tell();
+    gaps.flush();
     const common = { node: 'a', toMs: 1_500 };
     expect(told).toEqual([
       { ...common, to: 'b', cause: 'volatile', count: 3, fromMs: 1_000 },
@@ -24,27 +24,27 @@ describe('what a broker gives up for another', () => {
       { ...common, to: 'c', cause: 'volatile', count: 4, fromMs: 1_500 },
     ]);
     for (const gap of told) expect(linkGapSchema.parse(gap)).toEqual(gap);
-    gaps.tell();
+    gaps.flush();
     expect(told).toHaveLength(3);
   });
 
-  it('is told again when the journal has not taken it, with what was given up since', () => {
+  it('are reported again after a failed journal write, together with later drops', () => {
     const clock = new VirtualClock(1_000);
     const told: LinkGap[] = [];
     let isFull = true;
     const publish = (gap: LinkGap, onRefused: () => void): void => void (isFull ? onRefused() : told.push(gap));
     const gaps = new LinkGaps({ brokerId: 'a', clock, publish });
     gaps.note('b', 'age', 7);
-    gaps.tell();
+    gaps.flush();
     clock.advance(500);
     gaps.note('b', 'age', 2);
     isFull = false;
-    gaps.tell();
-    gaps.tell();
+    gaps.flush();
+    gaps.flush();
     expect(told).toEqual([{ node: 'a', to: 'b', cause: 'age', count: 9, fromMs: 1_000, toMs: 1_500 }]);
   });
 
-  it('comes to whoever subscribes to the mesh, while a link is down', async () => {
+  it('are reported to mesh subscribers while a link is down', async () => {
     const hub = await startBroker({ id: 'hub', links: { listen: { port: 0 } } });
     const uplinks = [{ id: 'hub', host: '127.0.0.1', port: hub.broker.addresses.linkPort }];
     const leaf = await startBroker({ id: 'leaf', links: { uplinks } });

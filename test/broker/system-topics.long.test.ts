@@ -5,11 +5,11 @@ import { brokerHealth } from '../dashboards/support/mesh.ts';
 import { eventually } from '../support/eventually.ts';
 import { connect, credentials, startBroker } from './support/harness.ts';
 
-describe('what a broker tells of itself under $SYS', () => {
+describe('the broker status under $SYS', () => {
   it('is one message for the broker, and one for each link, stream and bridge', () => {
     const told = new Map<string, string>();
     const topics = new SystemTopics((topic, payload) => told.set(topic, payload.toString()));
-    topics.tell(brokerHealth('b1', ['b2', 'b3']));
+    topics.update(brokerHealth('b1', ['b2', 'b3']));
     expect([...told.keys()].sort()).toEqual([
       '$SYS/lattice/broker',
       '$SYS/lattice/links/b2',
@@ -19,14 +19,14 @@ describe('what a broker tells of itself under $SYS', () => {
     ]);
     expect(JSON.parse(told.get('$SYS/lattice/broker') ?? '')).not.toHaveProperty('links');
     told.clear();
-    topics.tell(brokerHealth('b1', ['b2']));
+    topics.update(brokerHealth('b1', ['b2']));
     expect(told.get('$SYS/lattice/links/b3')).toBe('');
     told.clear();
-    topics.tell(brokerHealth('b1', ['b2']));
+    topics.update(brokerHealth('b1', ['b2']));
     expect(told.has('$SYS/lattice/links/b3')).toBe(false);
   });
 
-  it('can be read by those who may, at that broker alone: it never crosses a link', async () => {
+  it('is readable by authorized clients of that broker only: it never crosses a link', async () => {
     const hub = await startBroker({ id: 'hub', links: { listen: { port: 0 } } });
     const uplinks = [{ id: 'hub', host: '127.0.0.1', port: hub.broker.addresses.linkPort }];
     const leaf = await startBroker({ id: 'leaf', links: { uplinks } });

@@ -13,7 +13,7 @@ import { InterestRoutes, type TopicRoute } from './interest-routes.ts';
  * `damaged`: hash mismatch; request a snapshot.
  * `refused`: more than FILTERS_MAX filters.
  */
-export type Application = 'applied' | 'partial' | 'known' | 'foreign' | 'pull' | 'damaged' | 'refused';
+export type ApplyResult = 'applied' | 'partial' | 'known' | 'foreign' | 'pull' | 'damaged' | 'refused';
 
 interface Pending {
   boot: string;
@@ -61,7 +61,7 @@ export class InterestTable {
   }
 
   /** The frame must already be validated. */
-  apply(frame: InterestFrame): Application {
+  apply(frame: InterestFrame): ApplyResult {
     const { node, boot, version, base, hash } = frame;
     if (boot !== this.#bootOf(node)) return 'foreign';
     const interest = getOrCreate(this.#interests, node, () => new Interest());

@@ -25,7 +25,7 @@ const BUCKET_SUMS = 1;
 const SUMS_BYTES = FANOUT * SUM_BYTES;
 const TEXT_BYTES_MAX = 65_535;
 /** A frame is flushed at this size. One more key or message may exceed it, so it is well below 256 KiB. */
-const FRAME_BYTES_CLOSED = 128 * 1024;
+const FRAME_FLUSH_BYTES = 128 * 1024;
 
 export interface RetainedMessage extends RetainedKey {
   /** Empty for a tombstone. */
@@ -92,7 +92,7 @@ function keysFrames(buckets: ReadonlySet<number>, keys: Iterable<RetainedKey>): 
     do {
       const part: RetainedKey[] = [];
       let bytes = writer.at;
-      for (; at < members.length && bytes < FRAME_BYTES_CLOSED; at++) {
+      for (; at < members.length && bytes < FRAME_FLUSH_BYTES; at++) {
         const key = members[at] as RetainedKey;
         bytes += 3 * (key.topic.length + key.stampBroker.length) + 16;
         part.push(key);
@@ -108,7 +108,7 @@ function keysFrames(buckets: ReadonlySet<number>, keys: Iterable<RetainedKey>): 
         writer.text(stampBroker);
       }
       after = part.at(-1)?.topic ?? after;
-      if (writer.at >= FRAME_BYTES_CLOSED || !isLast) flush();
+      if (writer.at >= FRAME_FLUSH_BYTES || !isLast) flush();
     } while (at < members.length);
   }
   if (writer.at > 0) flush();
@@ -188,7 +188,7 @@ function entriesFrames(messages: Iterable<RetainedMessage>, isWanted: (message: 
     const { topic, stampMs, stampBroker, qos, payload, properties } = message;
     if (isPrivate(topic) || !isWanted(message)) continue;
     // A large payload gets a frame of its own.
-    if (writer.at > 0 && writer.at + payload.length + encodedBytes(properties) > FRAME_BYTES_CLOSED) flush();
+    if (writer.at > 0 && writer.at + payload.length + encodedBytes(properties) > FRAME_FLUSH_BYTES) flush();
     writer.text(topic);
     writer.finite(stampMs);
     writer.text(stampBroker);

@@ -37,7 +37,7 @@ export function address(
     }
     let closed = 0;
     for (const [hop, indexes] of hops) {
-      if (!outlet.lets(hop, topic)) for (const index of indexes) closed |= 1 << index;
+      if (!outlet.allows(hop, topic)) for (const index of indexes) closed |= 1 << index;
     }
     to &= ~closed;
     const allShares = message.shares?.flatMap(({ filter, broker }) => {

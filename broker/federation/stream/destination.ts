@@ -42,16 +42,16 @@ export class Destination {
   #askedAt: number | undefined;
   rewoundMs = Number.NEGATIVE_INFINITY;
   /** Consecutive rewinds without progress. */
-  rewindsInVain = 0;
+  failedRewinds = 0;
   /** The route as one string, to detect changes. Empty while unreachable. */
   path = '';
 
   /** The destination's incarnation, and the monotonic time when it became unreachable. */
   incarnation: string | undefined;
-  awaySinceMs: number;
+  offlineSinceMs: number;
 
   constructor({ node, cursor, nowMs, onAdvanced }: DestinationOptions) {
-    this.awaySinceMs = nowMs;
+    this.offlineSinceMs = nowMs;
     this.node = node;
     this.#cursor = cursor;
     this.#onAdvanced = onAdvanced;
@@ -70,7 +70,7 @@ export class Destination {
   /** Starts the stream at the destination's reported position, or at the journal's start if that is later. */
   begin(acceptedUntil: number, firstPosition: number): void {
     this.isLive = true;
-    this.rewindsInVain = 0;
+    this.failedRewinds = 0;
     this.#askedAt = undefined;
     this.#confirmed = acceptedUntil;
     this.#advance(Math.max(acceptedUntil, firstPosition));
@@ -138,7 +138,7 @@ export class Destination {
   }
 
   /** Drops the records below `until` and returns their number. */
-  giveUp(until: number): number {
+  dropBelow(until: number): number {
     const lost = Math.max(0, until - this.#acked);
     this.#advance(until);
     this.next = Math.max(this.next, this.#acked);

@@ -46,6 +46,6 @@ export function groupBy(nodes: readonly string[], keyOf: (node: string) => strin
 }
 
 /** Whether the frame is a position query. It is queued in order with data frames and covers no records. */
-export function isAsk({ isVolatile, until }: DataFrame): boolean {
+export function isPositionQuery({ isVolatile, until }: DataFrame): boolean {
   return !isVolatile && until === 0;
 }

@@ -2,7 +2,7 @@ import type { LinkCounters } from '../limits.ts';
 import type { LinkFilters } from '../link-filters.ts';
 import type { FederatedMessage, FederationPort } from '../port.ts';
 import type { DataFrame, DataMessage } from '../wire/index.ts';
-import { isAsk } from './frame.ts';
+import { isPositionQuery } from './frame.ts';
 
 export interface InflowOptions {
   port: FederationPort;
@@ -43,12 +43,12 @@ export class Inflow {
   /** `index` is this broker's place among the frame's destinations. Resolves when the frame is processed. */
   onFrame(frame: DataFrame, index: number, filters: LinkFilters, counters: LinkCounters): Promise<void> | undefined {
     const { port, incarnationOf } = this.#options;
-    if (isAsk(frame)) {
+    if (isPositionQuery(frame)) {
       this.#onAsk(frame.origin, frame.incarnation);
       return undefined;
     }
     const all = messagesFor(frame, index, port.brokerId);
-    const messages = all.filter(({ topic }) => !topic.startsWith('$') && filters.letsIn(topic));
+    const messages = all.filter(({ topic }) => !topic.startsWith('$') && filters.allowsImport(topic));
     counters.dropped.filtered += all.length - messages.length;
     if (frame.isVolatile) {
       counters.received += messages.length;

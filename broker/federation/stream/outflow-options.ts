@@ -10,7 +10,7 @@ export interface Outlet {
   hasRoom(neighbour: string): boolean;
   send(neighbour: string, frame: DataFrame): void;
   /** Whether the link's filters allow the topic outbound. */
-  lets(neighbour: string, topic: string): boolean;
+  allows(neighbour: string, topic: string): boolean;
 }
 
 export interface OutflowOptions {
@@ -26,7 +26,7 @@ export interface OutflowOptions {
   onSent: (neighbour: string, messages: number) => void;
   onResend: (node: string) => void;
   /** A destination is ahead of this journal: the data folder was rolled back. */
-  onOlder: (node: string) => void;
+  onRollback: (node: string) => void;
   onDropped: (node: string, cause: DropCause, count: number) => void;
   onFailed: (error: unknown) => void;
   /** A destination's position advanced; see hasReached(). */

@@ -97,8 +97,8 @@ export class Outflow {
     if (acceptedUntil > Math.max(this.#foundUntil, this.#forgottenUntil, destination.furthest)) {
       // The journal was rolled back: trusting this position would skip new records. The destination already has those found at
       // startup.
-      destination.giveUp(this.#foundUntil);
-      this.#options.onOlder(node);
+      destination.dropBelow(this.#foundUntil);
+      this.#options.onRollback(node);
       return;
     }
     const nowMs = this.#options.clock.monotonicMs();
@@ -106,7 +106,7 @@ export class Outflow {
       this.#begin(destination, acceptedUntil);
     } else {
       const isNews = destination.onAck(acceptedUntil, nowMs);
-      if (isNews) destination.rewindsInVain = 0;
+      if (isNews) destination.failedRewinds = 0;
       if (isRewind) destination.lower(acceptedUntil);
       if (isRewind && destination.isInFlight && destination.isMissing(acceptedUntil)) {
         this.#sendAgain(destination, isNews, nowMs);
@@ -116,9 +116,9 @@ export class Outflow {
   }
 
   #sendAgain(destination: Destination, isNews: boolean, nowMs: number): void {
-    const pauseMs = Math.min(REWIND_PAUSE_MS * 2 ** destination.rewindsInVain, REWIND_PAUSE_MS_MAX);
+    const pauseMs = Math.min(REWIND_PAUSE_MS * 2 ** destination.failedRewinds, REWIND_PAUSE_MS_MAX);
     if (!isNews && nowMs - destination.rewoundMs < pauseMs) return;
-    if (!isNews) destination.rewindsInVain += 1;
+    if (!isNews) destination.failedRewinds += 1;
     destination.rewoundMs = nowMs;
     destination.rewind();
     this.#options.onResend(destination.node);
@@ -132,8 +132,8 @@ export class Outflow {
     for (const node of this.#options.routes().reachable) if (!this.#destinations.has(node)) this.#tryToOpen(node);
     for (const destination of this.#destinations.values()) {
       if (destination.path === '') {
-        if (expired !== undefined) this.#drop(destination, 'age', destination.giveUp(expired));
-        if (nowMs - destination.awaySinceMs > limits.backlogAgeMsMax) this.#forget(destination.node);
+        if (expired !== undefined) this.#drop(destination, 'age', destination.dropBelow(expired));
+        if (nowMs - destination.offlineSinceMs > limits.backlogAgeMsMax) this.#forget(destination.node);
         continue;
       }
       const isStuck = destination.isInFlight && nowMs - destination.progressMs > limits.resendMs;
@@ -237,7 +237,7 @@ export class Outflow {
       destination.rewind();
     }
     if (path === '') {
-      destination.awaySinceMs = clock.monotonicMs();
+      destination.offlineSinceMs = clock.monotonicMs();
       return;
     }
     if (destination.isLive) {

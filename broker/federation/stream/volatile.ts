@@ -97,7 +97,7 @@ export class VolatileOutflow {
 
   #queue(hop: string, waiting: Waiting): void {
     const { outlet, limits, onDropped } = this.#options;
-    if (!outlet.lets(hop, waiting.message.topic)) return;
+    if (!outlet.allows(hop, waiting.message.topic)) return;
     let queue = this.#queues.get(hop);
     if (queue === undefined) {
       queue = { waiting: [], bytes: 0 };

@@ -24,7 +24,7 @@ export class Connection {
   #isCorked = false;
   onFrame: (frame: Frame) => void = () => {};
   /** Called on any received bytes, because a large frame takes long on a slow link. */
-  onHeard: () => void = () => {};
+  onActivity: () => void = () => {};
   onClose: (error: LatticeError) => void = () => {};
   onDrain: () => void = () => {};
 
@@ -83,7 +83,7 @@ export class Connection {
 
   #onData(chunk: Buffer): void {
     if (this.#isOver) return;
-    this.onHeard();
+    this.onActivity();
     try {
       for (const frame of this.#reader.feed(chunk)) {
         this.onFrame(frame);

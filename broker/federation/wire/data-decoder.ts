@@ -101,7 +101,7 @@ export class DataDecoder {
       if (hasSequences) message.sequence = sequence++;
       messages.push(message);
       // Count aliases at their expanded size, because a forwarding broker may have to send the full text.
-      unfolded += unfoldedBytes(message);
+      unfolded += expandedBytes(message);
       if (unfolded > DATA_BYTES_MAX) throw linkProtocolError(`Topics and share names exceed ${DATA_BYTES_MAX} bytes.`);
     }
     for (let i = 0; i < count; i++) (messages[i] as DataMessage).payload = reader.bytes(payloadBytes[i] as number);
@@ -119,7 +119,7 @@ export class DataDecoder {
   }
 }
 
-function unfoldedBytes({ topic, shares = [], stamp }: DataMessage): number {
+function expandedBytes({ topic, shares = [], stamp }: DataMessage): number {
   let bytes = topic.length + (stamp?.broker.length ?? 0);
   for (const { filter } of shares) bytes += filter.length;
   return bytes;

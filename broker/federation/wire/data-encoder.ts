@@ -32,7 +32,7 @@ export interface DataEncoderOptions {
 
 const COMPRESSED_BYTES_MIN = 512;
 /** Compression is used only below this size ratio. */
-const WORTHWHILE = 0.9;
+const COMPRESSION_RATIO_MAX = 0.9;
 
 /** Encodes one direction of a connection. Stateful: every encoded frame must be sent, in order. */
 export class DataEncoder {
@@ -52,7 +52,7 @@ export class DataEncoder {
 
   /** Throws INTERNAL if the frame exceeds DataFrame's limits; the encoder stays usable. */
   encode(frame: DataFrame): Buffer {
-    expectBounds(frame);
+    assertWithinLimits(frame);
     let flags = frame.isVolatile ? FLAG_VOLATILE : 0;
     if (frame.messages[0]?.sequence !== undefined) flags |= FLAG_SEQUENCES;
     if (this.#isResetDue || this.#topics.isFull || this.#names.isFull) {
@@ -148,11 +148,11 @@ export class DataEncoder {
   #pack(section: Buffer): [Codec, Buffer] {
     if (this.#codec === 'none' || section.length <= COMPRESSED_BYTES_MIN) return ['none', section];
     const packed = compress(section, this.#codec);
-    return packed.length < WORTHWHILE * section.length ? [this.#codec, packed] : ['none', section];
+    return packed.length < COMPRESSION_RATIO_MAX * section.length ? [this.#codec, packed] : ['none', section];
   }
 }
 
-function expectBounds({ destinations, messages, isVolatile, start, until }: DataFrame): void {
+function assertWithinLimits({ destinations, messages, isVolatile, start, until }: DataFrame): void {
   if (destinations.length === 0 || destinations.length > DESTINATIONS_MAX)
     throw beyond(`${destinations.length} destinations`);
   if (messages.length > DATA_MESSAGES_MAX) throw beyond(`${messages.length} messages`);

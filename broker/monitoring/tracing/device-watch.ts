@@ -18,7 +18,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import { permissionsOf } from '../../mqtt/auth/index.ts';
 import type { Connection, DeviceObserver, ObservedMessage, RefusedClient } from '../../mqtt/server/index.ts';
 import { NO_SHARD, type Receipt } from '../../persistence/state/index.ts';
-import { loginReason, OTHER_USERNAME, strangerReason } from './login-reason.ts';
+import { loginReason, OTHER_USERNAME, unknownUserReason } from './login-reason.ts';
 
 export interface DeviceWatchOptions {
   config: Pick<BrokerConfig, 'id' | 'site' | 'acl'>;
@@ -41,7 +41,7 @@ export class DeviceWatch implements DeviceObserver {
   /** Separate logs, so that made-up names cannot evict the entries of real accounts. */
   readonly #ofAccounts = new RejectionLog();
   /** Keyed by a MAC of the unknown username, which may be a mistyped password. */
-  readonly #ofStrangers = new RejectionLog();
+  readonly #ofUnknownUsers = new RejectionLog();
   readonly #unattributed = new RejectionLog();
   readonly #macKey = randomBytes(32);
 
@@ -68,12 +68,12 @@ export class DeviceWatch implements DeviceObserver {
       this.#refuseAccount(name, refusal(loginReason(error, name, this.#options.directory)));
       return;
     }
-    const anonymous = refusal(name ? strangerReason(error) : error.message);
+    const anonymous = refusal(name ? unknownUserReason(error) : error.message);
     if (clientId && this.#isKnown(clientId)) {
       this.#refuseAccount(clientId, name && error.code === 'AUTH_FAILED' ? refusal(OTHER_USERNAME) : anonymous);
     } else if (!name) this.#unattributed.add(address, anonymous);
     if (!name) return;
-    this.#ofStrangers.add(this.#macOf(name), anonymous);
+    this.#ofUnknownUsers.add(this.#macOf(name), anonymous);
     this.#stop(anonymous, (trace) => trace.device === name && this.#matcher.accountsOf(trace).length > 0);
   }
 
@@ -138,7 +138,7 @@ export class DeviceWatch implements DeviceObserver {
       }),
       rejections: [
         ...this.#ofAccounts.find((each, account) => this.#concerns(inquiry, each, account) && isVisible(each)),
-        ...(isOperator && accounts.length > 0 ? this.#ofStrangers.of(this.#macOf(inquiry.device)) : []),
+        ...(isOperator && accounts.length > 0 ? this.#ofUnknownUsers.of(this.#macOf(inquiry.device)) : []),
       ],
       unattributed: isOperator ? this.#unattributed.find(() => true) : [],
       sightings,

@@ -15,7 +15,7 @@ export function loginReason(error: LatticeError, name: string, directory: Accoun
 }
 
 /** Why an unknown username's login failed. Must not quote the name. */
-export function strangerReason({ code, message }: LatticeError): string {
+export function unknownUserReason({ code, message }: LatticeError): string {
   if (code === 'AUTH_FAILED') return UNKNOWN_ACCOUNT;
   return code === 'AUTH_THROTTLED' ? 'Too many failed logins.' : message;
 }

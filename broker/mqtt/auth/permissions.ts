@@ -9,7 +9,7 @@ import {
 import { filterCovers, parseShareFilter } from '../../../core/protocol/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
-import { isAwayFilter } from '../shared-subscriptions/index.ts';
+import { isOfflineFilter } from '../shared-subscriptions/index.ts';
 import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
@@ -98,7 +98,7 @@ export class Permissions {
   /** The whole filter must be readable: the group would lose each message assigned to a member that may not read it. */
   #mayShare(filter: string): boolean {
     const inner = parseShareFilter(filter)?.filter;
-    if (inner === undefined || inner.startsWith('$') || isReserved(inner) || isAwayFilter(filter)) return false;
+    if (inner === undefined || inner.startsWith('$') || isReserved(inner) || isOfflineFilter(filter)) return false;
     const { share, subscribe } = this.#acl();
     if (subscribe.deny.some((entry) => filtersOverlap(entry.filter, inner))) return false;
     return share.some((entry) => filterCovers(entry.filter, inner) && entry.matches(inner));

@@ -79,10 +79,10 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     this.#fastPath.chunkDone();
     if (this.#hasTaken) this.connection.client._keepaliveTimer?.refresh();
     this.#hasTaken = false;
-    const mayReadOn = this.#fastPath.mayReadOn(this);
+    const mayKeepReading = this.#fastPath.mayKeepReading(this);
     this.hasPublished = false;
     this.#receiptContext = undefined;
-    return mayReadOn;
+    return mayKeepReading;
   }
 
   #takes(bytes: Uint8Array, start: number, bodyStart: number, end: number): boolean {

@@ -79,7 +79,7 @@ export class FastPath {
   #syncing = 0;
   /** Connections paused until the disk catches up. */
   readonly #waiting = new Set<FastPathConnection>();
-  #isInLine = false;
+  #isResumeScheduled = false;
 
   constructor(options: FastPathOptions) {
     this.#options = options;
@@ -153,9 +153,9 @@ export class FastPath {
       this.#offer(receiver, message);
     }
     const isWanted = isWantedElsewhere(route.topic);
-    if (!route.hasKept && !isWanted) return true;
+    if (!route.hasPersistent && !isWanted) return true;
     message ??= messageAt(-1, 0, route.topic, contentOf(buffer, start, topicEnd, end, handler.receivedMs), 0);
-    if (route.hasKept) messageRouter.routeVolatileToKept(message);
+    if (route.hasPersistent) messageRouter.routeVolatileToKept(message);
     if (isWanted) onVolatile(volatileMessage(route.topic, Buffer.from(message.payload as Buffer), message));
     return true;
   }
@@ -167,16 +167,16 @@ export class FastPath {
   }
 
   /** Whether to keep reading from a connection. If false, it is resumed later, unless it is being disconnected. */
-  mayReadOn(handler: FastPathConnection): boolean {
+  mayKeepReading(handler: FastPathConnection): boolean {
     if (handler.isHeld) return false;
     if (handler.hasPublished && handler.connection.sender?.isBlocked() === true) {
-      handler.stream.outbox.onceDrained(() => handler.stream.readOn());
+      handler.stream.outbox.onceDrained(() => handler.stream.resumeReading());
       return false;
     }
     const isSaturated = this.#options.store.queue.pendingBytes >= PENDING_BYTES_MAX;
     if (isSaturated && (handler.connection.pendingPublishes > 0 || handler.hasJournalled)) {
       this.#waiting.add(handler);
-      this.#lineUp();
+      this.#scheduleResume();
       return false;
     }
     return true;
@@ -188,13 +188,13 @@ export class FastPath {
   }
 
   /** Resumes paused connections after the pending writes finish, including those of the slow path. */
-  #lineUp(): void {
-    if (this.#isInLine) return;
-    this.#isInLine = true;
+  #scheduleResume(): void {
+    if (this.#isResumeScheduled) return;
+    this.#isResumeScheduled = true;
     this.#options.store.queue.after(() => {
-      this.#isInLine = false;
-      this.#readOn();
-      if (this.#waiting.size > 0) this.#lineUp();
+      this.#isResumeScheduled = false;
+      this.#resumeReading();
+      if (this.#waiting.size > 0) this.#scheduleResume();
     });
   }
 
@@ -220,17 +220,17 @@ export class FastPath {
 
   #committed(batch: PacketBatch, position: number): void {
     const { store, messageRouter, counters, isWantedElsewhere, onWanted } = this.#options;
-    let hasKept = false;
+    let hasPersistent = false;
     let isWanted = false;
     for (let index = 0; index < batch.count; index++) {
       const route = batch.routes[index] as Route;
       this.routes.refresh(route);
-      hasKept ||= route.hasKept;
+      hasPersistent ||= route.hasPersistent;
       isWanted ||= route !== batch.routes[index - 1] && isWantedElsewhere(route.topic);
     }
     if (isWanted) onWanted(position);
     // Without persistent subscribers, a batch changes only the position.
-    if (hasKept) messageRouter.applied(store.state.apply(position, batch.record()));
+    if (hasPersistent) messageRouter.applied(store.state.apply(position, batch.record()));
     else store.state.position = position;
     for (let index = 0; index < batch.count; index++) {
       const { clean } = batch.routes[index] as Route;
@@ -278,21 +278,21 @@ export class FastPath {
     batch.clear();
     if (this.#spare.length < SPARE_BATCHES_MAX) this.#spare.push(batch);
     if (this.#syncing === 0 && !this.#isScheduled && this.#pacer.isUrgent) this.#seal();
-    this.#readOn();
+    this.#resumeReading();
   }
 
   /** Resumes paused publishers if the disk has caught up. */
-  #readOn(): void {
+  #resumeReading(): void {
     if (this.#waiting.size === 0) return;
     if (this.#options.store.queue.pendingBytes > PENDING_BYTES_MAX / 2) return;
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    for (const handler of waiting) readOn(handler);
+    for (const handler of waiting) resumeReading(handler);
   }
 }
 
-function readOn({ isHeld, stream }: FastPathConnection): void {
-  if (!isHeld) stream.readOn();
+function resumeReading({ isHeld, stream }: FastPathConnection): void {
+  if (!isHeld) stream.resumeReading();
 }
 
 function acknowledge(handler: FastPathConnection, packetId: number, nowMs: number): void {

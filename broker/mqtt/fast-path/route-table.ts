@@ -9,7 +9,7 @@ export interface Route extends ByteEntry<Route> {
   /** The message router's version when the recipients were cached. */
   version: number;
   clean: readonly CleanReceiver[];
-  hasKept: boolean;
+  hasPersistent: boolean;
   /** Whether it has a local subscriber other than the console, which tolerates delay. */
   isAwaited: boolean;
   /** The connection and ACL version that were last allowed to publish to it. */
@@ -54,7 +54,7 @@ export class RouteTable {
       shard: this.#shardOf(topic),
       version: -1,
       clean: NOBODY,
-      hasKept: false,
+      hasPersistent: false,
       isAwaited: false,
       grant: -1,
       isUnread: undefined,
@@ -67,10 +67,10 @@ export class RouteTable {
   refresh(route: Route): void {
     const { version } = this.#messageRouter;
     if (route.version === version) return;
-    const { clean, hasKept } = this.#messageRouter.recipientsOf(route.topic);
+    const { clean, hasPersistent } = this.#messageRouter.recipientsOf(route.topic);
     route.clean = clean.length === 0 ? NOBODY : clean;
-    route.isAwaited = hasKept || clean.some(({ sender }) => !sender.session.permissions?.isConsole);
-    route.hasKept = hasKept;
+    route.isAwaited = hasPersistent || clean.some(({ sender }) => !sender.session.permissions?.isConsole);
+    route.hasPersistent = hasPersistent;
     route.version = version;
   }
 }

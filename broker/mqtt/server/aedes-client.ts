@@ -1,6 +1,6 @@
 import { type Duplex, PassThrough } from 'node:stream';
 import type { Packet } from 'mqtt-packet';
-import type { AedesClient, AedesInside, ClientWill } from './aedes-types.ts';
+import type { AedesClient, AedesInternals, ClientWill } from './aedes-types.ts';
 import type { Connection } from './connection.ts';
 import { disconnect } from './replies.ts';
 
@@ -24,7 +24,7 @@ let enqueue: ((this: { client: unknown }, packet: Packet) => void) | undefined;
  * and unused closures.
  */
 class LeanClient {
-  readonly broker: AedesInside;
+  readonly broker: AedesInternals;
   readonly conn: Duplex;
   connection: Connection | undefined;
   id: string | null = null;
@@ -48,7 +48,7 @@ class LeanClient {
   _keepaliveInterval = -1;
   declare _onError: (error: unknown) => void;
 
-  constructor(broker: AedesInside, conn: Duplex) {
+  constructor(broker: AedesInternals, conn: Duplex) {
     this.broker = broker;
     this.conn = conn;
   }
@@ -70,7 +70,7 @@ class LeanClient {
 }
 
 /** Replaces `aedes.handle`. The caller closes the client when the stream closes. */
-export function createClient(aedes: AedesInside, stream: Duplex): AedesClient {
+export function createClient(aedes: AedesInternals, stream: Duplex): AedesClient {
   if (enqueue === undefined) {
     const model = aedes.handle(new PassThrough());
     enqueue = model._parser.listeners('packet')[0] as typeof enqueue;

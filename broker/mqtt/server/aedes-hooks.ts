@@ -3,7 +3,7 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { volatileMessage } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import { REASON } from '../validation/index.ts';
-import type { AedesClient, AedesInside } from './aedes-types.ts';
+import type { AedesClient, AedesInternals } from './aedes-types.ts';
 import type { Connections } from './connection.ts';
 import type { IncomingPacket, Ingress } from './ingress.ts';
 import type { MessageRouter } from './message-router.ts';
@@ -14,7 +14,7 @@ import type { Subscriptions } from './subscriptions.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface AedesHooks {
-  aedes: AedesInside;
+  aedes: AedesInternals;
   connections: Connections;
   ingress: Ingress;
   presence: Presence;
@@ -70,7 +70,8 @@ export function listenToClients(hooks: AedesHooks): void {
   aedes.on('client', (client) => presence.attach(client as unknown as AedesClient));
   aedes.on('clientDisconnect', (client) => {
     const connection = connections.get(client);
-    const filters = connection.sender?.isKept === false ? [...connection.sender.session.subscriptions.keys()] : [];
+    const filters =
+      connection.sender?.isPersistent === false ? [...connection.sender.session.subscriptions.keys()] : [];
     presence.detach(connection.client);
     subscriptions.announce(connection, 'unsubscribes', filters);
   });

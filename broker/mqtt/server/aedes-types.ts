@@ -40,7 +40,7 @@ export interface AedesClient
 }
 
 /** Aedes internals that the broker overrides to do its own routing and retention. */
-export interface AedesInside extends Omit<Aedes, 'publish' | 'handle'> {
+export interface AedesInternals extends Omit<Aedes, 'publish' | 'handle'> {
   handle(stream: Duplex): Client & { _parser: Parser };
   maxTopicLevels: number;
   clients: Record<string, AedesClient | undefined>;

@@ -87,7 +87,7 @@ export class ConnectHandler {
     const { id: clientId } = client;
     const { username, role } = identity;
     if (client._cleanStart || store.state.sessions.get(clientId)?.expiry?.intervalS === 0) await offline.end(clientId);
-    const session = await this.#lastingSession(clientId);
+    const session = await this.#settledSession(clientId);
     connection.isResumed = !client._cleanStart && (session !== undefined || connection.holders.length > 0);
     if (connection.isResumed) client.clean = false;
     if (client.clean) return;
@@ -111,7 +111,7 @@ export class ConnectHandler {
    * Waits for a pending deletion, as after a migration, before looking up the session. Otherwise the client could resume a
    * session that is about to vanish, and lose its messages.
    */
-  async #lastingSession(clientId: string): Promise<Session | undefined> {
+  async #settledSession(clientId: string): Promise<Session | undefined> {
     const { store } = this.#options;
     if (store.isEnding(clientId)) await new Promise<void>((resolve) => store.after(resolve));
     return store.state.sessions.get(clientId);

@@ -33,7 +33,7 @@ export interface Connection {
   /** Why CONNECT was refused. */
   refusal: LatticeError | undefined;
   /** Whether the broker generated the client id. */
-  isIdMadeUp: boolean;
+  isIdGenerated: boolean;
   hasStoredWill: boolean;
   /** Other brokers that hold a session for the client. */
   holders: readonly string[];
@@ -63,7 +63,7 @@ export class Connections {
       expiryS: undefined,
       isResumed: false,
       refusal: undefined,
-      isIdMadeUp: false,
+      isIdGenerated: false,
       hasStoredWill: false,
       holders: NO_HOLDERS,
       transfer: undefined,

@@ -5,7 +5,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import { ownBytes } from '../../persistence/state/index.ts';
 import { forwardedProperties } from '../../properties/index.ts';
 import { REASON } from '../validation/index.ts';
-import type { AedesClient, AedesInside, ClientWill } from './aedes-types.ts';
+import type { AedesClient, AedesInternals, ClientWill } from './aedes-types.ts';
 import type { ConnectHandler } from './connect-handler.ts';
 import type { Connection } from './connection.ts';
 import type { LivePersistence } from './live-persistence.ts';
@@ -16,7 +16,7 @@ import { InboundAliases } from './topic-aliases.ts';
 
 export interface HandshakeOptions {
   config: BrokerConfig;
-  aedes: AedesInside;
+  aedes: AedesInternals;
   connectHandler: ConnectHandler;
   persistence: LivePersistence;
   presence: Presence;
@@ -69,7 +69,7 @@ export class Handshake {
     const { clientId, protocolVersion = 4, clean = true, properties = {}, keepalive, will } = packet;
     const { config, offline } = this.#options;
     const { client, stream } = connection;
-    connection.isIdMadeUp = clientId === '';
+    connection.isIdGenerated = clientId === '';
     client.connecting = true;
     client.id = clientId || `aedes_${randomUUID()}`;
     client.version = protocolVersion;

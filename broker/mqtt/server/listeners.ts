@@ -10,7 +10,13 @@ import type { Clock } from '../../../core/time/index.ts';
 import { acceptTls, isTlsHello, TlsAcceptor, tcpSocketOf } from '../../../core/tls/index.ts';
 import type { BrokerConfig, BrokerLimits } from '../../config/config.ts';
 import { type ClientCertificate, clientCertificateReader } from '../auth/index.ts';
-import { loginNamesIn, type StrictStream, strictDuplex, TurnEnd, type ViolationContext } from '../validation/index.ts';
+import {
+  FlushScheduler,
+  loginNamesIn,
+  type StrictStream,
+  strictDuplex,
+  type ViolationContext,
+} from '../validation/index.ts';
 import { Admission } from './admission.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
@@ -48,7 +54,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   const { limits } = config;
   const throttled = new ThrottledLog(log, clock);
   const certificateOf = clientCertificateReader(config.tls);
-  const turnEnd = new TurnEnd();
+  const flusher = new FlushScheduler();
   const admission = new Admission({ limits, log: throttled, onRefused: options.onRefused });
 
   const serve = (
@@ -70,7 +76,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
       if (socket !== undefined) admission.accept(tcpSocketOf(socket));
       onClient();
     };
-    const bounds = { packetBytesMax, connectPacketBytesMax, connectTimeoutMs, clock, onAccepted, turnEnd, onChunk };
+    const bounds = { packetBytesMax, connectPacketBytesMax, connectTimeoutMs, clock, onAccepted, flusher, onChunk };
     const connection = options.serve(
       strictDuplex(stream, bounds, onViolation),
       address,
@@ -183,14 +189,14 @@ const PIPELINED_BYTES_MAX = 192 * 1_024;
 const SUBPROTOCOLS = ['mqtt', 'mqttv3.1'];
 
 /** Internals of `ws`. It buffers whole messages, so the limit is lower before authentication. */
-interface Receiving {
+interface WebSocketInternals {
   _receiver: { _maxPayload: number };
 }
 
 /** An HTTP server that accepts only WebSocket upgrades with an MQTT subprotocol [MQTT-6.0.0-3]. */
 function webSocketServer(
   limits: BrokerLimits,
-  serve: (stream: Duplex, socket: net.Socket, told: { onClient: () => void }) => void,
+  serve: (stream: Duplex, socket: net.Socket, callbacks: { onClient: () => void }) => void,
 ): Server {
   const http = createServer(
     { headersTimeout: limits.connectTimeoutMs, requestTimeout: limits.connectTimeoutMs },
@@ -216,7 +222,7 @@ function webSocketServer(
       const stream = createWebSocketStream(webSocket);
       stream.on('error', () => {});
       const onClient = (): void => {
-        (webSocket as unknown as Receiving)._receiver._maxPayload = Math.min(
+        (webSocket as unknown as WebSocketInternals)._receiver._maxPayload = Math.min(
           PACKETS_IN_MESSAGE * limits.packetBytesMax,
           MESSAGE_BYTES_MAX,
         );

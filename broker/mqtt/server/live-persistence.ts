@@ -49,7 +49,7 @@ export class LivePersistence extends DurablePersistence {
 
   override async incomingGetPacket(client: ClientRef, packet: { messageId?: number }): Promise<StoredPacket> {
     const sender = this.#options.connections.of(client)?.sender;
-    if (sender === undefined || sender.isKept) return super.incomingGetPacket(client, packet);
+    if (sender === undefined || sender.isPersistent) return super.incomingGetPacket(client, packet);
     const message = sender.session.incoming.get(packet.messageId ?? -1);
     if (message === undefined) throw new LatticeError('INTERNAL', 'No such packet.');
     const { topic, payload } = message;
@@ -65,7 +65,7 @@ export class LivePersistence extends DurablePersistence {
   override async incomingDelPacket(client: ClientRef, packet: { messageId?: number }): Promise<void> {
     const { messageId = -1 } = packet;
     const { sender, stream } = this.#options.connections.of(client) ?? {};
-    if (sender?.isKept === false) {
+    if (sender?.isPersistent === false) {
       sender.session.incoming.delete(messageId);
       return;
     }

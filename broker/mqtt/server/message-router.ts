@@ -23,7 +23,7 @@ import type { SessionSender } from './session-sender.ts';
 export interface SessionConsumer {
   readonly session: Session;
   /** Whether the session is persistent. */
-  readonly isKept: boolean;
+  readonly isPersistent: boolean;
   /** Call when there may be messages to send. */
   wake(): void;
   /** Takes a message that the journal did not queue. Returns the number dropped at the queue limit. */
@@ -48,7 +48,7 @@ export interface CleanReceiver {
 export interface Recipients {
   clean: readonly CleanReceiver[];
   /** Whether a persistent session also subscribes. */
-  hasKept: boolean;
+  hasPersistent: boolean;
 }
 
 /**
@@ -70,7 +70,7 @@ export class MessageRouter {
   readonly advertised: AdvertisedShares<Session>;
   /** Called when a message's chosen share member is not connected. */
   onOrphaned: (message: Message, filter: string) => void = () => {};
-  onDetached: (session: Session, isKept: boolean) => void = () => {};
+  onDetached: (session: Session, isPersistent: boolean) => void = () => {};
   onDropped: (session: Session, count: number) => void = () => {};
 
   constructor(store: BrokerStore) {
@@ -112,8 +112,8 @@ export class MessageRouter {
     sender.stop();
     if (sender.session.subscriptions.size > 0) this.#connects += 1;
     if (this.#senders.get(sender.session) === sender) this.#senders.delete(sender.session);
-    const { session, isKept } = sender;
-    if (isKept) {
+    const { session, isPersistent } = sender;
+    if (isPersistent) {
       this.#refreshShares(session);
     } else {
       for (const filter of session.subscriptions.keys()) this.clean.remove(filter, session);
@@ -121,7 +121,7 @@ export class MessageRouter {
     }
     if (this.isConnected(session)) return;
     this.backedUp.delete(session);
-    this.onDetached(session, isKept);
+    this.onDetached(session, isPersistent);
   }
 
   isRecipient(session: Session, { topic, shares }: BatchMessage): boolean {
@@ -140,7 +140,7 @@ export class MessageRouter {
       ...this.#cleanReceivers(this.clean.match(topic), topic, false),
       ...this.#cleanReceivers(inShard(this.clean), sharded?.topic ?? topic, true),
     ].filter(({ sender }) => sender.session.mayRead(topic));
-    return { clean, hasKept: index.match(topic).length + inShard(index).length > 0 };
+    return { clean, hasPersistent: index.match(topic).length + inShard(index).length > 0 };
   }
 
   /** Routes an unjournalled message. */
@@ -179,7 +179,7 @@ export class MessageRouter {
     for (const { retained, topic } of this.#store.state.retainedFor(sender.session.indexedFilter(filter))) {
       if (onlyTopics?.has(retained.topic) === false) continue;
       const sentQos = lesserQos(retained.qos, qos);
-      if ((sender.isKept && sentQos > 0) || (nl ? retained.publisher : retained.via) === sender.session.clientId)
+      if ((sender.isPersistent && sentQos > 0) || (nl ? retained.publisher : retained.via) === sender.session.clientId)
         continue;
       this.offer(sender, retainedMessage(retained, -1, filter), topic, sentQos, false);
     }

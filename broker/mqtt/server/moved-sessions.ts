@@ -8,7 +8,7 @@ import {
   type Session,
   type StoredSubscription,
 } from '../../persistence/state/index.ts';
-import type { GivenSession, MoveStore } from '../../session-migration/index.ts';
+import type { ExportedSession, MoveStore } from '../../session-migration/index.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 
 export interface MovedSessionsOptions {
@@ -25,7 +25,7 @@ type MoveParts = Pick<BrokerRecord & { kind: 'moveBegin' }, 'subscriptions' | 'i
 const SUBSCRIPTIONS_PER_RECORD = 100;
 const IDS_PER_RECORD = 2_048;
 /** Limit on the deduplication ids passed on with a session. Older messages may be delivered twice. */
-const KNOWN_GIVEN_MAX = 16_384;
+const KNOWN_EXPORTED_MAX = 16_384;
 
 /** Exports and imports this broker's persistent sessions for migration. */
 export class MovedSessions implements MoveStore {
@@ -53,7 +53,7 @@ export class MovedSessions implements MoveStore {
     return session !== undefined && this.#isConnected(session);
   };
 
-  sessionOf = (clientId: string): GivenSession | undefined => {
+  sessionOf = (clientId: string): ExportedSession | undefined => {
     const session = this.#sessionOf(clientId);
     if (session === undefined) return undefined;
     const image: SessionImage = {
@@ -130,7 +130,7 @@ export class MovedSessions implements MoveStore {
     if (move === undefined) return [];
     const held = new Set([...queue.deliveries()].map(identityOf));
     const had = [...move.known].filter((identity) => !held.has(identity));
-    return had.slice(-KNOWN_GIVEN_MAX).map((identity) => this.#global(identity));
+    return had.slice(-KNOWN_EXPORTED_MAX).map((identity) => this.#global(identity));
   }
 
   #global(identity: string): string {

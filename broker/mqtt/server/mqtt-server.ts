@@ -11,7 +11,7 @@ import { type ClientCertificate, forbiddenShares } from '../auth/index.ts';
 import { REASON, type StrictStream } from '../validation/index.ts';
 import { type ClientStream, createClient } from './aedes-client.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
-import type { AedesClient, AedesInside } from './aedes-types.ts';
+import type { AedesClient, AedesInternals } from './aedes-types.ts';
 import { ConnectHandler } from './connect-handler.ts';
 import { type Connection, Connections } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
@@ -62,7 +62,7 @@ export interface MqttServerOptions {
  */
 export class MqttServer {
   readonly #options: MqttServerOptions;
-  readonly #aedes: AedesInside;
+  readonly #aedes: AedesInternals;
   readonly #connections = new Connections();
   /** These two are shared by all connections. */
   readonly #intercept: Intercept;
@@ -93,7 +93,7 @@ export class MqttServer {
       persistence,
       concurrency: 1_000,
       drainTimeout: config.limits.drainTimeoutMs,
-    }) as unknown as AedesInside;
+    }) as unknown as AedesInternals;
     // A client id such as `constructor` must not find an inherited property (GHSA-52qw-whmv-87c5).
     this.#aedes.clients = Object.create(null);
     // Aedes caps the option at 100 for its own matcher, which is unused. Topics are limited in bytes instead.
@@ -148,7 +148,7 @@ export class MqttServer {
   }
 
   /** The connected clients that a drain disconnects. */
-  leavers(): { close(): void }[] {
+  drainableClients(): { close(): void }[] {
     return Object.values(this.#aedes.clients).flatMap((client) => {
       const connection = client && this.#connections.of(client);
       if (connection?.identity === undefined || staysWhileDraining(connection.identity.role)) return [];

@@ -41,7 +41,8 @@ export class OfflineSessions {
     const { store, clock, isClockSynced } = this.#options;
     for (const session of store.state.sessions.values()) {
       const sinceMs = isClockSynced() ? session.expiry?.sinceMs : undefined;
-      session.awaySinceMs = clock.monotonicMs() - (sinceMs === undefined ? 0 : Math.max(0, clock.wallMs() - sinceMs));
+      session.offlineSinceMs =
+        clock.monotonicMs() - (sinceMs === undefined ? 0 : Math.max(0, clock.wallMs() - sinceMs));
       this.#scheduleExpiry(session, 0);
     }
   }
@@ -59,10 +60,10 @@ export class OfflineSessions {
 
   /** Call when the session's last connection ends. */
   disconnected(session: Session): void {
-    if (session.awaySinceMs !== undefined) return;
+    if (session.offlineSinceMs !== undefined) return;
     const { clock, isClockSynced } = this.#options;
     const { clientId, expiry } = session;
-    session.awaySinceMs = clock.monotonicMs();
+    session.offlineSinceMs = clock.monotonicMs();
     if (expiry === undefined) return;
     const sinceMs = isClockSynced() ? Math.floor(clock.wallMs()) : undefined;
     this.#commit({ kind: 'expiry', clientId, expiry: { intervalS: expiry.intervalS, sinceMs } });
@@ -70,7 +71,7 @@ export class OfflineSessions {
   }
 
   resumed(session: Session): void {
-    session.awaySinceMs = undefined;
+    session.offlineSinceMs = undefined;
     this.#cancelExpiry(session.clientId);
     this.discardWill(session.clientId);
   }
@@ -78,7 +79,7 @@ export class OfflineSessions {
   resumedElsewhere(clientId: string): void {
     const session = this.#options.store.state.sessions.get(clientId);
     this.discardWill(clientId);
-    if (session?.awaySinceMs !== undefined) this.#scheduleExpiry(session, MIGRATION_GRACE_MS);
+    if (session?.offlineSinceMs !== undefined) this.#scheduleExpiry(session, MIGRATION_GRACE_MS);
   }
 
   /** Publishes a delayed will [MQTT-3.1.2-8], and durably discards the session. */
@@ -113,13 +114,13 @@ export class OfflineSessions {
   /** Ends the sessions that have reached `limits.sessionExpiryMs`, and retries expiries that the journal refused. */
   async sweep(): Promise<void> {
     for (const session of this.#options.store.state.sessions.values()) {
-      if (session.awaySinceMs === undefined || this.#expiries.has(session.clientId)) continue;
+      if (session.offlineSinceMs === undefined || this.#expiries.has(session.clientId)) continue;
       if (this.#leftMs(session) <= 0) await this.#expire(session);
     }
   }
 
-  #offlineMs({ awaySinceMs }: Session): number {
-    return awaySinceMs === undefined ? 0 : this.#options.clock.monotonicMs() - awaySinceMs;
+  #offlineMs({ offlineSinceMs }: Session): number {
+    return offlineSinceMs === undefined ? 0 : this.#options.clock.monotonicMs() - offlineSinceMs;
   }
 
   #leftMs(session: Session): number {

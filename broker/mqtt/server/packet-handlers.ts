@@ -132,7 +132,7 @@ function acknowledgement(
     return Promise.resolve();
   }
   // For a persistent session, the journal record does this.
-  if (!sender.isKept) queue.release(messageId);
+  if (!sender.isPersistent) queue.release(messageId);
   return undefined;
 }
 

@@ -46,12 +46,12 @@ export class Presence {
   /** Claims the client id across the mesh, which closes its other connections. */
   async claim(connection: Connection, username: string): Promise<void> {
     const { roaming, connections, clientOf } = this.#options;
-    const { client, number, isIdMadeUp } = connection;
+    const { client, number, isIdGenerated } = connection;
     if (client.closed) throw new LatticeError('UNREACHABLE', 'The client disconnected during its login.');
     this.#claimed.set(number, client);
     this.#claims.set(client.id, (this.#claims.get(client.id) ?? 0) + 1);
     // An MQTT 3 client never learns an assigned id, so it cannot use it elsewhere.
-    if (isIdMadeUp && connection.mqtt5 === undefined) return;
+    if (isIdGenerated && connection.mqtt5 === undefined) return;
     const request = { clientId: client.id, connection: number, username, isClean: client._cleanStart };
     connection.holders = await roaming.claim(request);
     const previous = client.closed ? undefined : clientOf(client.id);
@@ -90,7 +90,7 @@ export class Presence {
       stream: connection.stream,
       outbox: connection.stream.outbox,
       session: kept ?? store.state.createSession(client.id),
-      isKept: kept !== undefined,
+      isPersistent: kept !== undefined,
       store,
       clock,
       inflightMessagesMax: Math.min(inflightMessagesMax, mqtt5?.receiveMaximum ?? inflightMessagesMax),

@@ -65,7 +65,7 @@ export function connackOf(
     receiveMaximum: Math.min(limits.receiveMaximum, limits.inflightInboundMax),
     maximumPacketSize: limits.packetBytesMax,
     topicAliasMaximum: limits.topicAliasesMax,
-    ...(connection.isIdMadeUp && { assignedClientIdentifier: clientIdOf(client.id) }),
+    ...(connection.isIdGenerated && { assignedClientIdentifier: clientIdOf(client.id) }),
     ...(client._serverKeepAlive !== undefined && { serverKeepAlive: client._serverKeepAlive }),
     ...(expiryS !== (mqtt5.sessionExpiryInterval ?? 0) && { sessionExpiryInterval: expiryS }),
   };

@@ -21,7 +21,7 @@ import { type Outgoing, PublishEncoder, type PublishEncoderOptions } from './pub
 export interface SessionSenderOptions extends PublishEncoderOptions {
   stream: Duplex;
   /** Whether the session is persistent, so that its changes are journalled. */
-  isKept: boolean;
+  isPersistent: boolean;
   store: BrokerStore;
   inflightMessagesMax: number;
   drainTimeoutMs: number;
@@ -45,22 +45,22 @@ const PUBLISH_QOS_1 = 0x32;
  */
 export class SessionSender {
   readonly session: Session;
-  readonly isKept: boolean;
+  readonly isPersistent: boolean;
   readonly #options: SessionSenderOptions;
   readonly #onDrain = (): void => this.#drained();
   /** In flight at the last disconnect, to be resent (MQTT 3.1.1, 4.4). */
-  #again = NO_DELIVERIES;
+  #toResend = NO_DELIVERIES;
   readonly #encoder: PublishEncoder;
   #pauses = 0;
   #isRunning = false;
   #drainTimer: Timer | undefined;
   /** The number of acknowledgements received. */
-  #landed = 0;
+  #ackCount = 0;
 
   constructor(options: SessionSenderOptions) {
     this.#options = options;
     this.session = options.session;
-    this.isKept = options.isKept;
+    this.isPersistent = options.isPersistent;
     this.#encoder = new PublishEncoder(options);
   }
 
@@ -68,13 +68,13 @@ export class SessionSender {
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    if (this.session.queue.inflight.size > 0) this.#again = new Set(this.session.queue.inflight);
+    if (this.session.queue.inflight.size > 0) this.#toResend = new Set(this.session.queue.inflight);
     this.wake();
   }
 
   /** Resends in-flight messages that migrated with the session. */
   resume(deliveries: readonly Delivery[]): void {
-    if (this.#isRunning) this.#again = new Set([...this.#again, ...deliveries]);
+    if (this.#isRunning) this.#toResend = new Set([...this.#toResend, ...deliveries]);
   }
 
   /** Queues messages until the returned function is called. */
@@ -91,7 +91,7 @@ export class SessionSender {
     this.#isRunning = false;
     this.#drainTimer?.cancel();
     this.#options.outbox.offDrained(this.#onDrain);
-    this.#again.clear();
+    this.#toResend.clear();
     this.session.queue.dropVolatile();
   }
 
@@ -101,7 +101,7 @@ export class SessionSender {
     if (qos < 2 && this.#maySendAtOnce(qos)) {
       const packetId = qos === 0 ? undefined : this.#takeBarePacketId();
       if (!this.#write({ message, topic, qos, share: undefined }, packetId, false) && packetId !== undefined)
-        this.#land(packetId);
+        this.#complete(packetId);
       return 0;
     }
     const delivery = createDelivery(deliveryIdOf(message, sharded), ownMessage(message), topic, qos);
@@ -144,7 +144,7 @@ export class SessionSender {
   wake(): void {
     const { queue } = this.session;
     while (this.#isRunning && this.#pauses === 0 && !this.isBlocked()) {
-      if (this.#again.size > 0) {
+      if (this.#toResend.size > 0) {
         if (this.#resendNext()) continue;
         return;
       }
@@ -152,7 +152,7 @@ export class SessionSender {
       if (next === undefined) return;
       if (this.#isExpired(next.message)) {
         queue.take();
-        if (this.isKept && next.qos > 0) this.#options.store.acknowledged(this.session.clientId, next.id);
+        if (this.isPersistent && next.qos > 0) this.#options.store.acknowledged(this.session.clientId, next.id);
         continue;
       }
       if (next.qos === 0) {
@@ -161,23 +161,23 @@ export class SessionSender {
         continue;
       }
       if (queue.inflightSize >= this.#options.inflightMessagesMax) return;
-      if (next.qos === 1 && !this.isKept && next.share === undefined) {
+      if (next.qos === 1 && !this.isPersistent && next.share === undefined) {
         queue.take();
         this.#send(next, this.#takeBarePacketId(), false);
         continue;
       }
       const messageId = this.session.takeMessageId();
       queue.take(messageId);
-      if (next.qos === 2 && this.isKept) this.#sendOnce(next, messageId);
+      if (next.qos === 2 && this.isPersistent) this.#sendOnce(next, messageId);
       else this.#send(next, messageId, false);
     }
   }
 
   /** Handles PUBACK or PUBCOMP. */
   acknowledge(messageId: number): void {
-    this.#landed += 1;
-    this.#land(messageId);
-    if (this.session.queue.waiting > 0 || this.#again.size > 0) this.wake();
+    this.#ackCount += 1;
+    this.#complete(messageId);
+    if (this.session.queue.waiting > 0 || this.#toResend.size > 0) this.wake();
   }
 
   /** Whether the socket is full. If so, starts the drain timeout and resumes sending when it drains. */
@@ -196,9 +196,9 @@ export class SessionSender {
   #watchDrain(): void {
     const { stream, outbox, clock, drainTimeoutMs, onSlow } = this.#options;
     const { sentBytes } = outbox;
-    const landed = this.#landed;
+    const ackCount = this.#ackCount;
     this.#drainTimer = clock.setTimer(drainTimeoutMs, () => {
-      if (outbox.sentBytes !== sentBytes || this.#landed !== landed) {
+      if (outbox.sentBytes !== sentBytes || this.#ackCount !== ackCount) {
         this.#watchDrain();
         return;
       }
@@ -215,14 +215,14 @@ export class SessionSender {
 
   #maySendAtOnce(qos: Qos): boolean {
     const { queue } = this.session;
-    if (!this.#isRunning || this.#pauses > 0 || queue.waiting > 0 || this.#again.size > 0) return false;
-    if (qos > 0 && (this.isKept || queue.inflightSize >= this.#options.inflightMessagesMax)) return false;
+    if (!this.#isRunning || this.#pauses > 0 || queue.waiting > 0 || this.#toResend.size > 0) return false;
+    if (qos > 0 && (this.isPersistent || queue.inflightSize >= this.#options.inflightMessagesMax)) return false;
     return !this.isBlocked();
   }
 
   #takeBarePacketId(): number {
     const packetId = this.session.takeMessageId();
-    this.session.queue.flyBare(packetId);
+    this.session.queue.addBareId(packetId);
     return packetId;
   }
 
@@ -248,10 +248,10 @@ export class SessionSender {
   /** False when the window is full: this connection's Receive Maximum may be smaller than the last one's. */
   #resendNext(): boolean {
     const { queue } = this.session;
-    const delivery = this.#again.values().next().value as Delivery;
-    const isFull = queue.inflightSize - this.#again.size >= this.#options.inflightMessagesMax;
+    const delivery = this.#toResend.values().next().value as Delivery;
+    const isFull = queue.inflightSize - this.#toResend.size >= this.#options.inflightMessagesMax;
     if (isFull && delivery.phase !== 'released') return false;
-    this.#again.delete(delivery);
+    this.#toResend.delete(delivery);
     if (!queue.inflight.has(delivery)) return true;
     if (delivery.messageId === undefined) queue.assignPacketId(delivery, this.session.takeMessageId());
     if (delivery.phase === 'released') {
@@ -266,7 +266,7 @@ export class SessionSender {
     // The ACL may have changed since the message was queued.
     const isSent = this.session.mayRead(delivery.message.topic) && this.#write(delivery, packetId, dup);
     // Discard an unsendable message, so that it does not block the rest.
-    if (!isSent && packetId !== undefined) this.#land(packetId);
+    if (!isSent && packetId !== undefined) this.#complete(packetId);
   }
 
   /** False for a message that MQTT cannot carry, or that exceeds the client's Maximum Packet Size [MQTT-3.1.2-25]. */
@@ -283,13 +283,13 @@ export class SessionSender {
   }
 
   /** Completes the in-flight message with this packet id. */
-  #land(packetId: number): void {
+  #complete(packetId: number): void {
     const { queue, clientId } = this.session;
-    if (queue.landBare(packetId)) return;
+    if (queue.removeBareId(packetId)) return;
     const delivery = queue.acknowledge(packetId);
     if (delivery === undefined) return;
-    this.#again.delete(delivery);
-    if (this.isKept) this.#options.store.acknowledged(clientId, delivery.id);
+    this.#toResend.delete(delivery);
+    if (this.isPersistent) this.#options.store.acknowledged(clientId, delivery.id);
   }
 
   #drained(): void {

@@ -39,7 +39,7 @@ export class ShareDispatch {
   }
 
   /** Reassigns a disconnected member's unacknowledged messages. A persistent session keeps them if no other member is connected. */
-  memberGone(session: Session, isKept: boolean): void {
+  memberGone(session: Session, isPersistent: boolean): void {
     const { store, router } = this.#options;
     const except = { subscriber: session };
     const hasOther = new Map<string, boolean>();
@@ -50,7 +50,7 @@ export class ShareDispatch {
       if (filter === undefined || (delivery.qos === 2 && delivery.phase !== 'queued')) continue;
       let isOther = hasOther.get(filter);
       if (isOther === undefined) {
-        isOther = !isKept || router.hasConnected(filter, message.topic, except);
+        isOther = !isPersistent || router.hasConnected(filter, message.topic, except);
         hasOther.set(filter, isOther);
       }
       if (isOther) going.push({ message, filter, delivery });
@@ -58,7 +58,7 @@ export class ShareDispatch {
     if (going.length === 0) return;
     for (const { delivery } of going) session.queue.remove(delivery.id);
     this.#publish(going, except, (isPublished) => {
-      if (!isKept) return;
+      if (!isPersistent) return;
       for (const { delivery } of going) {
         if (isPublished) store.acknowledged(session.clientId, delivery.id);
         else session.queue.push(delivery);

@@ -78,7 +78,7 @@ export class Subscriptions {
     });
     this.#report(connection, refusals);
     // Pause, because the journal queues a persistent session's retained messages and clients expect SUBACK first.
-    const resume = sender.isKept ? sender.pause() : undefined;
+    const resume = sender.isPersistent ? sender.pause() : undefined;
     // A topic first retained while SUBACK waits is only delivered live. One that is replaced meanwhile is still sent as retained.
     const existing = new Set<string>();
     const settle = (): Promise<unknown> => {
@@ -124,11 +124,11 @@ export class Subscriptions {
 
   #add(
     connection: Connection,
-    { isKept, session }: SessionSender,
+    { isPersistent, session }: SessionSender,
     subscriptions: StoredSubscription[],
   ): Promise<unknown> {
     const { store, messageRouter } = this.#options;
-    if (isKept) return store.commit({ kind: 'subscribe', clientId: session.clientId, subscriptions });
+    if (isPersistent) return store.commit({ kind: 'subscribe', clientId: session.clientId, subscriptions });
     return this.#inJournalOrder(connection, () => {
       for (const subscription of subscriptions) {
         session.subscriptions.set(subscription.topic, subscription);
@@ -137,9 +137,9 @@ export class Subscriptions {
     });
   }
 
-  #remove(connection: Connection, { isKept, session }: SessionSender, filters: string[]): Promise<unknown> {
+  #remove(connection: Connection, { isPersistent, session }: SessionSender, filters: string[]): Promise<unknown> {
     const { store, messageRouter } = this.#options;
-    if (isKept) return store.commit({ kind: 'unsubscribe', clientId: session.clientId, filters });
+    if (isPersistent) return store.commit({ kind: 'unsubscribe', clientId: session.clientId, filters });
     return this.#inJournalOrder(connection, () => {
       for (const filter of filters)
         if (session.subscriptions.delete(filter)) messageRouter.clean.remove(filter, session);

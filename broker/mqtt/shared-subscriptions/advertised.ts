@@ -5,20 +5,20 @@ import type { ShareGroups } from '../../persistence/state/index.ts';
  * offline persistent sessions. Clients' groups cannot begin with `~`.
  */
 const PREFIX = '$share/';
-const AWAY_PREFIX = '$share/~';
+const OFFLINE_PREFIX = '$share/~';
 
 /** Whether the filter has the offline marker, which clients may not use. */
-export function isAwayFilter(filter: string): boolean {
-  return filter.startsWith(AWAY_PREFIX);
+export function isOfflineFilter(filter: string): boolean {
+  return filter.startsWith(OFFLINE_PREFIX);
 }
 
-export function awayFilterOf(filter: string): string {
-  return AWAY_PREFIX + filter.slice(PREFIX.length);
+export function toOfflineFilter(filter: string): string {
+  return OFFLINE_PREFIX + filter.slice(PREFIX.length);
 }
 
 /** Removes the offline marker. */
-export function filterOfAway(filter: string): string {
-  return PREFIX + filter.slice(AWAY_PREFIX.length);
+export function fromOfflineFilter(filter: string): string {
+  return PREFIX + filter.slice(OFFLINE_PREFIX.length);
 }
 
 /** The share filters that this broker advertises to others. */
@@ -44,7 +44,7 @@ export class AdvertisedShares<S> {
   refresh(filter: string): void {
     const members = this.#groups.get(filter)?.members ?? [];
     const isConnected = members.some(({ subscriber }) => this.#isConnected(subscriber));
-    const wanted = members.length === 0 ? undefined : isConnected ? filter : awayFilterOf(filter);
+    const wanted = members.length === 0 ? undefined : isConnected ? filter : toOfflineFilter(filter);
     const present = this.#advertised.get(filter);
     if (wanted === present) return;
     if (wanted === undefined) this.#advertised.delete(filter);

@@ -1,2 +1,2 @@
-export { AdvertisedShares, awayFilterOf, isAwayFilter } from './advertised.ts';
+export { AdvertisedShares, isOfflineFilter, toOfflineFilter } from './advertised.ts';
 export { type Except, ShareRouter } from './share-router.ts';

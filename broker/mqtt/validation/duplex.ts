@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import { varintEnd, varintValue } from '../../properties/index.ts';
 import type { ConnectSummary } from './connect.ts';
-import { Outbox, TurnEnd } from './outbox.ts';
+import { FlushScheduler, Outbox } from './outbox.ts';
 import type { PacketInterceptor } from './packet-interceptor.ts';
 import { encodeReply, REASON } from './reasons.ts';
 import { type PacketLimits, PacketScanner } from './scanner.ts';
@@ -16,7 +16,7 @@ export interface StrictOptions extends PacketLimits {
   /** Called once, when the CONNECT is accepted. */
   onAccepted?: () => void;
   /** Shared by connections that flush together. Default: a private one. */
-  turnEnd?: TurnEnd;
+  flusher?: FlushScheduler;
   /** A source of chunks that are valid only during the callback. Default: the socket's `data` events. */
   onChunk?: ((callback: (chunk: Buffer) => void) => void) | undefined;
 }
@@ -28,7 +28,7 @@ export interface StrictStream extends Duplex {
   /** Offers packets to the interceptor before the stream's reader. */
   useInterceptor(interceptor: PacketInterceptor): void;
   /** Resumes reading after the interceptor paused it. */
-  readOn(): void;
+  resumeReading(): void;
   /** Bytes that may be scanned before the next call. After 0, reading pauses until `unthrottle`. */
   allowedBytes: () => number;
   unthrottle(): void;
@@ -87,7 +87,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   #connectTimer: Timer | undefined;
   #connectSeen = false;
   /** Whether the current chunk is in a shared buffer and must be copied to be kept. */
-  #isPassing = false;
+  #isBorrowed = false;
   #awaitsConnack = false;
   /** Collects the first written bytes until they form a CONNACK; then undefined. */
   #connack: Buffer | undefined = NO_BYTES;
@@ -113,7 +113,7 @@ class StrictDuplex extends Duplex implements StrictStream {
       decodeStrings: true,
     });
     this.#socket = socket;
-    this.outbox = new Outbox(socket, options.turnEnd ?? new TurnEnd());
+    this.outbox = new Outbox(socket, options.flusher ?? new FlushScheduler());
     this.#clock = options.clock;
     this.#scanner = new PacketScanner(options);
     this.#onViolation = onViolation;
@@ -125,7 +125,7 @@ class StrictDuplex extends Duplex implements StrictStream {
       });
     }
     if (options.onChunk === undefined) socket.on('data', this.#onData);
-    else options.onChunk((chunk) => this.#onPassing(chunk));
+    else options.onChunk((chunk) => this.#onBorrowed(chunk));
     socket.on('end', this.#onEnd);
     socket.on('error', this.#onError);
     socket.on('close', this.#onClose);
@@ -140,7 +140,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     this.#scanner.interceptor = interceptor;
   }
 
-  readOn(): void {
+  resumeReading(): void {
     this.#interceptorWantsMore = true;
     if (this.#held !== undefined && this.isAccepted) this.unthrottle();
     else this.#resumeIfWanted();
@@ -151,10 +151,10 @@ class StrictDuplex extends Duplex implements StrictStream {
     setImmediate(() => this.#takeHeld());
   }
 
-  #onPassing(chunk: Buffer): void {
-    this.#isPassing = true;
+  #onBorrowed(chunk: Buffer): void {
+    this.#isBorrowed = true;
     if (this.#refused === false) this.#onData(chunk);
-    this.#isPassing = false;
+    this.#isBorrowed = false;
   }
 
   readonly #onData = (chunk: Buffer): void => {
@@ -166,8 +166,8 @@ class StrictDuplex extends Duplex implements StrictStream {
     }
     if (this.#interceptor !== undefined) this.#interceptorWantsMore = this.#interceptor.chunkDone();
     if (this.destroyed) return;
-    if (at < chunk.length) this.#held = this.#isPassing ? Buffer.from(chunk.subarray(at)) : chunk.subarray(at);
-    const isDrained = this.#isPassing && chunk.length < SHORT_READ_BYTES;
+    if (at < chunk.length) this.#held = this.#isBorrowed ? Buffer.from(chunk.subarray(at)) : chunk.subarray(at);
+    const isDrained = this.#isBorrowed && chunk.length < SHORT_READ_BYTES;
     if (!isDrained && this.#scanner.packets >= this.#yieldAtPackets) this.#yield();
     if (!this.#wantsMore) this.#socket.pause();
   };
@@ -175,7 +175,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   /** Returns the number of bytes consumed. */
   #scan(chunk: Buffer): number {
     const { runs, consumed, violation } = this.#scanner.feed(chunk);
-    for (const run of runs) this.#readerWantsMore = this.push(this.#isPassing ? Buffer.from(run) : run);
+    for (const run of runs) this.#readerWantsMore = this.push(this.#isBorrowed ? Buffer.from(run) : run);
     if (violation !== undefined) this.violate(violation);
     else if (this.#scanner.connect !== undefined && !this.#connectSeen) {
       this.#connectSeen = true;
@@ -281,10 +281,10 @@ class StrictDuplex extends Duplex implements StrictStream {
     const code = written[bodyAt + 1] as number;
     this.outbox.write(written);
     // Last, because the fast path may respond at once to packets that were held.
-    if (written[0] === 0x20 && code === 0) this.#goOn();
+    if (written[0] === 0x20 && code === 0) this.#accept();
   }
 
-  #goOn(): void {
+  #accept(): void {
     this.isAccepted = true;
     this.#awaitsConnack = false;
     this.#onAccepted?.();

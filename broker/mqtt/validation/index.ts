@@ -1,6 +1,6 @@
 export { type StrictStream, strictDuplex, type ViolationContext } from './duplex.ts';
 export { loginNamesIn } from './login-names.ts';
-export { Outbox, TurnEnd } from './outbox.ts';
+export { FlushScheduler, Outbox } from './outbox.ts';
 export type { PacketInterceptor } from './packet-interceptor.ts';
 export { DISCONNECT, PUBLISH, SUBSCRIBE, UNSUBSCRIBE } from './packets.ts';
 export { checkProperties } from './properties.ts';

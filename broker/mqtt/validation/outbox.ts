@@ -14,7 +14,7 @@ interface Handle {
 }
 
 /** Flushes each outbox once at the end of the event loop turn, and pools their buffers. */
-export class TurnEnd {
+export class FlushScheduler {
   #outboxes: Outbox[] = [];
   readonly #small: Buffer[] = [];
   readonly #large: Buffer[] = [];
@@ -49,7 +49,7 @@ export class TurnEnd {
  */
 export class Outbox {
   readonly #socket: Duplex;
-  readonly #turnEnd: TurnEnd;
+  readonly #flusher: FlushScheduler;
   readonly #isWrittenLater: boolean;
   #isScheduled = false;
   #isClosed = false;
@@ -57,10 +57,10 @@ export class Outbox {
   /** The buffer that reserve() returns offsets into. */
   buffer: Buffer = EMPTY;
 
-  constructor(socket: Duplex, turnEnd: TurnEnd) {
+  constructor(socket: Duplex, flusher: FlushScheduler) {
     this.#socket = socket;
     this.#isWrittenLater = 'encrypted' in socket;
-    this.#turnEnd = turnEnd;
+    this.#flusher = flusher;
   }
 
   /** Whether the socket is full or closed. */
@@ -101,7 +101,7 @@ export class Outbox {
     const { buffer } = this;
     this.#bytes = 0;
     this.buffer = EMPTY;
-    if (this.#isClosed || this.#socket.destroyed || this.#socket.writableEnded) this.#turnEnd.returnBuffer(buffer);
+    if (this.#isClosed || this.#socket.destroyed || this.#socket.writableEnded) this.#flusher.returnBuffer(buffer);
     else this.#send(buffer, bytes);
   }
 
@@ -109,11 +109,11 @@ export class Outbox {
   #send(buffer: Buffer, bytes: number): void {
     const chunk = buffer.subarray(0, bytes);
     if (this.#isWrittenLater) {
-      this.#socket.write(chunk, (error) => error || this.#turnEnd.returnBuffer(buffer));
+      this.#socket.write(chunk, (error) => error || this.#flusher.returnBuffer(buffer));
       return;
     }
     this.#socket.write(chunk);
-    if (this.#socket.writableLength === 0) this.#turnEnd.returnBuffer(buffer);
+    if (this.#socket.writableLength === 0) this.#flusher.returnBuffer(buffer);
   }
 
   onceDrained(callback: () => void): void {
@@ -134,9 +134,9 @@ export class Outbox {
     if (this.#bytes + bytes > LARGE_BYTES) this.flush();
     const gathered = this.#bytes;
     if (gathered + bytes > this.buffer.length) {
-      const grown = this.#turnEnd.takeBuffer(gathered + bytes);
+      const grown = this.#flusher.takeBuffer(gathered + bytes);
       if (gathered > 0) this.buffer.copy(grown, 0, 0, gathered);
-      this.#turnEnd.returnBuffer(this.buffer);
+      this.#flusher.returnBuffer(this.buffer);
       this.buffer = grown;
     }
     if (!this.#isScheduled) this.#schedule();
@@ -146,7 +146,7 @@ export class Outbox {
 
   #schedule(): void {
     this.#isScheduled = true;
-    this.#turnEnd.add(this);
+    this.#flusher.add(this);
   }
 }
 

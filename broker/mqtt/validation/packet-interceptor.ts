@@ -5,6 +5,6 @@ export interface PacketInterceptor {
    * and only if it is valid; false passes it on in order.
    */
   take(bytes: Uint8Array, start: number, bodyStart: number, end: number): boolean;
-  /** Called after each chunk. False pauses reading until the stream's readOn(). */
+  /** Called after each chunk. False pauses reading until the stream's resumeReading(). */
   chunkDone(): boolean;
 }

@@ -3,14 +3,14 @@ import type { Logger } from 'pino';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { Damage } from '../../../core/files/index.ts';
 import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
-import { BrokerState, type StateBounds } from '../state/index.ts';
+import { BrokerState, type StateLimits } from '../state/index.ts';
 import { CHECKPOINT, CHECKPOINT_MIRROR, readCheckpoint, repairCheckpoint, salvageRetained } from './checkpoint-file.ts';
 
 interface RecoveryOptions {
   brokerId: string;
   directory: string;
   log: DurableLog;
-  bounds: StateBounds;
+  bounds: StateLimits;
   logger: Logger;
 }
 

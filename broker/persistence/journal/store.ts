@@ -16,7 +16,7 @@ import {
   IngestedCursor,
   type PublishRecord,
   type Session,
-  type StateBounds,
+  type StateLimits,
   shardsOf,
 } from '../state/index.ts';
 import { mirrorCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
@@ -34,7 +34,7 @@ export interface StoreOptions {
   /** The checkpoint's directory. */
   directory: string;
   log: DurableLog;
-  bounds: StateBounds;
+  bounds: StateLimits;
   /** A checkpoint is written at least every eighth of this size. */
   journalBytesMax: number;
   clock: Clock;
@@ -128,10 +128,10 @@ export class BrokerStore {
     state.retained.bytesMax = bytesMax;
     // With the old checkpoint, the next start would skip the records written from now on.
     if (state.classifySessions() || hasLostState || isDamaged || hasNewLimit) await store.#requireCheckpoint();
-    await store.#takeUpStamps();
+    await store.#restoreHlc();
     const nowMs = options.clock.monotonicMs();
     for (const session of state.sessions.values()) {
-      session.awaySinceMs = nowMs;
+      session.offlineSinceMs = nowMs;
       session.continueMessageIds();
     }
     return store;
@@ -324,7 +324,7 @@ export class BrokerStore {
    * Restores the hybrid clock above the timestamps on disk. Implausibly high ones came from a wrong wall clock, and are moved
    * back before any new timestamp is issued.
    */
-  async #takeUpStamps(): Promise<void> {
+  async #restoreHlc(): Promise<void> {
     let moved: Promise<unknown> = Promise.resolve();
     const stop = this.hlc.onPutBack((putBack) => {
       moved = this.#moveStamps(putBack);

@@ -16,34 +16,34 @@ const IDENTITY = /^(?:=|([^/]+\/[^/]+)\/)(\d+)(?:(~)|$)/;
  * Inserts migrated deliveries after earlier migrated ones and before local ones, while preserving each publishing broker's order.
  * A session may arrive in parts from several brokers, and overlap with messages arriving over links.
  */
-export function adoptInto(line: Deque<Delivery>, come: readonly Delivery[]): void {
-  const end = line.countFront(({ order }) => order === ADOPTED);
-  const least = leastArrived(line, end, come);
+export function adoptInto(queue: Deque<Delivery>, incoming: readonly Delivery[]): void {
+  const end = queue.countFront(({ order }) => order === ADOPTED);
+  const least = leastArrived(queue, end, incoming);
   const isLate = (delivery: Delivery): boolean => {
     const place = placeOf(delivery);
     return place !== undefined && place.sequence > (least.get(place.source) ?? Number.POSITIVE_INFINITY);
   };
-  const late = come.filter(isLate);
-  const early = late.length === 0 ? come : come.filter((delivery) => !isLate(delivery));
+  const late = incoming.filter(isLate);
+  const early = late.length === 0 ? incoming : incoming.filter((delivery) => !isLate(delivery));
   for (const delivery of early) delivery.order = ADOPTED;
-  const start = startOfGreater(line, end, early);
-  line.replace(start, end, merge(itemsOf(line, start, end), early));
+  const start = startOfGreater(queue, end, early);
+  queue.replace(start, end, merge(itemsOf(queue, start, end), early));
   if (late.length === 0) return;
   const arrivedAt = end + early.length;
-  const arrived = merge(itemsOf(line, arrivedAt, line.size), late);
+  const arrived = merge(itemsOf(queue, arrivedAt, queue.size), late);
   const isNew = new Set(late);
   for (let at = 1; at < arrived.length; at++) {
     const delivery = arrived[at] as Delivery;
     // Each late delivery has a predecessor, so it can inherit its order.
     if (isNew.has(delivery)) delivery.order = (arrived[at - 1] as Delivery).order;
   }
-  line.replace(arrivedAt, line.size, arrived);
+  queue.replace(arrivedAt, queue.size, arrived);
 }
 
 /** Inserts each new delivery before the first later one from its source, or else at the end. */
-function merge(present: readonly Delivery[], come: readonly Delivery[]): Delivery[] {
+function merge(present: readonly Delivery[], incoming: readonly Delivery[]): Delivery[] {
   const bySource = new Map<string, { sequence: number; delivery: Delivery }[]>();
-  for (const delivery of come) {
+  for (const delivery of incoming) {
     const place = placeOf(delivery);
     if (place === undefined) continue;
     const ofSource = bySource.get(place.source);
@@ -59,35 +59,35 @@ function merge(present: readonly Delivery[], come: readonly Delivery[]): Deliver
     }
     merged.add(delivery);
   }
-  for (const delivery of come) merged.add(delivery);
+  for (const delivery of incoming) merged.add(delivery);
   return [...merged];
 }
 
-function itemsOf(line: Deque<Delivery>, start: number, end: number): Delivery[] {
-  return Array.from({ length: end - start }, (_, index) => line.at(start + index) as Delivery);
+function itemsOf(queue: Deque<Delivery>, start: number, end: number): Delivery[] {
+  return Array.from({ length: end - start }, (_, index) => queue.at(start + index) as Delivery);
 }
 
-/** For each source in `come`, the lowest sequence that arrived directly. That is its first, because sources arrive in order. */
-function leastArrived(line: Deque<Delivery>, from: number, come: readonly Delivery[]): Map<string, number> {
-  const missing = new Set(come.flatMap((delivery) => placeOf(delivery)?.source ?? []));
+/** For each source in `incoming`, the lowest sequence that arrived directly. That is its first, because sources arrive in order. */
+function leastArrived(queue: Deque<Delivery>, from: number, incoming: readonly Delivery[]): Map<string, number> {
+  const missing = new Set(incoming.flatMap((delivery) => placeOf(delivery)?.source ?? []));
   const least = new Map<string, number>();
-  for (let at = from; at < line.size && missing.size > 0; at++) {
-    const place = placeOf(line.at(at) as Delivery);
+  for (let at = from; at < queue.size && missing.size > 0; at++) {
+    const place = placeOf(queue.at(at) as Delivery);
     if (place !== undefined && missing.delete(place.source)) least.set(place.source, place.sequence);
   }
   return least;
 }
 
-/** The first index below `end` that may hold a later delivery than those in `come`. Usually near the end. */
-function startOfGreater(line: Deque<Delivery>, end: number, come: readonly Delivery[]): number {
+/** The first index below `end` that may hold a later delivery than those in `incoming`. Usually near the end. */
+function startOfGreater(queue: Deque<Delivery>, end: number, incoming: readonly Delivery[]): number {
   const firsts = new Map<string, number>();
-  for (const delivery of come) {
+  for (const delivery of incoming) {
     const place = placeOf(delivery);
     if (place !== undefined && !firsts.has(place.source)) firsts.set(place.source, place.sequence);
   }
   let start = end;
   for (let at = end - 1; at >= 0 && firsts.size > 0; at--) {
-    const place = placeOf(line.at(at) as Delivery);
+    const place = placeOf(queue.at(at) as Delivery);
     const first = place && firsts.get(place.source);
     if (place === undefined || first === undefined) continue;
     if (place.sequence < first) firsts.delete(place.source);

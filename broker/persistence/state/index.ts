@@ -36,7 +36,7 @@ export {
   type SessionImage,
   sessionImageSchema,
 } from './moved.ts';
-export { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
+export { OutboundQueue, type QueueLimits } from './outbound-queue.ts';
 export {
   MQTT5_MARK,
   NO_SHARD,
@@ -61,6 +61,6 @@ export { BRIDGE_SESSION_PREFIX, Session } from './session.ts';
 export { wantsRetained } from './session-subscriptions.ts';
 export { ShareGroup, ShareGroups, type ShareMember } from './share-groups.ts';
 export { type SnapshotFrame, SnapshotLoader, snapshotFrames } from './snapshot.ts';
-export { BrokerState, type StateBounds } from './state.ts';
+export { BrokerState, type StateLimits } from './state.ts';
 export { parseShardFilter, type Receiver, SubscriptionIndex } from './subscription-index.ts';
 export type { Will } from './wills.ts';

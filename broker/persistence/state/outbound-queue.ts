@@ -3,7 +3,7 @@ import { Deque } from './deque.ts';
 import type { Delivery, DeliveryId } from './message.ts';
 import { PacketIdSet } from './packet-id-set.ts';
 
-export interface QueueBounds {
+export interface QueueLimits {
   messagesMax: number;
   bytesMax: number;
 }
@@ -20,7 +20,7 @@ const NO_PACKET_IDS = new Map<number, Delivery>();
  * dropped. Those that will never be resent are tracked by packet id only ("bare").
  */
 export class OutboundQueue {
-  readonly #bounds: QueueBounds;
+  readonly #bounds: QueueLimits;
   readonly #volatile = new Deque<Delivery>();
   readonly #durable = new Deque<Delivery>();
   #inflight = NONE_IN_FLIGHT;
@@ -33,7 +33,7 @@ export class OutboundQueue {
   #dropped = 0;
   #taken = 0;
 
-  constructor(bounds: QueueBounds) {
+  constructor(bounds: QueueLimits) {
     this.#bounds = bounds;
   }
 
@@ -94,14 +94,14 @@ export class OutboundQueue {
     delivery.order = this.#order++;
     (delivery.qos === 0 ? this.#volatile : this.#durable).push(delivery);
     this.#bytes += delivery.bytes;
-    return this.#dropAboveBound();
+    return this.#dropOverLimit();
   }
 
   /** Inserts migrated deliveries (see adoption.ts). Returns the number dropped at the limit. */
   adopt(deliveries: readonly Delivery[]): number {
     for (const { bytes } of deliveries) this.#bytes += bytes;
     adoptInto(this.#durable, deliveries);
-    return this.#dropAboveBound();
+    return this.#dropOverLimit();
   }
 
   /** Restores a migrated delivery from a checkpoint, so that later migrated ones follow it. */
@@ -109,10 +109,10 @@ export class OutboundQueue {
     delivery.order = ADOPTED;
     this.#durable.push(delivery);
     this.#bytes += delivery.bytes;
-    return this.#dropAboveBound();
+    return this.#dropOverLimit();
   }
 
-  #dropAboveBound(): number {
+  #dropOverLimit(): number {
     let dropped = 0;
     while (this.waiting > this.#bounds.messagesMax || (this.#bytes > this.#bounds.bytesMax && this.waiting > 1)) {
       const oldest = this.#volatile.shift() ?? this.#durable.shift();
@@ -138,17 +138,17 @@ export class OutboundQueue {
     (next.qos === 0 ? this.#volatile : this.#durable).shift();
     this.#bytes -= next.bytes;
     this.#taken += Math.max(1 / this.#bounds.messagesMax, next.bytes / this.#bounds.bytesMax);
-    if (messageId !== undefined) this.#fly(next, messageId);
+    if (messageId !== undefined) this.#markInflight(next, messageId);
     return next;
   }
 
   /** Marks a packet id as in flight, for a message that will never be resent. */
-  flyBare(packetId: number): void {
+  addBareId(packetId: number): void {
     this.#bare.add(packetId);
   }
 
   /** False if the packet id is not a bare one in flight. */
-  landBare(packetId: number): boolean {
+  removeBareId(packetId: number): boolean {
     return this.#bare.delete(packetId);
   }
 
@@ -156,10 +156,10 @@ export class OutboundQueue {
     if (this.#byPacketId === NO_PACKET_IDS) this.#byPacketId = new Map();
     const before = delivery.messageId;
     delivery.messageId = packetId;
-    if (before !== undefined && before !== packetId) this.#findAgain(before);
+    if (before !== undefined && before !== packetId) this.#reindex(before);
     if (this.#byPacketId.has(packetId)) {
       this.#hasShared = true;
-      this.#findAgain(packetId);
+      this.#reindex(packetId);
     } else {
       this.#byPacketId.set(packetId, delivery);
     }
@@ -175,7 +175,7 @@ export class OutboundQueue {
     const queued = this.#durable.take(fits);
     if (queued === undefined) return undefined;
     this.#bytes -= queued.bytes;
-    this.#fly(queued, messageId);
+    this.#markInflight(queued, messageId);
     return queued;
   }
 
@@ -189,7 +189,7 @@ export class OutboundQueue {
   /** Handles PUBACK or PUBCOMP. */
   acknowledge(messageId: number): Delivery | undefined {
     const delivery = this.#byPacketId.get(messageId);
-    if (delivery !== undefined) this.#land(delivery);
+    if (delivery !== undefined) this.#complete(delivery);
     return delivery;
   }
 
@@ -197,7 +197,7 @@ export class OutboundQueue {
   remove(id: DeliveryId): void {
     for (const flying of this.#inflight) {
       if (flying.id !== id) continue;
-      this.#land(flying);
+      this.#complete(flying);
       return;
     }
     const queued = this.#durable.take((delivery) => delivery.id === id);
@@ -216,20 +216,20 @@ export class OutboundQueue {
     yield* this.#durable;
   }
 
-  #fly(delivery: Delivery, packetId: number | undefined): void {
+  #markInflight(delivery: Delivery, packetId: number | undefined): void {
     delivery.phase = 'sent';
     if (this.#inflight === NONE_IN_FLIGHT) this.#inflight = new Set();
     this.#inflight.add(delivery);
     if (packetId !== undefined) this.assignPacketId(delivery, packetId);
   }
 
-  #land(delivery: Delivery): void {
+  #complete(delivery: Delivery): void {
     this.#inflight.delete(delivery);
-    if (delivery.messageId !== undefined) this.#findAgain(delivery.messageId);
+    if (delivery.messageId !== undefined) this.#reindex(delivery.messageId);
   }
 
   /** Re-indexes a packet id to the first in-flight delivery that has it. */
-  #findAgain(packetId: number): void {
+  #reindex(packetId: number): void {
     this.#byPacketId.delete(packetId);
     if (!this.#hasShared) return;
     const first = [...this.#inflight].find((flying) => flying.messageId === packetId);

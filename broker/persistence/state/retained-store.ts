@@ -28,7 +28,7 @@ export function retainedMessage(
 }
 
 /** Called when an entry or tombstone is removed, added or replaced. */
-export type RetainedListener = (gone: Retained | undefined, come: Retained | undefined) => void;
+export type RetainedListener = (removed: Retained | undefined, added: Retained | undefined) => void;
 
 /** Timestamps in (aboveMs, fromMs] came from a wrong clock; `fromMs` corresponds to the true time `toMs`. */
 export interface StampsPutBack {
@@ -37,7 +37,7 @@ export interface StampsPutBack {
   toMs: number;
 }
 
-export interface RetainedBounds {
+export interface RetainedLimits {
   messagesMax: number;
   /** The sum of `chargedBytes`. Default: unlimited. */
   bytesMax?: number;
@@ -68,7 +68,7 @@ function chargedBytes({ topic, payload, properties }: Content): number {
  * leave tombstones, limited by count and age, so that a peer that missed one cannot resurrect the message.
  */
 export class RetainedStore {
-  readonly #bounds: RetainedBounds;
+  readonly #bounds: RetainedLimits;
   readonly #entries = new Map<string, Retained>();
   /** One tree per shard, because gateways query by shard, and a last one for all other topics. */
   readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new FilterTree<Retained>());
@@ -83,7 +83,7 @@ export class RetainedStore {
   #forgottenBeforeMs = Number.NEGATIVE_INFINITY;
   readonly #listeners = new Set<RetainedListener>();
 
-  constructor(bounds: RetainedBounds) {
+  constructor(bounds: RetainedLimits) {
     this.#bounds = bounds;
     this.bytesMax = bounds.bytesMax ?? Number.POSITIVE_INFINITY;
   }
@@ -197,11 +197,11 @@ export class RetainedStore {
     // Keep tombstones in insertion order, so that a restart can find the oldest.
     if (!isLive) this.#entries.delete(entry.topic);
     this.#entries.set(entry.topic, entry);
-    this.#tell(before, entry);
+    this.#notify(before, entry);
     if (isLive) this.#treeOf(entry.topic).set(entry.topic, entry);
     else if (wasLive) this.#treeOf(entry.topic).delete(entry.topic);
     this.#liveCount += (isLive ? 1 : 0) - (wasLive ? 1 : 0);
-    if (!isLive) this.#bury(entry);
+    if (!isLive) this.#addTombstone(entry);
     return true;
   }
 
@@ -215,7 +215,7 @@ export class RetainedStore {
       const before = { ...entry };
       entry.stampMs -= fromMs - toMs;
       entry.stampBroker = brokerId;
-      this.#tell(before, entry);
+      this.#notify(before, entry);
     }
     if (this.#latestStampMs > aboveMs) this.#latestStampMs = toMs;
   }
@@ -245,15 +245,15 @@ export class RetainedStore {
     return this.#entries.values();
   }
 
-  #tell(gone: Retained | undefined, come: Retained | undefined): void {
-    for (const listener of this.#listeners) listener(gone, come);
+  #notify(removed: Retained | undefined, added: Retained | undefined): void {
+    for (const listener of this.#listeners) listener(removed, added);
   }
 
   #treeOf(topic: string): FilterTree<Retained> {
     return this.#live[shardOfTopic(topic) ?? SHARD_COUNT] as FilterTree<Retained>;
   }
 
-  #bury(tombstone: Retained): void {
+  #addTombstone(tombstone: Retained): void {
     this.#tombstones.push(tombstone);
     // The queue also holds superseded tombstones, so limit its own size.
     while (this.#tombstones.size > this.#bounds.tombstonesMax) {
@@ -264,6 +264,6 @@ export class RetainedStore {
 
   #forget(tombstone: Retained): void {
     this.#entries.delete(tombstone.topic);
-    this.#tell(tombstone, undefined);
+    this.#notify(tombstone, undefined);
   }
 }

@@ -33,7 +33,7 @@ export function endMove(session: Session, from: string): void {
 }
 
 /** Removes deliveries that another broker has taken over, along with their deduplication ids. */
-export function giveAway({ queue, move }: Session, ids: readonly DeliveryId[]): void {
+export function removeExported({ queue, move }: Session, ids: readonly DeliveryId[]): void {
   const given = new Set(ids);
   for (const delivery of [...queue.deliveries()]) {
     if (!given.has(delivery.id)) continue;

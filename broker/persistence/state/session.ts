@@ -1,7 +1,7 @@
 import { MESH_ROOT, parseShardTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { UNFED } from '../../topic-filters/index.ts';
 import type { DeliveryId, Message, Qos } from './message.ts';
-import { OutboundQueue, type QueueBounds } from './outbound-queue.ts';
+import { OutboundQueue, type QueueLimits } from './outbound-queue.ts';
 import type { SessionExpiry } from './records.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
 
@@ -31,7 +31,7 @@ export class Session {
    * Monotonic time when the client went offline; undefined while connected or connecting. Not persisted, because without an RTC
    * the wall clock may jump by decades after a restart.
    */
-  awaySinceMs: number | undefined;
+  offlineSinceMs: number | undefined;
   /** Set by MQTT 5 clients. */
   expiry: SessionExpiry | undefined;
   /** Records up to this position are already applied; see snapshot.ts. */
@@ -46,7 +46,7 @@ export class Session {
   #incoming: Map<number, Message> | undefined;
   #pendingIncoming: Map<number, ((error?: Error) => void)[]> | undefined;
 
-  constructor(clientId: string, bounds: QueueBounds) {
+  constructor(clientId: string, bounds: QueueLimits) {
     this.clientId = clientId;
     this.queue = new OutboundQueue(bounds);
   }

@@ -5,21 +5,21 @@ import { Distribution } from './distribution.ts';
 import { FeedState } from './feed-state.ts';
 import { type AcceptedPosition, Intake } from './intake.ts';
 import { deliveryIdOf, lesserQos, type Message } from './message.ts';
-import type { QueueBounds } from './outbound-queue.ts';
+import type { QueueLimits } from './outbound-queue.ts';
 import type { BrokerRecord, StoredSubscription } from './records.ts';
-import { type Retained, type RetainedBounds, RetainedStore, retainedMessage } from './retained-store.ts';
+import { type Retained, type RetainedLimits, RetainedStore, retainedMessage } from './retained-store.ts';
 import { Session } from './session.ts';
-import { adoptMoved, beginMove, endMove, giveAway } from './session-moves.ts';
+import { adoptMoved, beginMove, endMove, removeExported } from './session-moves.ts';
 import { wantsRetained } from './session-subscriptions.ts';
 import { ShareGroups } from './share-groups.ts';
 import { parseShardFilter, SubscriptionIndex } from './subscription-index.ts';
 import { Wills } from './wills.ts';
 
-export interface StateBounds extends RetainedBounds {
+export interface StateLimits extends RetainedLimits {
   queueMessagesMax: number;
   queueBytesMax: number;
   /** Per-session overrides, by client id. */
-  ofSessions?: ReadonlyMap<string, QueueBounds>;
+  ofSessions?: ReadonlyMap<string, QueueLimits>;
 }
 
 /**
@@ -29,7 +29,7 @@ export interface StateBounds extends RetainedBounds {
  * Each session ignores records at or below its `appliedPosition` (see snapshot.ts). All other updates are idempotent.
  */
 export class BrokerState {
-  readonly #bounds: StateBounds;
+  readonly #bounds: StateLimits;
   readonly #distribution: Distribution;
   readonly #intake: Intake;
   readonly brokerId: string;
@@ -47,7 +47,7 @@ export class BrokerState {
   /** The ACL of a session until its client connects. */
   permissionsOf: (session: Session) => Session['permissions'] = () => undefined;
 
-  constructor(brokerId: string, bounds: StateBounds) {
+  constructor(brokerId: string, bounds: StateLimits) {
     this.brokerId = brokerId;
     this.#bounds = bounds;
     this.retained = new RetainedStore(bounds);
@@ -146,7 +146,7 @@ export class BrokerState {
         });
         break;
       case 'given':
-        this.#onKnown(position, record.clientId, (session) => giveAway(session, record.ids));
+        this.#onKnown(position, record.clientId, (session) => removeExported(session, record.ids));
         break;
       case 'moved':
         this.#onKnown(position, record.clientId, (session) => {

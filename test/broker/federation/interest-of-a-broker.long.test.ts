@@ -30,7 +30,7 @@ function inMesh(text: string): string {
 /** A session as MQTT specifies it, independent of the broker's implementation. */
 interface ModelSession {
   client: TestClient | undefined;
-  isKept: boolean;
+  isPersistent: boolean;
   filters: Set<string>;
 }
 
@@ -66,14 +66,14 @@ class Driven {
   async step(): Promise<void> {
     const id = this.#pick(CLIENTS);
     const filter = this.#pick(FILTERS);
-    const isKept = this.#random.below(2) === 0;
+    const isPersistent = this.#random.below(2) === 0;
     const session = this.sessions.get(id);
     const choice = this.#random.below(24);
     if (choice === 0) await this.#restart();
     else if (choice === 1) await this.#crash();
-    else if (session?.client === undefined) await this.#connect(id, isKept);
+    else if (session?.client === undefined) await this.#connect(id, isPersistent);
     else if (choice < 4) await this.#disconnect(id, session, choice === 2);
-    else if (choice < 6) await this.#connect(id, isKept);
+    else if (choice < 6) await this.#connect(id, isPersistent);
     else if (choice < 16) await this.#subscribe(id, session, filter);
     else await this.#unsubscribe(id, session, filter);
   }
@@ -82,13 +82,13 @@ class Driven {
     return among[this.#random.below(among.length)] as T;
   }
 
-  async #connect(clientId: string, isKept: boolean): Promise<void> {
-    this.steps.push(`connect ${clientId} ${isKept ? 'kept' : 'clean'}`);
+  async #connect(clientId: string, isPersistent: boolean): Promise<void> {
+    this.steps.push(`connect ${clientId} ${isPersistent ? 'kept' : 'clean'}`);
     const before = this.sessions.get(clientId);
-    const client = await connect((this.#broker as TestBroker).port, { clientId, clean: !isKept });
-    const isRestored = isKept && before?.isKept === true;
+    const client = await connect((this.#broker as TestBroker).port, { clientId, clean: !isPersistent });
+    const isRestored = isPersistent && before?.isPersistent === true;
     expect(client.sessionPresent).toBe(isRestored);
-    this.sessions.set(clientId, { client, isKept, filters: isRestored ? before.filters : new Set() });
+    this.sessions.set(clientId, { client, isPersistent, filters: isRestored ? before.filters : new Set() });
   }
 
   async #disconnect(id: string, session: ModelSession, isAbrupt: boolean): Promise<void> {
@@ -99,7 +99,7 @@ class Driven {
 
   #gone(id: string, session: ModelSession): void {
     session.client = undefined;
-    if (!session.isKept) this.sessions.delete(id);
+    if (!session.isPersistent) this.sessions.delete(id);
   }
 
   async #subscribe(id: string, { client, filters }: ModelSession, filter: string): Promise<void> {
@@ -166,7 +166,7 @@ function heldBy(neighbour: LinkFederation): Map<string, { isWanted: boolean; sha
   );
 }
 
-it(`the interest that a neighbour holds is that of the sessions, after each of ${SEQUENCES} sequences of what clients do and brokers suffer`, async () => {
+it(`a neighbour's view of the filters matches the sessions after each of ${SEQUENCES} sequences of client actions and broker faults`, async () => {
   const seed = SEED;
   const n = await bench.broker('n');
   const neighbour = await federate(bench, n, { peers: [{ id: 'b' }], siteKey: SITE_KEY });

@@ -6,7 +6,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { brokerHealth } from '../../dashboards/support/mesh.ts';
 
-it('tells every client at once of another address, and of weights now and then', async () => {
+it('publishes address changes immediately and throttles weight changes', async () => {
   const clock = new VirtualClock();
   const lists: BrokerList[] = [];
   let fields = { weight: 1, urls: ['mqtt://a'] };
@@ -18,7 +18,7 @@ it('tells every client at once of another address, and of weights now and then',
     log: pino({ level: 'silent' }),
     healths: () => [],
     publish: () => {},
-    leavers: () => [],
+    drainableClients: () => [],
     wasDraining: false,
     remember: async () => {},
     publishHealth: () => brokerHealth('b1', [], fields),

@@ -182,7 +182,7 @@ describe('a session that moves', () => {
     expect(models.a.session).toBeUndefined();
   });
 
-  it('does not let the client in before it has what was still on its way to the old broker', async () => {
+  it('waits for messages in transit to the old broker before delivery starts', async () => {
     const { clock, network, start, models } = createPair('behind');
     models.a.begin().filters.add('t');
     models.a.push(deliveryOf(0));
@@ -209,7 +209,7 @@ describe('a session that moves', () => {
     expect(asked).toEqual(['a']);
   });
 
-  it('does not end at the old broker before a link that is far behind has brought what was for it there', async () => {
+  it('stays at the old broker until a lagging link has caught up', async () => {
     const { clock, network, start, models } = createPair('lag');
     models.a.begin();
     start('a', models.a);
@@ -278,13 +278,13 @@ describe('a session that moves', () => {
     expect(mover.taking).toBe(0);
   });
 
-  it('is held in memory once where it was, however often its client begins anew to take it', async () => {
+  it('has one transfer in memory at the source, however often the import restarts', async () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const image = { subscriptions: [], incoming: [], inflight: [], known: [] };
     const exporter = new SessionExporter({
       sessionOf: () => ({ image, deliveries: () => upTo(8).map((each) => deliveryOf(each, 1_000_000)) }),
-      makeStill: () => true,
+      quiesce: () => true,
       isCurrent: () => true,
       forget: async () => {},
       end: async () => {},
@@ -336,7 +336,7 @@ describe('a session that moves', () => {
     }
   });
 
-  it('loses nothing that comes meanwhile to questions that arrive again, and late: 300 seeds', async () => {
+  it('loses no new messages to late duplicate requests: 300 seeds', async () => {
     for (let seed = 0; seed < 300; seed++) {
       const { random, clock, network, start, models } = createPair(`late ${seed}`);
       network.faults = { delayMsMax: 100 + random.below(1_500), loss: 0, duplication: random.next() };

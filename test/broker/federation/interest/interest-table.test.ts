@@ -30,7 +30,7 @@ function longFilters(prefix: string, count: number): string[] {
 
 /** Models a broker whose clients come and go, and whose persistent sessions survive a crash. */
 class ModelBroker {
-  readonly sessions = new Map<number, { isKept: boolean; filters: Set<string> }>();
+  readonly sessions = new Map<number, { isPersistent: boolean; filters: Set<string> }>();
   #boots = 0;
   cover = new FilterCover();
   own = new OwnInterest({ node: 'o', boot: 'o-0' });
@@ -39,11 +39,11 @@ class ModelBroker {
     return `o-${this.#boots}`;
   }
 
-  connect(client: number, isKept: boolean): void {
-    if (!isKept) this.clean(client);
+  connect(client: number, isPersistent: boolean): void {
+    if (!isPersistent) this.clean(client);
     const session = this.sessions.get(client);
-    if (session === undefined) this.sessions.set(client, { isKept, filters: new Set() });
-    else session.isKept = isKept;
+    if (session === undefined) this.sessions.set(client, { isPersistent, filters: new Set() });
+    else session.isPersistent = isPersistent;
   }
 
   subscribe(client: number, text: string): void {
@@ -67,8 +67,8 @@ class ModelBroker {
     this.#boots += 1;
     this.cover = new FilterCover();
     this.own = new OwnInterest({ node: 'o', boot: this.boot });
-    for (const [client, { isKept, filters }] of this.sessions) {
-      if (!isKept) this.sessions.delete(client);
+    for (const [client, { isPersistent, filters }] of this.sessions) {
+      if (!isPersistent) this.sessions.delete(client);
       else for (const text of filters) this.cover.add(text);
     }
   }
@@ -83,7 +83,7 @@ describe('the interest of other brokers', () => {
     const step = fc.record({
       kind: fc.constantFrom('subscribe', 'subscribe', 'subscribe', 'unsubscribe', 'connect', 'clean', 'crash', 'send'),
       client: fc.nat(3),
-      isKept: fc.boolean(),
+      isPersistent: fc.boolean(),
       index: fc.nat(7),
     });
     fc.assert(
@@ -98,11 +98,11 @@ describe('the interest of other brokers', () => {
           let advertisedBoot = broker.boot;
           const table = new InterestTable(() => advertisedBoot);
           const flying: InterestFrame[] = [];
-          for (const { kind, client, isKept, index } of steps) {
+          for (const { kind, client, isPersistent, index } of steps) {
             const text = pool[index % pool.length] as string;
             if (kind === 'subscribe') broker.subscribe(client, text);
             else if (kind === 'unsubscribe') broker.unsubscribe(client, text);
-            else if (kind === 'connect') broker.connect(client, isKept);
+            else if (kind === 'connect') broker.connect(client, isPersistent);
             else if (kind === 'clean') broker.clean(client);
             else if (kind === 'crash') broker.crash();
             flying.push(...broker.own.update(broker.cover.takeChanges()));
@@ -136,7 +136,7 @@ describe('the interest of other brokers', () => {
     );
   });
 
-  it('takes a change in several frames at once, though they come on two ways and cut differently', () => {
+  it('applies a multi-frame change atomically, even if it arrives by two paths and split differently', () => {
     const add = longFilters('a', 12_000);
     const own = new OwnInterest({ node: 'o', boot: BOOT });
     own.update({ add, remove: [] });
@@ -166,7 +166,7 @@ describe('the interest of other brokers', () => {
     }
   });
 
-  it('passes each frame on once, so that a flood ends in a ring', () => {
+  it('forwards each frame once, so that a flood ends in a ring', () => {
     const tables = ['a', 'b', 'c'].map(() => tableOf());
     const own = new OwnInterest({ node: 'o', boot: BOOT });
     for (const table of tables) for (const frame of own.snapshot()) table.apply(frame);
@@ -183,7 +183,7 @@ describe('the interest of other brokers', () => {
     expect(tables.map((table) => table.version('o')?.version)).toEqual([2, 2, 2]);
   });
 
-  it('says what became of a frame', () => {
+  it('reports the result of each frame', () => {
     const boots = { o: 'boot-1' };
     const table = tableOf(boots);
     const own = new OwnInterest({ node: 'o', boot: 'boot-1' });

@@ -9,7 +9,7 @@ function fakeMessageRouter() {
     version: 0,
     recipientsOf: (topic: string) => {
       asked.push(topic);
-      return { clean: [] as CleanReceiver[], hasKept: true };
+      return { clean: [] as CleanReceiver[], hasPersistent: true };
     },
   };
   return { messageRouter, asked, routes: new RouteTable(messageRouter as unknown as MessageRouter, () => 0) };
@@ -18,7 +18,7 @@ function fakeMessageRouter() {
 const bytesOf = (text: string): Uint8Array => Buffer.from(`..${text}..`);
 
 describe('the routes', () => {
-  it('are found by the bytes of a topic, wherever these stand', () => {
+  it('are found by topic bytes at any offset', () => {
     const { routes } = fakeMessageRouter();
     const topics = Array.from({ length: 500 }, (_, index) => `mesh/v1/home/d${index}/ä`);
     for (const topic of topics) {
@@ -33,7 +33,7 @@ describe('the routes', () => {
     }
   });
 
-  it('do not change with the bytes that they were made of', () => {
+  it('copy their topic bytes', () => {
     const { routes } = fakeMessageRouter();
     const bytes = bytesOf('a/b');
     routes.add('a/b', bytes, 2, 5);
@@ -41,14 +41,14 @@ describe('the routes', () => {
     expect(routes.find(bytesOf('a/b'), 2, 5)?.topic).toBe('a/b');
   });
 
-  it('are asked for again when a subscription has changed, and not before', () => {
+  it('are refreshed only after a subscription changes', () => {
     const { routes, messageRouter, asked } = fakeMessageRouter();
     const route = routes.add('a/b', bytesOf('a/b'), 2, 5);
     if (route === undefined) throw new Error('no route');
     routes.refresh(route);
     routes.refresh(route);
     expect(asked).toEqual(['a/b']);
-    expect(route.hasKept).toBe(true);
+    expect(route.hasPersistent).toBe(true);
     messageRouter.version += 1;
     routes.refresh(route);
     expect(asked).toEqual(['a/b', 'a/b']);

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { writePublish } from '../../../../broker/mqtt/server/publish-packet.ts';
-import { Outbox, TurnEnd } from '../../../../broker/mqtt/validation/index.ts';
+import { FlushScheduler, Outbox } from '../../../../broker/mqtt/validation/index.ts';
 
 function written(packet: Parameters<typeof writePublish>[1]): Buffer {
   const writes: Buffer[] = [];
@@ -13,14 +13,14 @@ function written(packet: Parameters<typeof writePublish>[1]): Buffer {
       done();
     },
   });
-  const outbox = new Outbox(socket as unknown as ConstructorParameters<typeof Outbox>[0], new TurnEnd());
+  const outbox = new Outbox(socket as unknown as ConstructorParameters<typeof Outbox>[0], new FlushScheduler());
   writePublish(outbox, packet);
   outbox.flush();
   return Buffer.concat(writes);
 }
 
 describe('a PUBLISH packet', () => {
-  it('is the one that mqtt-packet makes, at every length of its length', () => {
+  it('equals the output of mqtt-packet for every size of Remaining Length', () => {
     const payload = fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
       fc.constantFrom(16_370, 16_384, 70_000, 2_097_152).map((bytes) => new Uint8Array(bytes)),
@@ -39,7 +39,7 @@ describe('a PUBLISH packet', () => {
     );
   });
 
-  it('cannot have a topic that is longer than its length says', () => {
+  it('rejects a topic too long for its length prefix', () => {
     const packet = { payload: '', qos: 0, retain: false, dup: false, packetId: undefined } as const;
     expect(() => written({ ...packet, topic: 'x'.repeat(65_536) })).toThrow(
       expect.objectContaining({ code: 'TOPIC_INVALID' }),

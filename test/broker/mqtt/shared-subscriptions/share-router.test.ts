@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { awayFilterOf, ShareRouter } from '../../../../broker/mqtt/shared-subscriptions/index.ts';
+import { ShareRouter, toOfflineFilter } from '../../../../broker/mqtt/shared-subscriptions/index.ts';
 import { ShareGroups } from '../../../../broker/persistence/state/index.ts';
 import { filterMatches, parseShareFilter } from '../../../../core/protocol/index.ts';
 
@@ -37,14 +37,14 @@ function counts(router: ShareRouter<Member>, messages: number): Record<string, n
 }
 
 describe('the choice of a member', () => {
-  it('goes in turn among those who are connected here, whoever is elsewhere', () => {
+  it('is round robin among connected local members, regardless of remote ones', () => {
     const router = routerOf([{ id: 'x' }, { id: 'away', isAway: true }, { id: 'y' }, { id: 'z' }], {
       [FILTER]: ['b2'],
     });
     expect(counts(router, 300)).toEqual({ x: 100, y: 100, z: 100 });
   });
 
-  it('prefers who has less to do', () => {
+  it('prefers the less loaded member', () => {
     const slow = { id: 'slow', load: 50 };
     const router = routerOf([slow, { id: 'x' }, { id: 'y' }]);
     const found = counts(router, 300);
@@ -59,14 +59,14 @@ describe('the choice of a member', () => {
     for (const count of Object.values(found)) expect(Math.abs(count - 1_000)).toBeLessThan(120);
   });
 
-  it('goes to who is away only when nobody is connected anywhere, here first', () => {
-    const away = { [awayFilterOf(FILTER)]: ['b2'] };
+  it('falls back to offline members only when none is connected, local ones first', () => {
+    const away = { [toOfflineFilter(FILTER)]: ['b2'] };
     expect(counts(routerOf([{ id: 'x', isAway: true }], away), 1)).toEqual({ x: 1 });
     expect(counts(routerOf([], away), 1)).toEqual({ b2: 1 });
     expect(routerOf([]).targetsOf('a/b')).toEqual([]);
   });
 
-  it('leaves out who has just gone', () => {
+  it('excludes a member that has just left', () => {
     const gone = { id: 'x', isAway: true };
     const router = routerOf([gone]);
     expect(router.targetOf(FILTER, 'a/b', { subscriber: gone })).toBeUndefined();

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { Outbox, TurnEnd } from '../../../../broker/mqtt/validation/index.ts';
+import { FlushScheduler, Outbox } from '../../../../broker/mqtt/validation/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 /** A socket that notes what is written to it; while it is stuck it passes nothing on. */
@@ -37,10 +37,10 @@ class FakeSocket extends Writable {
 const fake = (socket: FakeSocket) => socket as unknown as ConstructorParameters<typeof Outbox>[0];
 
 describe('an outbox', () => {
-  it('writes once in a turn, in order, whoever gave it the bytes', async () => {
+  it('coalesces all writes of a turn, in order', async () => {
     const sockets = [new FakeSocket(), new FakeSocket()];
-    const turnEnd = new TurnEnd();
-    const outboxes = sockets.map((socket) => new Outbox(fake(socket), turnEnd));
+    const flusher = new FlushScheduler();
+    const outboxes = sockets.map((socket) => new Outbox(fake(socket), flusher));
     for (const outbox of outboxes) {
       outbox.write(Buffer.from('one '));
       const at = outbox.reserve(4);
@@ -54,9 +54,9 @@ describe('an outbox', () => {
     expect(sockets.map(({ writes }) => writes.length)).toEqual([1, 1]);
   });
 
-  it.each([{}, { encrypted: true }])('keeps writes apart that a socket %j passes on later', async (kind) => {
+  it.each([{}, { encrypted: true }])('does not reuse a buffer that a socket %j is still writing', async (kind) => {
     const socket = Object.assign(new FakeSocket(true), kind);
-    const outbox = new Outbox(fake(socket), new TurnEnd());
+    const outbox = new Outbox(fake(socket), new FlushScheduler());
     let wanted = '';
     for (let turn = 0; turn < 20; turn++) {
       const text = String(turn % 10).repeat(turn % 3 === 0 ? 100 : 30_000);
@@ -70,11 +70,11 @@ describe('an outbox', () => {
   });
 
   it.each([{}, { encrypted: true }])('lends one buffer to one socket %j after another', async (kind) => {
-    const turnEnd = new TurnEnd();
+    const flusher = new FlushScheduler();
     const buffers = new Set<Buffer>();
     for (const text of ['first', 'second', 'third']) {
       const socket = Object.assign(new FakeSocket(), kind);
-      const outbox = new Outbox(fake(socket), turnEnd);
+      const outbox = new Outbox(fake(socket), flusher);
       outbox.write(Buffer.from(text));
       buffers.add(outbox.buffer);
       await new Promise((resolve) => setImmediate(resolve));
@@ -85,7 +85,7 @@ describe('an outbox', () => {
 
   it('gathers 64 KiB at most, and takes a packet of any size', async () => {
     const socket = new FakeSocket();
-    const outbox = new Outbox(fake(socket), new TurnEnd());
+    const outbox = new Outbox(fake(socket), new FlushScheduler());
     for (let each = 0; each < 100; each++) outbox.write(Buffer.alloc(1_000, each));
     expect(socket.bytes.length).toBeGreaterThanOrEqual(100_000 - 65_536);
     const at = outbox.reserve(200_000);
@@ -95,9 +95,9 @@ describe('an outbox', () => {
     expect([0, 99_999, 100_000, 299_999, 300_000].map((index) => socket.bytes[index])).toEqual([0, 99, 7, 7, 8]);
   });
 
-  it('is blocked while the socket is full, and says when it is not any more', async () => {
+  it('is blocked while the socket is full, and reports when it drains', async () => {
     const socket = new FakeSocket(true);
-    const outbox = new Outbox(fake(socket), new TurnEnd());
+    const outbox = new Outbox(fake(socket), new FlushScheduler());
     outbox.write(Buffer.alloc(2_000));
     outbox.flush();
     expect(outbox.isBlocked).toBe(true);
@@ -109,7 +109,7 @@ describe('an outbox', () => {
 
   it('writes what it has when it is closed, and nothing afterwards', async () => {
     const socket = new FakeSocket();
-    const outbox = new Outbox(fake(socket), new TurnEnd());
+    const outbox = new Outbox(fake(socket), new FlushScheduler());
     outbox.write(Buffer.from('last'));
     outbox.close();
     expect(String(socket.bytes)).toBe('last');

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { DropCause, LinkCounters } from './limits.ts';
 import type { FederationPort } from './port.ts';
 
-export interface TallyOptions {
+export interface StreamCountersOptions {
   port: FederationPort;
   log: Logger;
   /** Undefined while the link is down. */
@@ -11,12 +11,12 @@ export interface TallyOptions {
 }
 
 /** Counts sent, resent and dropped local messages per link. */
-export class Tally {
-  readonly #options: TallyOptions;
+export class StreamCounters {
+  readonly #options: StreamCountersOptions;
   /** Messages dropped while there was no route, by destination and cause. */
   readonly #lost = new Map<string, Partial<Record<DropCause, number>>>();
 
-  constructor(options: TallyOptions) {
+  constructor(options: StreamCountersOptions) {
     this.#options = options;
   }
 
