@@ -48,7 +48,7 @@ describe('a fleet against a real broker', () => {
       reconnects: DEVICES,
     });
     expect(readings.size).toBe(sent);
-    // What was sent twice had the same bytes twice.
+    // Duplicates are byte-identical.
     expect([...readings.values()].every((payloads) => payloads.size === 1)).toBe(true);
   });
 
@@ -114,7 +114,7 @@ describe('a fleet against a real broker', () => {
     expect(reconnects).toBeGreaterThan(0);
     expect(told.map(({ name }) => name)).toEqual(['slow', 'stalled', 'cut', 'well']);
     expect(told.reduce((sum, phase) => sum + phase.sent, 0)).toBe(sent);
-    // There and back.
+    // The round trip has the delay twice.
     expect(told[0]?.latencyMs.p50).toBeGreaterThanOrEqual(60);
   });
 

@@ -119,7 +119,7 @@ describe('events', () => {
     const [a, b] = [valuesOf('a'), valuesOf('b')];
     expect(a.door).toBe(b.door);
     expect(a.motion).not.toBe(b.motion);
-    // A third of the time, by chance.
+    // Randomly active about a third of the time.
     const active = a.door.replaceAll('0', '').length;
     expect(active).toBeGreaterThan(700);
     expect(active).toBeLessThan(1_900);

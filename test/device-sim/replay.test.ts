@@ -6,7 +6,7 @@ import { VirtualClock } from '../../core/time/index.ts';
 import { createFleet, parseScenario } from '../../device-sim/index.ts';
 import { loadMotes, replay } from '../../device-sim/replay/motes.ts';
 
-/** A link that is up at once and acknowledges at once. */
+/** A link that connects and acknowledges immediately. */
 function instantLink(events: DeviceLinkEvents, onState: (payload: string) => void): Link {
   let isUp = false;
   return {

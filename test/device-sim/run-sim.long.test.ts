@@ -25,7 +25,7 @@ function run(options: RunSimOptions): Run {
     output += chunk;
   });
   child.on('message', (message) => messages.push(message));
-  // Not `close`: it does not come after disconnect().
+  // Not `close`, which never fires after disconnect().
   const ended = Promise.all([once(child, 'exit'), once(child.stdout as Readable, 'end')]).then(([[code]]) => {
     return { code: code as number | null, output };
   });

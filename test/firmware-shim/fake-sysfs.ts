@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 
-/** The files of a Raspberry Pi 4 with a BME280 on I2C, a fan controller and a battery, as its kernel shows them. */
+/** The sysfs files of a Raspberry Pi 4 with a BME280 on I2C, a fan controller and a battery. */
 const PI: Record<string, string> = {
   'sys/bus/iio/devices/iio:device0/name': 'bme280',
   'sys/bus/iio/devices/iio:device0/in_temp_input': '21530',
@@ -13,7 +13,7 @@ const PI: Record<string, string> = {
   'sys/bus/iio/devices/iio:device1/in_voltage0_scale': '3.000000000',
   'sys/class/thermal/thermal_zone0/type': 'cpu-thermal',
   'sys/class/thermal/thermal_zone0/temp': '48312',
-  // The zone shows up again as a chip; it is one sensor.
+  // The thermal zone also appears as a hwmon chip, but is one sensor.
   'sys/class/hwmon/hwmon0/name': 'cpu_thermal',
   'sys/class/hwmon/hwmon0/temp1_input': '48312',
   'sys/class/hwmon/hwmon1/name': 'emc2305',
@@ -47,7 +47,7 @@ export class FakeSysfs {
     return fake;
   }
 
-  /** In one go: nobody reads half a value from the kernel, or none. */
+  /** Writes atomically, since the kernel never shows a partial value. */
   async write(path: string, text: string): Promise<void> {
     await mkdir(dirname(join(this.root, path)), { recursive: true });
     const written = join(this.root, `written-${this.#writes++}`);
@@ -55,7 +55,7 @@ export class FakeSysfs {
     await rename(written, join(this.root, path));
   }
 
-  /** Makes a link as sys/class and sys/bus have them; `target` is seen from the root. */
+  /** Creates a relative symlink as in sys/class and sys/bus. `target` is relative to the root. */
   async link(path: string, target: string): Promise<void> {
     await mkdir(dirname(join(this.root, path)), { recursive: true });
     await symlink(relative(dirname(path), target), join(this.root, path));

@@ -75,7 +75,7 @@ it('writes nothing while the broker takes readings, and many at a time while it 
   clock.advance(300_000);
   await turn();
   expect(kept).toEqual(['{"x":3}', '{"x":4}']);
-  // What was under way keeps its numbers.
+  // In-flight readings keep their sequence numbers.
   sent.splice(0);
   link.isUp = true;
   live.linkUp();
@@ -109,7 +109,7 @@ it('has on the disk what the broker had not acknowledged when it went away, and 
   first.link.isUp = false;
   first.live.linkDown();
   first.clock.advance(300_000);
-  // Now the power is cut.
+  // Simulate a power cut once the file is written.
   await eventually(async () => expect(await readFile(join(folder, 'under-way.json'), 'utf8')).toContain('x'));
   const second = await setUp('b2');
   second.link.isUp = true;

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { ChildMessage } from '../../core/process/index.ts';
 
-/** A real shim in a process of its own, as the parent of a mesh starts it. */
+/** A real shim in a child process, started as a mesh's supervisor does. */
 export class ShimProcess {
   readonly #configFile: string;
   #child: ChildProcess | undefined;
@@ -12,7 +12,7 @@ export class ShimProcess {
     this.#configFile = configFile;
   }
 
-  /** Resolves with what the shim said when it was ready. */
+  /** Resolves with the detail of the shim's ready message. */
   async start(): Promise<Record<string, unknown>> {
     const entry = new URL('shim-entry.ts', import.meta.url).pathname;
     const child = fork(entry, [this.#configFile], { stdio: ['ignore', 'pipe', 'pipe', 'ipc'] });

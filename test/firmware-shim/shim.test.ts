@@ -241,7 +241,7 @@ describe('a shim in this process', () => {
     one.write(Array.from({ length: 20 }, (_, i) => `reading x=${i}\n`).join(''));
     await eventually(() => expect(one.answers).toHaveLength(20));
     await first.stop();
-    // As a card that lied about its syncs leaves it when the power fails: the last records and the mark are gone.
+    // Simulate a power cut on a card that ignores syncs: the last records and the end mark are lost.
     const readings = join(folder, 'data', 'readings');
     const segment = join(readings, (await readdir(readings)).filter((name) => name.endsWith('.log')).at(-1) as string);
     await truncate(segment, endOfFrames(await readFile(segment)) - 100);
@@ -250,7 +250,7 @@ describe('a shim in this process', () => {
     const second = await start();
     const bootsSeen = () => [...new Set([...broker.readings().keys()].map((key) => key.split('/')[1] as string))];
     await eventually(() => expect(bootsSeen()).toHaveLength(2));
-    // The sensors' reading of the second life comes last.
+    // The second run's sensor reading comes last.
     const kept = broker.readings().size - 2;
     expect(kept).toBeGreaterThan(10);
     expect(kept).toBeLessThan(20);
@@ -258,7 +258,7 @@ describe('a shim in this process', () => {
     const boots = bootsSeen();
     const seqs = boots.map((boot) => numbers.filter(([of]) => of === boot).map(([, seq]) => Number(seq)));
     expect(seqs).toEqual([Array.from({ length: kept + 1 }, (_, i) => i + 1), [1]]);
-    // It stays with that one.
+    // The new boot id is kept across a restart.
     await second.stop();
     await start();
     await eventually(() => expect(broker.readings().has(`${DEVICE}/${boots[1]}/2`)).toBe(true));
@@ -269,7 +269,7 @@ describe('a shim in this process', () => {
     const running = await start({ intervalMs: 100 });
     const path = join(sysfs.root, 'proc/uptime');
     execFileSync('mkfifo', [path]);
-    // Opens once somebody reads: the sample is in progress.
+    // Opening the pipe blocks until the shim reads it, so a sample is in progress.
     const uptime = await open(path, 'w');
     const before = running.counts().recorded;
     const stopped = running.stop();
@@ -322,7 +322,7 @@ describeWithPeers('a shim process', ['mosquitto_sub'], () => {
 
     const writer = client();
     let written = 0;
-    // More lines than it can answer before it is killed: some have their ok, some never will.
+    // Write faster than the shim can respond, so that some lines are unacknowledged at the kill.
     const flood = setInterval(() => {
       for (let i = 0; i < 20; i++) writer.write(`reading x=${written++}\n`);
     }, 2);
@@ -342,7 +342,7 @@ describeWithPeers('a shim process', ['mosquitto_sub'], () => {
     });
     for (let x = 0; x < acknowledged; x++) expect(values).toContain(x);
 
-    // A reading handed in now is seen by a client that is not ours.
+    // A new reading reaches a third-party client.
     const late = client();
     await eventually(() => {
       late.write('{"late":1}\n');

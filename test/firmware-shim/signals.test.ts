@@ -21,7 +21,7 @@ it('ends in order though it is told so twice, as a release on trial is: by syste
   await writeFile(join(folder, 'shim.yaml'), JSON.stringify(config));
   const shim = new ShimProcess(join(folder, 'shim.yaml'));
   await shim.start();
-  // A look at it is under way when the shim is told to end.
+  // Keep a sensor read in progress when SIGTERM arrives.
   const thermometer = join(sysfs.root, 'sys/bus/w1/devices/28-000000000001');
   mkdirSync(thermometer, { recursive: true });
   execFileSync('mkfifo', [join(thermometer, 'temperature')]);

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 
-/** A local program at the shim's socket: writes lines, keeps the answers in order. */
+/** A client of the shim's socket that writes lines and records the responses. */
 export class SocketClient {
   readonly answers: string[] = [];
   readonly socket: Socket;

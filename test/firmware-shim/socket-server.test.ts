@@ -40,7 +40,7 @@ describe("the shim's socket", () => {
     await mkdir(long);
     server = await listenOnSocket({ path: join(long, 'readings.sock'), accept });
     await expect(listenOnSocket({ path: join(long, 'readings.sock'), accept })).rejects.toThrow('Another program');
-    // As whoever is in that folder, or near it, names it.
+    // Connect through a short path, as a client near that folder would.
     path = join(folder, 'short', 'readings.sock');
     await symlink(long, join(folder, 'short'));
     const one = client();

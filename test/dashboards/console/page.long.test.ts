@@ -114,7 +114,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.getByRole('heading', { name: 'Overview' }).waitFor();
     await page.click('text=Log out');
     await page.locator('#username').waitFor();
-    // Both refusals above are answers with status 401, which Chromium writes to its console.
+    // Chromium logs both 401 responses above to its console.
     expect(consoleErrors.every((text) => text.includes('401'))).toBe(true);
     consoleErrors.length = 0;
   });

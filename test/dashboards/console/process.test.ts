@@ -88,7 +88,7 @@ describe('the process of the console', () => {
 
   it('names every fault of its configuration at once', async () => {
     const { child } = start({ ...good(), accessToken: 'short', brokers: [], stroe: 1 });
-    // The exit may be told before the last message is read.
+    // The exit event may fire before the last message is read.
     const exited = once(child, 'exit');
     const [message] = (await once(child, 'message')) as [ChildMessage];
     expect(message.type).toBe('failed');

@@ -10,7 +10,7 @@ import { MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
 import { eventually } from '../../support/eventually.ts';
 
 it('keeps no place for pages that went before their stream began', async () => {
-  // As long as it takes to check a password.
+  // Simulates a slow password check.
   const checked = Promise.withResolvers<User>();
   let waiting = 0;
   const userOf = (): Promise<User> => {

@@ -29,7 +29,7 @@ describe('the generated files of Grafana', () => {
     expect(new Set(ids).size).toBe(ids.length);
     const charts = panels.filter(({ type }) => type === 'timeseries');
     expect(charts.every((panel) => 'options' in panel && panel.options?.legend.showLegend === true)).toBe(true);
-    // Panels that overlap are pushed about by Grafana.
+    // Grafana moves overlapping panels.
     const cells = panels.flatMap(({ gridPos }) => {
       const { x = 0, y = 0, w = 0, h = 0 } = gridPos ?? {};
       expect(x + w).toBeLessThanOrEqual(24);

@@ -8,7 +8,7 @@ export interface Browser {
   close(): Promise<void>;
 }
 
-/** Debian's Chromium with an empty profile of its own. */
+/** Debian's Chromium with a fresh profile. */
 export async function launchBrowser(): Promise<Browser> {
   const dir = mkdtempSync(join(tmpdir(), 'lattice-chromium-'));
   const context = await chromium.launchPersistentContext(dir, {

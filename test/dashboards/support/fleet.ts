@@ -13,7 +13,7 @@ export interface TestConsole {
   stop(): Promise<void>;
 }
 
-/** A console on a port of its own, over whatever brokers, gateways and store there are. */
+/** Starts a console on a free port, for the given brokers, gateways and store. */
 export async function startTestConsole(
   parts: { brokers: readonly TestBroker[]; gateways?: readonly TestGateway[]; storeUrl: string; clock?: Clock },
   more: Partial<ConsoleConfig> = {},
@@ -43,7 +43,7 @@ export interface TestDevice {
 
 const AREAS = ['Kitchen', 'Cellar', 'Roof', 'Workshop', 'Office', 'Greenhouse'];
 
-/** Devices whose values follow the time of day, so that charts look like charts. */
+/** Devices with smoothly varying values, for realistic charts. */
 export function fleetOf(count: number): TestDevice[] {
   return Array.from({ length: count }, (_, index) => {
     const area = AREAS[index % AREAS.length] as string;
@@ -63,7 +63,7 @@ export function fleetOf(count: number): TestDevice[] {
   });
 }
 
-/** The points that a gateway would have stored of a device, one every stepMs. */
+/** A device's stored points, one every stepMs. */
 export function historyOf(device: TestDevice, fromMs: number, toMs: number, stepMs: number): Point[] {
   const points: Point[] = [];
   for (let tsMs = fromMs, seq = 1; tsMs <= toMs; tsMs += stepMs, seq++) {

@@ -38,7 +38,7 @@ export interface Line {
   tags: Record<string, string>;
   times: number[];
   values: unknown[];
-  /** Prometheus omits empty intervals, and tells the panel the step instead. */
+  /** Prometheus omits empty intervals, and reports the step instead. */
   stepMs?: number;
 }
 

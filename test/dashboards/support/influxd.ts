@@ -14,7 +14,7 @@ export interface Influxd {
   stop(): Promise<void>;
 }
 
-/** Debian's influxd in a folder and on ports of its own, with one empty database. */
+/** Debian's influxd with its own folder and ports, and one empty database. */
 export async function startInfluxd(database = 'lattice'): Promise<Influxd> {
   const dir = mkdtempSync(join(tmpdir(), 'lattice-influxd-'));
   const [httpPort, rpcPort] = await freePorts(2);

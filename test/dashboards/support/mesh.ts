@@ -18,11 +18,11 @@ export interface TestBroker {
   subscribed: Promise<void>;
   /** The topic filters that clients have subscribed to, and not unsubscribed from. */
   filters: ReadonlySet<string>;
-  /** Ends the broker as a crash would: every connection is cut. */
+  /** Simulates a crash: every connection is dropped. */
   kill(): Promise<void>;
 }
 
-/** A real broker that lets only the console in, once `opened` has resolved. */
+/** A real broker that admits only the console, once `opened` has resolved. */
 export async function startBroker(id: string, port = 0, opened = Promise.resolve()): Promise<TestBroker> {
   const aedes = await Aedes.createBroker({
     authenticate: (_client, username, password, done) => {
@@ -130,16 +130,16 @@ export interface TestGateway {
   account: ReadingAccount;
   /** Replaces the counts that follow from `account`. */
   delivery?: GatewayStatus['delivery'];
-  /** How it agrees with the others; part of its next status. */
+  /** Consensus state for the next status response. */
   agreement: GatewayStatus['agreement'];
-  /** How its clock goes; part of its next status. */
+  /** Clock state for the next status response. */
   time: GatewayStatus['time'];
   /** JSON responses by method and path, such as `GET /rollouts`. */
   routes: Record<string, () => unknown>;
   stop(): Promise<void>;
 }
 
-/** A gateway's status over real HTTP, with the password that a gateway asks for. */
+/** A fake gateway that serves its status over HTTP and requires a gateway's password. */
 export async function startGateway(id: string, account: Partial<ReadingAccount> = {}): Promise<TestGateway> {
   const full: ReadingAccount = {
     sent: 1_000,

@@ -50,7 +50,7 @@ function points(): Point[] {
       return [brokerPoint('broker-1', atMs, step), gatewayPoint('gateway-1', atMs, step), ...retired];
     });
   return [
-    // It goes on into the future, for the panel that asks the store for the time.
+    // Extends into the future, for the panel that uses the store's current time.
     ...times({ fromMs: NOW_MS - HOUR + 1, toMs: NOW_MS + 10 * MINUTE }, 10_000, OUTAGE).map((ms, index) =>
       reading(FAST, ms, { temperature: 20 + (index % 2), pressure: 1013, error_count: 2, mode: 'eco' }, ['co2']),
     ),
@@ -76,7 +76,7 @@ async function rollUpAndExpire(store: TimeSeriesStore, url: string): Promise<voi
       204,
     );
   }
-  // DELETE would reach the rollups too, and expiry takes its time. So the default policy is replaced.
+  // DELETE would remove the rollups too, and expiry is slow, so replace the default policy instead.
   await store.query('CREATE RETENTION POLICY "recent" ON "lattice" DURATION INF REPLICATION 1 DEFAULT');
   await store.query('DROP RETENTION POLICY "autogen" ON "lattice"');
   await store.write(points().filter(({ tags }) => tags['device'] !== 'attic'));

@@ -3,7 +3,7 @@ import { recordPoint } from '../../../gateway/pipeline/buffer/index.ts';
 import { fleetOf, historyOf } from './fleet.ts';
 import { brokerHealth, SITE } from './mesh.ts';
 
-/** What gateways would have stored of a small mesh in the given span: readings, and the health of its nodes. */
+/** A small mesh's stored readings and health points for the given span. */
 export function meshPoints(fromMs: number, toMs: number): Point[] {
   const points = fleetOf(6).flatMap((device) => historyOf(device, fromMs, toMs, 10_000));
   for (let atMs = fromMs, step = 0; atMs <= toMs; atMs += HEALTH_INTERVAL_MS, step++) {

@@ -27,7 +27,7 @@ it('a clock is set when the truth says so, however long the fleet took to begin'
       }),
     },
   );
-  // As long as a subscriber may take.
+  // Simulate the longest delay for a subscriber to start.
   clock.advance(5_000);
   fleet.start();
   for (let ms = 0; ms < 15_000; ms += 100) clock.advance(100);

@@ -32,7 +32,7 @@ afterEach(async () => {
   await broker.kill();
 });
 
-/** How far the newest stamp of a device is ahead of the machine's wall clock, roughly, and its quality. */
+/** The quality of a device's newest timestamp, and its approximate lead over the wall clock. */
 function newest(device: string): { aheadMs: number; timeQuality: string } {
   const payload = broker.received.findLast((it) => it.kind === 'state' && it.device === device)?.payload;
   if (payload === undefined) throw new Error(`nothing of ${device} yet`);

@@ -90,7 +90,7 @@ describe('a fault on purpose', () => {
     const devices = new Set(truths.map(({ device }) => device)).size;
     expect(devices).toBeGreaterThan(75);
     expect(devices).toBeLessThan(125);
-    // Every 60 s, one and all.
+    // Each device has a fault about every 60 s.
     expect(truths.length / devices).toBeGreaterThan(8.5);
     expect(truths.length / devices).toBeLessThan(11.5);
   });

@@ -41,7 +41,7 @@ describe('the score of alerts', () => {
       found: 2,
       precision: 2 / 3,
       recall: 2 / 3,
-      // Of two seconds half a one was covered; the alerts held for a second.
+      // The alerts lasted 1 s in total, and covered 0.5 s of the faults' 2 s.
       recallOfTime: 0.25,
       precisionOfTime: 0.5,
       byKind: { spike: { faults: 2, found: 1 }, drift: { faults: 1, found: 1 } },

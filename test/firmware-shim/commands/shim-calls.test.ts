@@ -42,7 +42,7 @@ function start(): Promise<Shim> {
   return startShim(config, { log: pino({ level: 'info' }, ring), recentLog: (linesMax) => ring.last(linesMax) });
 }
 
-/** Asks until it is answered once more, as callers do. */
+/** Repeats a call until a new reply arrives, as real callers do. */
 async function call(id: string, method: string, params = {}): Promise<unknown> {
   const replies = () =>
     broker.received.filter(({ kind }) => kind === 'reply').map(({ payload }) => JSON.parse(payload));

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { exitCodeOf } from '../../../core/errors/index.ts';
 import { chooseTarget, confirmationOf, parseLsblk } from '../../../firmware-shim/flash/target/block-devices.ts';
 
-/** A laptop with an encrypted disk, compressed memory that calls itself removable, and much that is plugged in. */
+/** A laptop with an encrypted disk, a zram device marked removable, and several external drives. */
 const devices = parseLsblk(readFileSync(new URL('lsblk.json', import.meta.url), 'utf8'));
 const limits = { sizeBytesMax: 256 * 1024 ** 3, allowVirtual: false };
 

@@ -38,7 +38,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
   const at = (...parts: string[]): string => join(folder, ...parts);
   const calls = (): string[] => readFileSync(at('calls'), 'utf8').trim().split('\n');
 
-  /** Runs the installer of the card on a root of its own; what would change this machine is only noted. */
+  /** Runs the card's installer on a private root. Commands that would change this machine are only recorded. */
   function install(step: string): void {
     const env = { ...process.env, PATH: `${at('bin')}:${process.env['PATH']}`, LATTICE_ROOT: at('root') };
     const { status, stderr } = spawnSync('sh', [at('boot/lattice/install.sh'), step], { env, encoding: 'utf8' });
@@ -119,7 +119,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static', `${ARM_LIBRARIES}/li
     expect(spawnSync('grep', ['-rlE', `${PSK}|secret-word`, at('boot')]).status).toBe(1);
   });
 
-  /** Runs the shim as the service does, on a machine whose clock begins in 1970. Its folders are the service manager's to make. */
+  /** Runs the shim as its service does, with a clock that starts in 1970. Normally systemd creates its folders. */
   function startShim(): { output: string[]; end: (signal: 'SIGTERM' | 'SIGKILL') => Promise<number | null> } {
     const config = parse(readFileSync(at('root/etc/lattice/shim.yaml'), 'utf8'));
     const here = { dataDir: at('data'), socketPath: at('run/readings.sock'), sysfsRoot: sysfs.root, intervalMs: 200 };

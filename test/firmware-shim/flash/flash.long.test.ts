@@ -29,7 +29,7 @@ import { describeWithPeers, PEER_PATH } from '../../support/peers.ts';
 import { PlainBroker } from '../../support/plain-broker.ts';
 import { BOOT_FILES, BOOT_OFFSET, checkFat, fatFile, fatFiles, makePiImage } from './pi-image.ts';
 
-/** A file of the system's, which no card changes. */
+/** A system file that flashing must leave unchanged. */
 const KERNEL = 'a kernel '.repeat(1_000);
 const LATTICE = new URL('../../../lattice.ts', import.meta.url).pathname;
 const PASSPHRASE = 'correct horse';
@@ -40,7 +40,7 @@ let settings: string[];
 
 const at = (name: string): string => join(folder, name);
 
-/** The same settings for a call in this process. */
+/** The same settings as options for an in-process call. */
 function options(more: Partial<FlashOptions> = {}): FlashOptions {
   return {
     name: 'kitchen',
@@ -71,7 +71,7 @@ function answering(answer: string) {
   return { ask: async () => answer, secret: async () => answer, close() {} };
 }
 
-/** What the work writes to the standard outputs of this process. */
+/** Captures what `work` writes to stdout and stderr. */
 async function outputOf(work: () => Promise<unknown>): Promise<string> {
   const written: string[] = [];
   for (const stream of [process.stdout, process.stderr]) {
@@ -81,7 +81,7 @@ async function outputOf(work: () => Promise<unknown>): Promise<string> {
   return written.join('');
 }
 
-/** Small, and as far as can be told without running it a program for 64-bit ARM. */
+/** A small file with the ELF header of an arm64 program. */
 function fakeNode(): Buffer {
   const binary = randomBytes(200_000);
   binary.write('\x7fELF', 'latin1');
@@ -127,7 +127,7 @@ describeWithPeers('a card', ['mcopy', 'fsck.fat', 'sfdisk', 'xz'], () => {
     const [original, written] = [readFileSync(image), readFileSync(card)];
     expect(written.includes(PASSPHRASE)).toBe(false);
     expect(statSync(card).mode & 0o077).toBe(0);
-    // The system behind it, and the table before it, are those of the image.
+    // The partition table and the system partition are unchanged.
     const end = BOOT_OFFSET + 40 * 1024 * 1024;
     expect(written.subarray(end).equals(original.subarray(end))).toBe(true);
     expect(written.subarray(0, BOOT_OFFSET).equals(original.subarray(0, BOOT_OFFSET))).toBe(true);
@@ -160,7 +160,7 @@ describeWithPeers('a card', ['mcopy', 'fsck.fat', 'sfdisk', 'xz'], () => {
   });
 
   it('whose writer was killed does not boot, and says so', async () => {
-    // An xz that stops for ever in the middle, the second time it is to unpack: then it is for the card.
+    // An xz that hangs midway through its second run, which is the one that writes the card.
     mkdirSync(at('bin'));
     const script = `#!/bin/sh
 case $1 in --robot) exec /usr/bin/xz "$@" ;; esac
@@ -172,11 +172,11 @@ exec sleep 60
     const child = spawn(process.execPath, [LATTICE, 'flash', `${image}.xz`, at('cut.img'), ...settings], {
       env: { ...env, PATH: `${at('bin')}${delimiter}${PEER_PATH}` },
       stdio: ['ignore', 'ignore', 'pipe'],
-      // A group of its own, so that its xz ends with it.
+      // A separate process group, so that its xz is killed too.
       detached: true,
     });
     const exited = once(child, 'exit');
-    // The first thing that it says of its progress.
+    // Wait for the first progress message.
     for await (const chunk of child.stderr) if (String(chunk).includes('writing:')) break;
     process.kill(-(child.pid as number), 'SIGKILL');
     await exited;
@@ -239,7 +239,7 @@ exec sleep 60
       dataDir: data,
     });
     const { siteKeyFile: _, ...others } = options({ name: 'garden', data, yes: true });
-    // A card that has a system already, as the image is.
+    // A card that already has a system.
     const card = at('old.img');
     execFileSync('cp', [image, card]);
     chmodSync(card, 0o644);
@@ -251,10 +251,10 @@ exec sleep 60
     const { issuedSince } = JSON.parse(access?.payload ?? '');
     expect(issueOf(siteKey, 'garden', password)).toBe(issuedSince);
     expect(await verifyCard(card)).toMatchObject({ node: 'garden' });
-    // Or with a card that is written anew, since the old one is lost.
+    // Reprovisioning also works with a new card, for when the old one is lost.
     await outputOf(() => flash(image, at('new.img'), { ...others, name: 'cellar', reprovision: true }));
     await broker.kill();
-    // Whoever believes that it is locked out looks for it no more.
+    // A failed lock-out must be reported, or the user would assume that the old card is harmless.
     await expect(outputOf(() => reprovision(card, others))).rejects.toThrow(
       /still has access .* lattice device lock-out garden /,
     );
@@ -316,7 +316,7 @@ exec sleep 60
     writeFileSync(`${plain}.sha256`, `${sha256(content)}  plain.img\n`);
     expect(await checkDigest(plain)).toBe('beside');
     await expect(checkDigest(plain, '0'.repeat(64))).rejects.toMatchObject({ code: 'IMAGE_UNUSABLE' });
-    // Cut off, as a download that broke.
+    // Truncated, like an interrupted download.
     writeFileSync(at('cut.xz'), readFileSync(`${plain}.xz`).subarray(0, 1_000_000));
     await expect(openImage(at('cut.xz'))).rejects.toMatchObject({ code: 'IMAGE_UNUSABLE' });
   });

@@ -19,7 +19,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-/** What the first boot of a card does, on a root of its own. */
+/** Runs a card's first-boot installer on a private root. */
 function install(device: string): void {
   mkdirSync(at('boot/lattice'), { recursive: true });
   const files: Record<string, string | Uint8Array> = {

@@ -7,7 +7,7 @@ import { PEER_PATH } from '../../support/peers.ts';
 const MIB = 1024 * 1024;
 const env = { ...process.env, PATH: PEER_PATH, MTOOLS_SKIP_CHECK: '1' };
 
-/** Where the boot partition of these images begins, as on a real one. */
+/** Offset of the boot partition, as in a real image. */
 export const BOOT_OFFSET = 4 * MIB;
 
 const COMMAND_LINE =
@@ -15,7 +15,7 @@ const COMMAND_LINE =
 const CONFIG =
   '# For more options and information see\n# http://rptl.io/configtxt\ndtparam=audio=on\n\n[cm5]\ndtoverlay=dwc2,dr_mode=host\n';
 
-/** What tells the three kinds of images apart. */
+/** The boot files that distinguish the three kinds of image. */
 export const BOOT_FILES: Record<'cloud-init' | 'firstrun' | 'rpi-preseed', Record<string, string>> = {
   'cloud-init': {
     'cmdline.txt': `${COMMAND_LINE} resize\n`,
@@ -35,7 +35,7 @@ export const BOOT_FILES: Record<'cloud-init' | 'firstrun' | 'rpi-preseed', Recor
   },
 };
 
-/** An image as Raspberry Pi OS has it, made with Debian's tools: a master boot record, FAT32, and a partition with a system. */
+/** Builds an image in Raspberry Pi OS's layout with Debian's tools: an MBR, a FAT32 boot partition and a system partition. */
 export async function makePiImage(path: string, files: Record<string, string>, bootMib = 40): Promise<string> {
   const rest = randomBytes(3 * MIB);
   const file = await open(path, 'w');
@@ -62,7 +62,7 @@ export function fatFile(image: string, path: string): Buffer {
   return execFileSync('mtype', ['-i', `${image}@@${BOOT_OFFSET}`, `::${path}`], { env, maxBuffer: 256 * MIB });
 }
 
-/** All that lies on the boot partition, by mtools. */
+/** Lists the boot partition's files with mtools. */
 export function fatFiles(image: string): string[] {
   const listing = execFileSync('mdir', ['-/', '-b', '-i', `${image}@@${BOOT_OFFSET}`, '::'], { env, encoding: 'utf8' });
   return listing
@@ -71,7 +71,7 @@ export function fatFiles(image: string): string[] {
     .map((line) => line.replace('::/', ''));
 }
 
-/** Runs fsck.fat on the boot partition; throws with what it says when that is not clean. */
+/** Runs fsck.fat on the boot partition, and throws with its output if it is not clean. */
 export async function checkFat(image: string, bootMib = 40): Promise<void> {
   const partition = `${image}.fat`;
   const count = `count=${bootMib}`;

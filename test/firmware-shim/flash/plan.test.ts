@@ -11,7 +11,7 @@ import { shimConfigSchema } from '../../../firmware-shim/index.ts';
 import { ARE_PEERS_REQUIRED } from '../../support/peers.ts';
 import { BOOT_FILES } from './pi-image.ts';
 
-/** Everything that has to be quoted somewhere. */
+/** Contains every character that needs quoting somewhere. */
 const SSID = `Bob's "Wi-Fi" \\ #1: $HOME`;
 const PSK = 'f42c6fc52df0ebef9ebb4b90b38a5f902e83fe1b135a70e23aed762e9710a12e';
 const KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIexample ann@ann's";

@@ -2,9 +2,8 @@ import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 /**
- * Programs that take the arguments of libgpiod's and act on files in place of lines: for machines without GPIO. What is given for a version
- * that it does not know ends it, as it does with the real ones. Version 1 was compared with gpioset, gpioget and gpiomon 1.6.3, version 2 with its
- * manual pages.
+ * Fake libgpiod tools that use files instead of GPIO lines. Like the real ones, they reject options of the other version. Version
+ * 1 was compared with gpioset, gpioget and gpiomon 1.6.3, and version 2 with its manual pages.
  */
 export class FakeGpioTools {
   readonly folder: string;
@@ -23,7 +22,7 @@ export class FakeGpioTools {
     return new FakeGpioTools(folder);
   }
 
-  /** What was done to the outputs, in order: `18=1`, and `18 released`. */
+  /** The output changes in order, such as `18=1` and `18 released`. */
   async log(): Promise<string[]> {
     const text = await readFile(join(this.folder, 'log'), 'utf8').catch(() => '');
     return text.split('\n').filter((line) => line !== '');
@@ -47,7 +46,7 @@ echo "$line" >>"$here/log"
 ${version === 1 ? '' : `echo "Setting line '\${line%=*}'..."`}
 while :; do sleep 0.05; done`,
     gpioget: `cat "$here/line$line"`,
-    // A line of output for each that is written to the pipe: the edges that the test makes.
+    // Prints the edges that the test writes to the pipe.
     gpiomon: `exec cat "$here/edges$line"`,
   }[name];
   return `#!/bin/sh

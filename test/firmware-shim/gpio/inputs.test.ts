@@ -33,7 +33,7 @@ describe.each([1, 2] as const)('inputs by the programs of libgpiod %i', (version
       onFault: (name) => faults.push(name),
     });
     inputs.start();
-    // Opens once it is watched.
+    // Opening the pipe blocks until gpiomon reads it.
     const edges = await open(join(folder, 'edges17'), 'w');
     expect(seen).toEqual([true]);
     const [rising, falling] = version === 1 ? ['1', '0'] : ['1', '2'];
