@@ -187,9 +187,9 @@ class RunningFleet implements Fleet {
   }
 
   async #beginChecked(subscriber: Subscriber): Promise<void> {
-    const isHeard = await subscriber.start(SUBSCRIBE_TIMEOUT_MS);
+    const isSubscribed = await subscriber.start(SUBSCRIBE_TIMEOUT_MS);
     // Without a subscription from the start, arrivals cannot be checked.
-    if (!isHeard) this.#stats.arrivals = undefined;
+    if (!isSubscribed) this.#stats.arrivals = undefined;
     if (this.#endedMs === undefined) this.#begin();
   }
 

@@ -20,7 +20,7 @@ export class Outbox {
   readonly #boot: string;
   #entries: OutboxEntry[] = [];
   /** The number of leading entries that are in flight. */
-  #underWay = 0;
+  #inFlight = 0;
   /** Dropped ranges not yet declared. Sent readings separate them, so there are at most window size + 1. */
   #gaps: Gap[] = [];
 
@@ -36,8 +36,8 @@ export class Outbox {
     return size;
   }
 
-  get underWay(): number {
-    return this.#underWay;
+  get inFlight(): number {
+    return this.#inFlight;
   }
 
   /** Returns the reading dropped to make room, if any. */
@@ -49,9 +49,9 @@ export class Outbox {
 
   /** Marks the next queued reading as in flight and returns it. */
   takeNext(nowMs: number): OutboxEntry | undefined {
-    const entry = this.#entries[this.#underWay];
+    const entry = this.#entries[this.#inFlight];
     if (entry === undefined) return undefined;
-    this.#underWay++;
+    this.#inFlight++;
     entry.firstSentMs ??= nowMs;
     return entry;
   }
@@ -63,13 +63,13 @@ export class Outbox {
     while (this.#entries[done]?.isAcknowledged) done++;
     if (done === 0) return;
     this.#entries.splice(0, done);
-    this.#underWay -= done;
+    this.#inFlight -= done;
   }
 
   /** Requeues the unacknowledged readings after a lost connection. */
   rewind(): void {
     this.#entries = this.#entries.filter((entry) => !entry.isAcknowledged);
-    this.#underWay = 0;
+    this.#inFlight = 0;
   }
 
   /** Undeclared dropped ranges. Each stays until it is passed to `declared`. */

@@ -15,7 +15,7 @@ import {
 } from './fleet-shape.ts';
 import { buildGenerator, type Generator } from './generators/generator.ts';
 import { type Recording, readRecording, replayTimes, replayValues } from './replay/csv.ts';
-import { labelledSpells, loadMotes, MOTE_INTERVAL_MS, type MoteRecording, replay } from './replay/motes.ts';
+import { labelledEpisodes, loadMotes, MOTE_INTERVAL_MS, type MoteRecording, replay } from './replay/motes.ts';
 import type { Scenario } from './scenario.ts';
 
 /** One device's plan, for a live or a dry run. */
@@ -153,7 +153,7 @@ function moteDevice(
       source: 'replay',
       area: recording.isIndoor ? 'indoors' : 'outdoors',
     },
-    events: labelledSpells(recording, { firstDueMs, intervalMs }),
+    events: labelledEpisodes(recording, { firstDueMs, intervalMs }),
     generator: replay(recording, fleet.withLabel),
   };
 }

@@ -144,7 +144,7 @@ export class SimDevice {
     if (!link.isUp) return;
     // Gaps go first, so that they are acknowledged before the readings that follow them.
     this.#declareGaps();
-    while (this.#outbox.underWay < windowMax) {
+    while (this.#outbox.inFlight < windowMax) {
       const entry = this.#outbox.takeNext(clock.monotonicMs());
       if (entry === undefined) return;
       this.#send(entry);

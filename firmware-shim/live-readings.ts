@@ -23,7 +23,7 @@ export interface LiveReadingsOptions {
 
 interface Sent {
   payload: string;
-  isUnderWay: boolean;
+  isInFlight: boolean;
 }
 
 /** While the broker is unreachable, readings are flushed to disk at this interval or size. */
@@ -56,7 +56,7 @@ export class LiveReadings {
 
   private constructor(options: LiveReadingsOptions, sent: readonly string[]) {
     this.#options = options;
-    this.#sent = sent.map((payload) => ({ payload, isUnderWay: false }));
+    this.#sent = sent.map((payload) => ({ payload, isInFlight: false }));
     this.#saved = sent;
   }
 
@@ -87,7 +87,7 @@ export class LiveReadings {
   }
 
   linkDown(): void {
-    for (const each of this.#sent) each.isUnderWay = false;
+    for (const each of this.#sent) each.isInFlight = false;
     this.#settled();
   }
 
@@ -123,11 +123,11 @@ export class LiveReadings {
       if (stamped === undefined) break;
       this.#waiting.shift();
       this.#waitingBytes -= record.length;
-      this.#sent.push({ payload: `{"seq":${++this.#seq},"boot":"${boot}",${stamped.slice(1)}`, isUnderWay: false });
+      this.#sent.push({ payload: `{"seq":${++this.#seq},"boot":"${boot}",${stamped.slice(1)}`, isInFlight: false });
     }
     for (const each of this.#sent) {
-      if (each.isUnderWay) continue;
-      each.isUnderWay = true;
+      if (each.isInFlight) continue;
+      each.isInFlight = true;
       const { kind, payload } = messageFor(each.payload, source, timestamps.nowMs());
       link.publish(kind, payload, { qos: 1 }, () => this.#acknowledge(each));
     }

@@ -9,7 +9,7 @@ import { LogRing } from './commands/index.ts';
 import { type ShimConfig, shimConfigSchema } from './config.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
 import { Sensors } from './sensors.ts';
-import { statusReporter, tellServiceManager } from './service-manager.ts';
+import { notifyServiceManager, statusReporter } from './service-manager.ts';
 import { startShim } from './shim.ts';
 import { launch, startAgain } from './updates/index.ts';
 
@@ -61,7 +61,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
       },
     });
     log.info({ sensors: shim.sensors, socketPath }, 'shim started');
-    const manager = tellServiceManager({
+    const manager = notifyServiceManager({
       env: process.env,
       clock: systemClock,
       isWell: () => shim.isWell(),

@@ -44,7 +44,7 @@ export class Publisher {
   readonly #stopping = new AbortController();
   /** Read but unacknowledged; the first #inFlight are sent on the current connection. */
   #items: Item[] = [];
-  #underWay = 0;
+  #inFlight = 0;
   readonly #unread: Spans;
   readonly #packer: Packer;
   #readTo = 0;
@@ -103,7 +103,7 @@ export class Publisher {
   }
 
   linkDown(): void {
-    this.#underWay = 0;
+    this.#inFlight = 0;
     this.#drained();
   }
 
@@ -132,7 +132,7 @@ export class Publisher {
   /** Reads one batch from the start of the span. */
   async #take({ from, to }: Span): Promise<void> {
     const { log, timestamps } = this.#options;
-    if (from < this.#readTo) timestamps.beginAnew();
+    if (from < this.#readTo) timestamps.resetOrder();
     const records = await log.read(from, READ_BYTES);
     let position = from;
     for (const record of records) {
@@ -182,10 +182,10 @@ export class Publisher {
 
   #pump(): void {
     const { link, windowMax } = this.#options;
-    while (link.isUp && this.#underWay < windowMax) {
-      const item = this.#items[this.#underWay];
+    while (link.isUp && this.#inFlight < windowMax) {
+      const item = this.#items[this.#inFlight];
       if (item === undefined) return;
-      this.#underWay++;
+      this.#inFlight++;
       link.publish(item.kind, item.payload, { qos: 1 }, () => this.#acknowledge(item));
     }
   }
@@ -194,7 +194,7 @@ export class Publisher {
     const { cursor, published } = this.#options;
     if (item.kind !== 'gap') this.acknowledged += item.span.to - item.span.from;
     this.#items.splice(this.#items.indexOf(item), 1);
-    this.#underWay--;
+    this.#inFlight--;
     published.note(item.span);
     cursor.advance(published.position);
     this.#trim();

@@ -12,7 +12,7 @@ const SILENT_MS_MAX = 600_000;
  * - at once when its sensor disappears or returns, or a boolean or string changes.
  */
 export class Reporting {
-  readonly #told = new Map<string, { value: MetricValue | null; atMs: number }>();
+  readonly #published = new Map<string, { value: MetricValue | null; atMs: number }>();
 
   /** Returns the values to publish and marks them as published. `nowMs` is monotonic. */
   select(
@@ -22,12 +22,12 @@ export class Reporting {
   ): Record<string, MetricValue | null> {
     const selected = Object.entries(values).filter(([metric, value]) => {
       const band = Object.hasOwn(deadBand, metric) ? deadBand[metric] : undefined;
-      const last = this.#told.get(metric);
+      const last = this.#published.get(metric);
       if (last === undefined) return true;
       const silentMsMax = publishIntervalMs ?? (band === undefined ? 0 : SILENT_MS_MAX);
       return nowMs - last.atMs >= silentMsMax || isException(value, last.value, band);
     });
-    for (const [metric, value] of selected) this.#told.set(metric, { value, atMs: nowMs });
+    for (const [metric, value] of selected) this.#published.set(metric, { value, atMs: nowMs });
     return Object.fromEntries(selected);
   }
 }

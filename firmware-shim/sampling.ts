@@ -33,7 +33,7 @@ export class Sampling {
   readonly #reporting = new Reporting();
   #timer: Timer | undefined;
   #isStopping = false;
-  #underWay: Promise<unknown> = Promise.resolve();
+  #inFlight: Promise<unknown> = Promise.resolve();
   #slowWrites: Promise<unknown> = Promise.resolve();
   #doneMs: number;
   #latest: Values = {};
@@ -77,7 +77,7 @@ export class Sampling {
 
   /** Reads and publishes all sensors. A slow sensor that is still measuring returns its previous value. */
   async readNow(): Promise<Values> {
-    const values = await this.#look(true);
+    const values = await this.#sample(true);
     return { ...this.#latest, ...values };
   }
 
@@ -87,7 +87,7 @@ export class Sampling {
     if (this.#timer === undefined) this.#inputs.start();
     this.#timer?.cancel();
     this.#timer = repeat(this.#deps.clock, this.intervalMs, async () => {
-      await this.#look(false);
+      await this.#sample(false);
     });
   }
 
@@ -96,10 +96,10 @@ export class Sampling {
     this.#isStopping = true;
     this.#timer?.cancel();
     await this.#inputs.stop();
-    await Promise.all([this.#underWay, this.#slowWrites]);
+    await Promise.all([this.#inFlight, this.#slowWrites]);
   }
 
-  #look(isAll: boolean): Promise<Values> {
+  #sample(isAll: boolean): Promise<Values> {
     const record = async (read: Values): Promise<Values> => {
       const values = calibrated(read, this.#deps.settings());
       this.#latest = { ...this.#latest, ...values };
@@ -109,16 +109,16 @@ export class Sampling {
     const onSlow = (read: Values): void => {
       if (!this.#isStopping) this.#slowWrites = this.#slowWrites.then(() => record(read));
     };
-    const look = this.#sensors.read(onSlow).then((read) => record({ ...read, ...this.#inputs.values }));
-    this.#underWay = look;
-    return look;
+    const sample = this.#sensors.read(onSlow).then((read) => record({ ...read, ...this.#inputs.values }));
+    this.#inFlight = sample;
+    return sample;
   }
 
   async #record(values: Values, isAll = false): Promise<void> {
     const { clock, settings, recorder, log } = this.#deps;
-    const told = this.#reporting.select(values, isAll ? {} : settings(), clock.monotonicMs());
+    const selected = this.#reporting.select(values, isAll ? {} : settings(), clock.monotonicMs());
     try {
-      if (Object.keys(told).length > 0) await recorder.recordOwn(told);
+      if (Object.keys(selected).length > 0) await recorder.recordOwn(selected);
       await this.#names.save();
       this.#doneMs = clock.monotonicMs();
     } catch (error) {

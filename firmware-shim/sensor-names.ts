@@ -39,9 +39,9 @@ export class SensorNames {
     const known = this.#names.get(sensor);
     if (known !== undefined) return known;
     if (this.#names.size >= READING_LIMITS.metricsMax) {
-      const away = [...this.#names.keys()].find((other) => !present.has(other));
-      if (away === undefined) return undefined;
-      this.#names.delete(away);
+      const absent = [...this.#names.keys()].find((other) => !present.has(other));
+      if (absent === undefined) return undefined;
+      this.#names.delete(absent);
     }
     const taken = new Set(this.#names.values());
     let name = metric;

@@ -13,7 +13,7 @@ export interface ServiceManagerOptions {
 }
 
 /** Sends READY to systemd, then watchdog pings while healthy. See sd_notify(3), sd_watchdog_enabled(3). */
-export function tellServiceManager(options: ServiceManagerOptions): { stop(): void } {
+export function notifyServiceManager(options: ServiceManagerOptions): { stop(): void } {
   const { env, clock, isWell, onFailed } = options;
   if (env['NOTIFY_SOCKET'] === undefined) return { stop() {} };
   const notify = options.notify ?? ((state: string) => void systemdNotify(state, onFailed));

@@ -39,7 +39,7 @@ export interface Shim {
 
 const DRAIN_TIMEOUT_MS = 2_000;
 /** Limits the wait for a running sample: thermometers may take ten seconds, but shutdown has only four. */
-const LOOK_TIMEOUT_MS = 1_000;
+const SAMPLE_TIMEOUT_MS = 1_000;
 const SEGMENT_BYTES = 4 * 1024 * 1024;
 /** The size limit is enforced by dropping whole segments, so there must be several. */
 const SEGMENTS_MIN = 8;
@@ -255,7 +255,7 @@ export async function startShim(
     await updater?.stop();
     await shadow.stop();
     await calls.stop();
-    await waitAtMost(clock, LOOK_TIMEOUT_MS, sampled);
+    await waitAtMost(clock, SAMPLE_TIMEOUT_MS, sampled);
     await socket?.close();
     await live?.stop(DRAIN_TIMEOUT_MS);
     await publisher.stop(DRAIN_TIMEOUT_MS);

@@ -9,7 +9,7 @@ import { DelayQueue, type Line } from './delay-queue.ts';
 /** In-flight bytes per connection before backpressure applies. */
 const HELD_BYTES_MAX = 256 * 1024;
 
-interface Way {
+interface Route {
   up: Line;
   down: Line;
   connections: Set<Connection>;
@@ -19,7 +19,7 @@ interface Way {
 export class Network {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #ways = new Map<string, Way>();
+  readonly #routes = new Map<string, Route>();
   /** Conditions for brokers that have none of their own. */
   #everywhere: NetworkConditions | undefined;
   #opened = 0;
@@ -32,12 +32,12 @@ export class Network {
   /** Undefined conditions restore a healthy network. A `broker` URL limits the conditions to that broker. */
   set(conditions: NetworkConditions | undefined, broker?: string): void {
     this.#everywhere = broker === undefined ? conditions : undefined;
-    if (broker !== undefined) this.#way(broker);
-    for (const [address, way] of this.#ways) {
+    if (broker !== undefined) this.#route(broker);
+    for (const [address, route] of this.#routes) {
       const its = broker === undefined || addressOf(broker) === address ? conditions : undefined;
-      way.up.conditions = its;
-      way.down.conditions = its;
-      for (const connection of [...way.connections]) {
+      route.up.conditions = its;
+      route.down.conditions = its;
+      for (const connection of [...route.connections]) {
         if (its?.state === 'cut') connection.destroy(new Error('The network is cut.'));
         else connection.settle();
       }
@@ -45,24 +45,24 @@ export class Network {
   }
 
   open(broker: string): Duplex {
-    const way = this.#way(broker);
+    const route = this.#route(broker);
     const random = this.#random.fork(String(this.#opened++));
     const socket = connect({ host: hostOf(broker), port: portOf(broker) as number });
-    const connection = new Connection(socket, way, { clock: this.#clock, random });
-    way.connections.add(connection);
-    connection.once('close', () => way.connections.delete(connection));
-    if (way.up.conditions?.state === 'cut') connection.destroy(new Error('The network is cut.'));
+    const connection = new Connection(socket, route, { clock: this.#clock, random });
+    route.connections.add(connection);
+    connection.once('close', () => route.connections.delete(connection));
+    if (route.up.conditions?.state === 'cut') connection.destroy(new Error('The network is cut.'));
     return connection;
   }
 
-  #way(broker: string): Way {
+  #route(broker: string): Route {
     const address = addressOf(broker);
-    const known = this.#ways.get(address);
+    const known = this.#routes.get(address);
     if (known !== undefined) return known;
     const line = (): Line => ({ conditions: this.#everywhere, freeAtMs: 0 });
-    const way = { up: line(), down: line(), connections: new Set<Connection>() };
-    this.#ways.set(address, way);
-    return way;
+    const route = { up: line(), down: line(), connections: new Set<Connection>() };
+    this.#routes.set(address, route);
+    return route;
   }
 }
 
@@ -79,11 +79,11 @@ class Connection extends Duplex {
   #onRoom: (() => void) | undefined;
   #onEmpty: (() => void) | undefined;
 
-  constructor(socket: Socket, way: Way, deps: { clock: Clock; random: Random }) {
+  constructor(socket: Socket, route: Route, deps: { clock: Clock; random: Random }) {
     super();
     this.#socket = socket;
-    this.#up = new DelayQueue(way.up, { ...deps, deliver: (chunk) => this.#send(chunk) });
-    this.#down = new DelayQueue(way.down, { ...deps, deliver: (chunk) => this.push(chunk) });
+    this.#up = new DelayQueue(route.up, { ...deps, deliver: (chunk) => this.#send(chunk) });
+    this.#down = new DelayQueue(route.down, { ...deps, deliver: (chunk) => this.push(chunk) });
     socket.on('data', (chunk) => this.#down.push(chunk as Buffer));
     socket.on('error', (error) => this.destroy(error));
     socket.on('close', () => this.destroy());

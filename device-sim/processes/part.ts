@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { repeat, systemClock, type Timer } from '../../core/time/index.ts';
 import { createFleet, type Fleet } from '../fleet.ts';
-import type { FromPart, ToPart } from './messages.ts';
+import type { FromWorker, ToWorker } from './messages.ts';
 
 /* A worker process that runs part of a fleet and exits with its parent. It ignores Ctrl-C, which the parent handles. */
 const COUNTS_INTERVAL_MS = 1_000;
@@ -16,11 +16,11 @@ process.on('disconnect', () => process.exit(1));
 let fleet: Fleet | undefined;
 let counts: Timer | undefined;
 
-function say(message: FromPart): void {
+function say(message: FromWorker): void {
   if (process.connected) process.send?.(message);
 }
 
-async function plan({ scenario, part, isChecked, tls }: Extract<ToPart, { type: 'plan' }>): Promise<void> {
+async function plan({ scenario, part, isChecked, tls }: Extract<ToWorker, { type: 'plan' }>): Promise<void> {
   fleet = await createFleet(scenario, {
     part,
     isChecked,
@@ -32,7 +32,7 @@ async function plan({ scenario, part, isChecked, tls }: Extract<ToPart, { type: 
   say({ type: 'planned', devices: [...fleet.devices] });
 }
 
-async function follow(message: ToPart): Promise<void> {
+async function follow(message: ToWorker): Promise<void> {
   if (message.type === 'plan') return plan(message);
   const its = fleet as Fleet;
   switch (message.type) {
@@ -48,12 +48,12 @@ async function follow(message: ToPart): Promise<void> {
     case 'stop':
       counts?.cancel();
       await its.stop();
-      process.send?.({ type: 'stopped', snapshot: its.snapshot() } satisfies FromPart, () => process.exit(0));
+      process.send?.({ type: 'stopped', snapshot: its.snapshot() } satisfies FromWorker, () => process.exit(0));
   }
 }
 
 process.on('message', (message) => {
-  follow(message as ToPart).catch((error: unknown) =>
+  follow(message as ToWorker).catch((error: unknown) =>
     say({ type: 'failed', code: codeOf(error), message: messageOf(error) }),
   );
 });

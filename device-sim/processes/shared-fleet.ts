@@ -6,7 +6,7 @@ import { systemClock, waitAtMost } from '../../core/time/index.ts';
 import type { Fleet, FleetDeps } from '../fleet.ts';
 import type { Scenario } from '../scenario.ts';
 import { FleetStats, type StatsSnapshot, type Summary } from '../summary/index.ts';
-import type { FromPart, ToPart } from './messages.ts';
+import type { FromWorker, ToWorker } from './messages.ts';
 import { shareOf } from './share.ts';
 
 const PART = new URL('part.ts', import.meta.url);
@@ -18,7 +18,7 @@ type SharedDeps = Pick<FleetDeps, 'ca' | 'cert' | 'key' | 'isChecked' | 'onProbl
 /** A Fleet whose devices are split across worker processes. */
 export async function createSharedFleet(scenario: Scenario, processes: number, deps: SharedDeps): Promise<Fleet> {
   const seeded = { ...scenario, seed: scenario.seed ?? systemRandom().below(2 ** 31) };
-  const parts = Array.from({ length: processes }, () => new PartProcess(deps));
+  const parts = Array.from({ length: processes }, () => new WorkerProcess(deps));
   try {
     await Promise.all(parts.map((part, index) => part.plan(seeded, { index, of: processes }, deps)));
   } catch (error) {
@@ -30,13 +30,13 @@ export async function createSharedFleet(scenario: Scenario, processes: number, d
 
 class SharedFleet implements Fleet {
   readonly #seed: string | number;
-  readonly #parts: readonly PartProcess[];
+  readonly #parts: readonly WorkerProcess[];
   readonly finished: Promise<void>;
   #startedMs = systemClock.monotonicMs();
   #endedMs: number | undefined;
   #stopped: Promise<void> | undefined;
 
-  constructor(scenario: Scenario & { seed: string | number }, parts: readonly PartProcess[]) {
+  constructor(scenario: Scenario & { seed: string | number }, parts: readonly WorkerProcess[]) {
     this.#seed = scenario.seed;
     this.#parts = parts;
     this.finished = Promise.all(parts.map((part) => part.finished.promise)).then(() => {});
@@ -81,7 +81,7 @@ class SharedFleet implements Fleet {
 }
 
 /** The parent's handle on a worker process. */
-class PartProcess {
+class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #planned = Promise.withResolvers<void>();
   readonly #deps: SharedDeps;
@@ -94,7 +94,7 @@ class PartProcess {
   constructor(deps: SharedDeps) {
     this.#deps = deps;
     this.#child = fork(PART, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
-    this.#child.on('message', (message) => this.#heard(message as FromPart));
+    this.#child.on('message', (message) => this.#heard(message as FromWorker));
     this.#child.on('exit', (code, signal) => {
       const how = signal ?? `exit code ${code}`;
       const error = new LatticeError(
@@ -117,7 +117,7 @@ class PartProcess {
     return this.#planned.promise;
   }
 
-  say(message: ToPart): void {
+  say(message: ToWorker): void {
     if (this.#child.connected) this.#child.send(message);
   }
 
@@ -140,7 +140,7 @@ class PartProcess {
     this.#child.kill('SIGKILL');
   }
 
-  #heard(message: FromPart): void {
+  #heard(message: FromWorker): void {
     switch (message.type) {
       case 'planned':
         this.devices = message.devices;

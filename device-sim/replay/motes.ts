@@ -67,7 +67,7 @@ export function replay(recording: MoteRecording, withLabel: boolean): () => Reco
 }
 
 /** The labelled events of a looping replay. */
-export function* labelledSpells(
+export function* labelledEpisodes(
   { label }: Pick<MoteRecording, 'label'>,
   { firstDueMs, intervalMs }: { firstDueMs: number; intervalMs: number },
 ): Generator<Episode, undefined> {

@@ -14,7 +14,7 @@ import { openTruthFile } from './truth-file.ts';
 /** Drain timeout after a normal end; long enough for a broker to restart. */
 const FINISHED_END_MS = 10_000;
 /** Drain timeout after a stop signal, which allows the process four seconds. */
-const TOLD_TO_STOP_END_MS = 2_000;
+const SIGNALLED_END_MS = 2_000;
 const EXIT_UNREACHABLE = 3;
 
 /** Runs a fleet against real brokers and prints its summary. */
@@ -62,7 +62,7 @@ function host(fleet: Fleet, scenario: Scenario, problems: Problems): Promise<num
         fleet.finished.then(() => fleet.end(FINISHED_END_MS)),
         problems.refused(() => !fleet.wasEverUp),
       ]),
-      stop: () => fleet.end(TOLD_TO_STOP_END_MS),
+      stop: () => fleet.end(SIGNALLED_END_MS),
       exitCode: () => exitCodeOf(fleet, scenario),
     };
   });

@@ -53,7 +53,7 @@ export function scenarioOf(options: RunSimOptions): Scenario {
       ? parseScenario({ fleets: [{ kind: 'simulated', count: options.devices ?? DEFAULT_DEVICES }] })
       : loadScenario(options.scenarioFile);
   const firstSimulated = base.fleets.findIndex(({ kind }) => kind === 'simulated');
-  const isLeftOut = (index: number): boolean => index === firstSimulated && options.devices === 0;
+  const isOmitted = (index: number): boolean => index === firstSimulated && options.devices === 0;
   const fleets = base.fleets.map((fleet, index) =>
     fleet.kind === 'simulated'
       ? {
@@ -73,7 +73,7 @@ export function scenarioOf(options: RunSimOptions): Scenario {
     ...(base.updates &&
       options.releaseKey && { updates: { ...base.updates, keys: [...base.updates.keys, options.releaseKey] } }),
     stop: { ...base.stop, ...given({ afterS: options.durationS, afterReadings: options.readings }) },
-    fleets: fleets.filter((_, index) => !isLeftOut(index)),
+    fleets: fleets.filter((_, index) => !isOmitted(index)),
   });
 }
 

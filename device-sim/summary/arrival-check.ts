@@ -2,9 +2,9 @@ import { identityOf, parseMeshTopic } from '../../core/protocol/index.ts';
 import type { Counted } from './reading-counts.ts';
 
 /** In-flight readings beyond this are not checked. */
-const UNDER_WAY_MAX = 1_000_000;
+const IN_FLIGHT_MAX = 1_000_000;
 
-interface UnderWay {
+interface InFlight {
   counted: Counted;
   madeMs: number;
   /** The broker accepted the reading, so it must arrive. */
@@ -26,7 +26,7 @@ export class ArrivalCheck {
   readonly #site: string;
   readonly #sources = new Map<string, Source>();
   readonly #foreignTopics = new Map<string, string>();
-  readonly #underWay = new Map<string, UnderWay>();
+  readonly #inFlight = new Map<string, InFlight>();
 
   constructor(site: string) {
     this.#site = site;
@@ -38,14 +38,14 @@ export class ArrivalCheck {
   }
 
   made(device: string, seq: number, counted: Counted, nowMs: number, payload = ''): void {
-    if (this.#underWay.size >= UNDER_WAY_MAX) return;
+    if (this.#inFlight.size >= IN_FLIGHT_MAX) return;
     this.#sources.get(device)?.payloads?.set(seq, payload);
-    this.#underWay.set(`${device}/${seq}`, { counted, madeMs: nowMs, isTaken: false });
+    this.#inFlight.set(`${device}/${seq}`, { counted, madeMs: nowMs, isTaken: false });
   }
 
   /** The reading was acknowledged, or written at QoS 0: it counts as lost until it arrives. */
   taken(device: string, seq: number): void {
-    const reading = this.#underWay.get(`${device}/${seq}`);
+    const reading = this.#inFlight.get(`${device}/${seq}`);
     if (reading === undefined || reading.isTaken) return;
     reading.isTaken = true;
     for (const counts of reading.counted) counts.lost++;
@@ -53,7 +53,7 @@ export class ArrivalCheck {
 
   /** Forgets a reading that the device dropped from its queue. */
   dropped(device: string, seq: number): void {
-    this.#underWay.delete(`${device}/${seq}`);
+    this.#inFlight.delete(`${device}/${seq}`);
     this.#sources.get(device)?.payloads?.delete(seq);
   }
 
@@ -67,12 +67,12 @@ export class ArrivalCheck {
     if (source === undefined || seq === undefined) return;
     source.payloads?.delete(seq);
     const key = `${device}/${seq}`;
-    const reading = this.#underWay.get(key);
+    const reading = this.#inFlight.get(key);
     if (reading === undefined) {
       for (const counts of now) counts.duplicated++;
       return;
     }
-    this.#underWay.delete(key);
+    this.#inFlight.delete(key);
     const isLate = seq < source.highestSeq;
     source.highestSeq = Math.max(source.highestSeq, seq);
     for (const counts of reading.counted) {

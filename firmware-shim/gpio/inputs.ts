@@ -34,7 +34,7 @@ export class GpioInputs {
   readonly #stopping = new AbortController();
   readonly #faulty = new Set<string>();
   #watching: Promise<unknown> = Promise.resolve();
-  #telling: Promise<void> | undefined;
+  #notifying: Promise<void> | undefined;
   #isDue = false;
 
   constructor(options: GpioInputsOptions) {
@@ -55,7 +55,7 @@ export class GpioInputs {
     for (const timer of this.#settling.values()) timer.cancel();
     for (const monitor of this.#monitors) monitor.kill();
     await this.#watching;
-    await this.#telling;
+    await this.#notifying;
   }
 
   async #watch(name: string, line: GpioInputLine): Promise<void> {
@@ -109,14 +109,14 @@ export class GpioInputs {
     if (this.#values[name] === value) return;
     this.#values[name] = value;
     this.#isDue = true;
-    this.#telling ??= this.#tell();
+    this.#notifying ??= this.#notify();
   }
 
-  async #tell(): Promise<void> {
+  async #notify(): Promise<void> {
     while (this.#isDue) {
       this.#isDue = false;
       await this.#options.onChange();
     }
-    this.#telling = undefined;
+    this.#notifying = undefined;
   }
 }

@@ -9,9 +9,9 @@ import type { Clock, Timer } from '../../core/time/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { ShimConfig } from '../config.ts';
 import type { SensorFs } from '../sensor-fs.ts';
-import { readLives, writeLives } from './lives-file.ts';
+import { readOsBoots, writeOsBoots } from './os-boots-file.ts';
 import { lastRecordOf } from './record.ts';
-import { type LastRecord, withPresent } from './time-lines.ts';
+import { type LastRecord, withCurrentBoot } from './time-lines.ts';
 import { Timestamps } from './timestamps.ts';
 
 export interface ShimTime {
@@ -38,14 +38,14 @@ export interface ShimTimeDeps {
 }
 
 /** A transport for mesh time sync. */
-interface Way {
+interface TimeTransport {
   clock: FollowedClock;
   stop(): void;
   heard(payload: Uint8Array): void;
 }
 
 const BOOT_ID_FILE = 'proc/sys/kernel/random/boot_id';
-const LIFE_LENGTH = 12;
+const BOOT_ID_LENGTH = 12;
 const LOOK_BACK = 64;
 const LOOK_BACK_BYTES = LOOK_BACK * READING_LIMITS.payloadBytesMax;
 
@@ -56,11 +56,11 @@ export async function openShimTime(
 ): Promise<ShimTime> {
   const { clock, log } = deps;
   const path = join(config.dataDir, 'time-lines');
-  const life = await lifeOf(deps.fs, deps.random);
+  const osBoot = await osBootIdOf(deps.fs, deps.random);
   const last = await lastRecord(deps.readings);
-  const lives = withPresent(await readLives(path), life, last);
+  const osBoots = withCurrentBoot(await readOsBoots(path), osBoot, last);
   // A full disk must not block startup; the next sync rewrites the file.
-  await writeLives(path, lives).catch((error: unknown) =>
+  await writeOsBoots(path, osBoots).catch((error: unknown) =>
     log.error({ code: codeOf(error), err: messageOf(error) }, 'could not save the clock state'),
   );
   let isStopped = false;
@@ -71,15 +71,15 @@ export async function openShimTime(
     logNote(log, note);
     if (note.kind === 'synchronised') writing = learn();
   };
-  const way = wayOf(config, deps, onNote);
+  const transport = transportOf(config, deps, onNote);
   const lastStampMs = last?.kind === 'stamped' ? last.stampMs : undefined;
-  const timestamps = new Timestamps({ clock, mesh: way?.clock, life, lives, lastStampMs });
+  const timestamps = new Timestamps({ clock, mesh: transport?.clock, osBoot, osBoots, lastStampMs });
 
   const learn = async (): Promise<void> => {
-    if (way === undefined) return;
-    const known = timestamps.withFirstLine(way.clock);
+    if (transport === undefined) return;
+    const known = timestamps.withFirstLine(transport.clock);
     try {
-      await writeLives(path, known);
+      await writeOsBoots(path, known);
     } catch (error) {
       // Continue anyway: at worst, a republished reading gets a slightly different timestamp.
       log.error({ code: codeOf(error), err: messageOf(error) }, 'could not save the clock sync result');
@@ -91,50 +91,54 @@ export async function openShimTime(
     timestamps,
     hears: config.time.mode === 'mqtt' ? ['now'] : [],
     linkUp() {
-      if (way === undefined || isStopped) return;
-      timeout ??= clock.setTimer(config.time.waitMsMax, () => timestamps.giveUp());
-      way.clock.start();
+      if (transport === undefined || isStopped) return;
+      timeout ??= clock.setTimer(config.time.waitMsMax, () => timestamps.stopWaiting());
+      transport.clock.start();
     },
-    heard: (payload) => way?.heard(payload),
+    heard: (payload) => transport?.heard(payload),
     async stop() {
       isStopped = true;
       timeout?.cancel();
-      way?.stop();
+      transport?.stop();
       await writing;
     },
   };
 }
 
-function wayOf(
+function transportOf(
   { time, device }: Pick<ShimConfig, 'time' | 'device'>,
   { clock, random, account, publish }: ShimTimeDeps,
   onNote: (note: FollowerNote) => void,
-): Way | undefined {
+): TimeTransport | undefined {
   switch (time.mode) {
     case 'system':
       return undefined;
     case 'mqtt': {
-      const way = new MqttTime({
+      const transport = new MqttTime({
         clock,
         random,
         onNote,
         servers: [device],
         publish: (_device, payload) => publish(payload),
       });
-      return { clock: way.clock, stop: () => way.clock.stop(), heard: (payload) => way.heard(payload) };
+      return {
+        clock: transport.clock,
+        stop: () => transport.clock.stop(),
+        heard: (payload) => transport.heard(payload),
+      };
     }
     case 'udp': {
       const { username = device } = account;
       const password = (): string => account.password ?? '';
-      const way = new UdpTime({ clock, random, onNote, servers: time.servers, device: username, password });
-      return { clock: way.clock, stop: () => way.stop(), heard: () => {} };
+      const transport = new UdpTime({ clock, random, onNote, servers: time.servers, device: username, password });
+      return { clock: transport.clock, stop: () => transport.stop(), heard: () => {} };
     }
   }
 }
 
 /** The kernel's boot id, shortened. Without one, each run of the shim counts as a boot. */
-async function lifeOf(fs: SensorFs, random: Random): Promise<string> {
-  const id = (await fs.read(BOOT_ID_FILE))?.toLowerCase().replaceAll('-', '').slice(0, LIFE_LENGTH);
+async function osBootIdOf(fs: SensorFs, random: Random): Promise<string> {
+  const id = (await fs.read(BOOT_ID_FILE))?.toLowerCase().replaceAll('-', '').slice(0, BOOT_ID_LENGTH);
   if (id !== undefined && /^[0-9a-f]{12}$/.test(id)) return id;
   return random
     .below(2 ** 32)

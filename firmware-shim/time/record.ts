@@ -12,7 +12,7 @@ import type { LastRecord } from './time-lines.ts';
  */
 
 export interface Moment {
-  life: string;
+  osBoot: string;
   monotonicMs: number;
 }
 
@@ -32,22 +32,22 @@ export function encodeRecord(metrics: Values, { moment, ...stamp }: Stamp): Buff
   if (moment === undefined) return Buffer.from(payload);
   // Truncated rather than rounded, so that it never falls after a sync at the same instant.
   const monotonicMs = Math.floor(Math.max(0, moment.monotonicMs) * US_PER_MS) / US_PER_MS;
-  return Buffer.from(`{"@":${JSON.stringify([moment.life, monotonicMs])},${payload.slice(1)}`);
+  return Buffer.from(`{"@":${JSON.stringify([moment.osBoot, monotonicMs])},${payload.slice(1)}`);
 }
 
 /** Undefined if the record's timestamp is final. */
 export function momentOf(record: string): Moment | undefined {
   const match = UNSTAMPED.exec(record);
-  return match === null ? undefined : { life: match[1] as string, monotonicMs: Number(match[2]) };
+  return match === null ? undefined : { osBoot: match[1] as string, monotonicMs: Number(match[2]) };
 }
 
 /** The record with its provisional timestamp, as published if sync fails. */
-export function asItStands(record: string): string {
+export function withProvisionalTime(record: string): string {
   return record.replace(UNSTAMPED, '{');
 }
 
 export function restamped(record: string, tsMs: number, timeQuality: 'sync' | 'est'): string {
-  return asItStands(record).replace(STAMP, `{"ts":${tsMs},"tq":"${timeQuality}"`);
+  return withProvisionalTime(record).replace(STAMP, `{"ts":${tsMs},"tq":"${timeQuality}"`);
 }
 
 /** The record's timestamp, if it came from mesh time. */
@@ -63,7 +63,7 @@ export function lastRecordOf(record: string): LastRecord | undefined {
     const stampMs = meshStampOf(record);
     return stampMs === undefined ? undefined : { kind: 'stamped', stampMs };
   }
-  const wallMs = Number(STAMP.exec(asItStands(record))?.[1]);
-  const isBelievable = wallMs >= READING_LIMITS.pastWallMs;
-  return { kind: 'unstamped', ...moment, wallMs: isBelievable ? wallMs : undefined };
+  const wallMs = Number(STAMP.exec(withProvisionalTime(record))?.[1]);
+  const isPlausible = wallMs >= READING_LIMITS.pastWallMs;
+  return { kind: 'unstamped', ...moment, wallMs: isPlausible ? wallMs : undefined };
 }

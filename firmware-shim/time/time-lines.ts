@@ -31,7 +31,7 @@ const lineSchema = z.object({
   growthPpm: z.number().min(0),
 });
 
-const lifeSchema = z.object({
+const osBootSchema = z.object({
   id: z.string(),
   lines: z.array(lineSchema),
   /** The last unsynchronized reading's monotonic time, and its wall time if plausible. */
@@ -43,26 +43,27 @@ const lifeSchema = z.object({
   settled: z.object({ startMs: z.number(), untilMs: z.number() }).optional(),
 });
 
-export type Life = z.infer<typeof lifeSchema>;
+export type OsBoot = z.infer<typeof osBootSchema>;
 
 /** Oldest first; the current boot is last. */
-export const livesSchema = z.array(lifeSchema);
+export const osBootsSchema = z.array(osBootSchema);
 
 /** The newest log record's clock information at startup. */
 export type LastRecord =
-  | { kind: 'unstamped'; life: string; monotonicMs: number; wallMs: number | undefined }
+  | { kind: 'unstamped'; osBoot: string; monotonicMs: number; wallMs: number | undefined }
   | { kind: 'stamped'; stampMs: number };
 
-const LIVES_MAX = 32;
+const BOOTS_MAX = 32;
 const LINES_MAX = 16;
 /** A timestamp with more uncertainty does not count as synchronized. */
 export const SYNC_UNCERTAINTY_MS_MAX = 1_000;
 
 /** Appends the current boot, and notes the last record on the boot that it belongs to. */
-export function withPresent(lives: readonly Life[], present: string, last: LastRecord | undefined): Life[] {
-  const known = lives.map((life) => ({ ...life }));
-  if (last?.kind === 'unstamped' && !known.some(({ id }) => id === last.life)) known.push({ id: last.life, lines: [] });
-  const of = last?.kind === 'unstamped' ? known.find(({ id }) => id === last.life) : known.at(-1);
+export function withCurrentBoot(osBoots: readonly OsBoot[], present: string, last: LastRecord | undefined): OsBoot[] {
+  const known = osBoots.map((osBoot) => ({ ...osBoot }));
+  if (last?.kind === 'unstamped' && !known.some(({ id }) => id === last.osBoot))
+    known.push({ id: last.osBoot, lines: [] });
+  const of = last?.kind === 'unstamped' ? known.find(({ id }) => id === last.osBoot) : known.at(-1);
   if (of !== undefined && last?.kind === 'stamped') of.lastStampMs = last.stampMs;
   if (of !== undefined && last?.kind === 'unstamped') {
     of.lastMs = last.monotonicMs;
@@ -70,20 +71,20 @@ export function withPresent(lives: readonly Life[], present: string, last: LastR
     else of.lastWallMs = last.wallMs;
   }
   if (known.at(-1)?.id !== present) known.push({ id: present, lines: [] });
-  return known.slice(-LIVES_MAX);
+  return known.slice(-BOOTS_MAX);
 }
 
 /** Adds a line to the current boot, and estimates the preceding boots that never synced. */
-export function withLine(lives: readonly Life[], line: TimeLine): Life[] {
-  const changed = lives.map((life) => ({ ...life }));
-  const present = changed.at(-1) as Life;
+export function withLine(osBoots: readonly OsBoot[], line: TimeLine): OsBoot[] {
+  const changed = osBoots.map((osBoot) => ({ ...osBoot }));
+  const present = changed.at(-1) as OsBoot;
   present.lines = [...present.lines, line].slice(-LINES_MAX);
   let untilMs = shownAt(present.lines[0] as TimeLine, 0);
   for (let at = changed.length - 2; at >= 0; at--) {
-    const life = changed[at] as Life;
-    if (life.lines.length > 0 || life.settled !== undefined) break;
-    const startMs = startOf(life, lastKnownMs(changed.slice(0, at)), untilMs);
-    life.settled = { startMs, untilMs };
+    const osBoot = changed[at] as OsBoot;
+    if (osBoot.lines.length > 0 || osBoot.settled !== undefined) break;
+    const startMs = startOf(osBoot, lastKnownMs(changed.slice(0, at)), untilMs);
+    osBoot.settled = { startMs, untilMs };
     untilMs = Math.min(startMs, untilMs);
   }
   return changed;
@@ -94,25 +95,25 @@ export function withLine(lives: readonly Life[], line: TimeLine): Life[] {
  * will add, unless the wait for it has been abandoned (`isLast`).
  */
 export function momentIn(
-  lives: readonly Life[],
+  osBoots: readonly OsBoot[],
   id: string,
   monotonicMs: number,
   isLast = false,
 ): { ms: number; isSynchronised: boolean } | undefined {
-  const life = lives.findLast((one) => one.id === id);
-  if (life === undefined) return undefined;
-  const behind = life.lines.find(({ atMs }) => atMs >= monotonicMs);
-  const line = behind ?? (life === lives.at(-1) && !isLast ? undefined : life.lines.at(-1));
+  const osBoot = osBoots.findLast((one) => one.id === id);
+  if (osBoot === undefined) return undefined;
+  const behind = osBoot.lines.find(({ atMs }) => atMs >= monotonicMs);
+  const line = behind ?? (osBoot === osBoots.at(-1) && !isLast ? undefined : osBoot.lines.at(-1));
   if (line !== undefined) {
     const uncertaintyMs = line.uncertaintyMs + Math.abs(line.atMs - monotonicMs) * line.growthPpm * PPM;
     const isSynchronised = behind !== undefined && uncertaintyMs <= SYNC_UNCERTAINTY_MS_MAX;
     return { ms: shownAt(line, monotonicMs), isSynchronised };
   }
-  if (life.settled === undefined) return undefined;
-  return { ms: Math.min(life.settled.startMs + monotonicMs, life.settled.untilMs), isSynchronised: false };
+  if (osBoot.settled === undefined) return undefined;
+  return { ms: Math.min(osBoot.settled.startMs + monotonicMs, osBoot.settled.untilMs), isSynchronised: false };
 }
 
-function startOf({ lastMs = 0, lastWallMs }: Life, notBeforeMs: number | undefined, untilMs: number): number {
+function startOf({ lastMs = 0, lastWallMs }: OsBoot, notBeforeMs: number | undefined, untilMs: number): number {
   const byWallMs = lastWallMs === undefined ? undefined : lastWallMs - lastMs;
   const earliestMs = notBeforeMs ?? READING_LIMITS.pastWallMs;
   if (byWallMs !== undefined && byWallMs >= earliestMs && byWallMs + lastMs <= untilMs) return byWallMs;
@@ -120,8 +121,8 @@ function startOf({ lastMs = 0, lastWallMs }: Life, notBeforeMs: number | undefin
 }
 
 /** The latest known mesh time of these boots. */
-function lastKnownMs(lives: readonly Life[]): number | undefined {
-  const known = lives.flatMap(({ lines, lastMs = 0, lastStampMs, settled }) => [
+function lastKnownMs(osBoots: readonly OsBoot[]): number | undefined {
+  const known = osBoots.flatMap(({ lines, lastMs = 0, lastStampMs, settled }) => [
     ...lines.map((line) => shownAt(line, Math.max(line.atMs, lastMs))),
     ...(lastStampMs === undefined ? [] : [lastStampMs]),
     ...(settled === undefined ? [] : [Math.min(settled.startMs + lastMs, settled.untilMs)]),

@@ -1,16 +1,16 @@
 import type { FollowedClock } from '../../core/clock-sync/mesh-clock/index.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { asItStands, type Moment, meshStampOf, momentOf, restamped, type Stamp } from './record.ts';
-import { type Life, momentIn, SYNC_UNCERTAINTY_MS_MAX, withLine } from './time-lines.ts';
+import { type Moment, meshStampOf, momentOf, restamped, type Stamp, withProvisionalTime } from './record.ts';
+import { momentIn, type OsBoot, SYNC_UNCERTAINTY_MS_MAX, withLine } from './time-lines.ts';
 
 export interface TimestampsOptions {
   clock: Clock;
   /** Undefined if time sync is off and the system clock is used as is. */
   mesh: FollowedClock | undefined;
   /** The machine's current boot id. */
-  life: string;
-  lives: Life[];
+  osBoot: string;
+  osBoots: OsBoot[];
   /** The log's last mesh timestamp. */
   lastStampMs: number | undefined;
 }
@@ -23,11 +23,11 @@ const ORDER_MS_MAX = 1_000;
 
 /**
  * Timestamps readings with mesh time. Until that is known, readings are stored with boot id and monotonic time, and publishing
- * waits for sync or `giveUp`.
+ * waits for sync or `stopWaiting`.
  */
 export class Timestamps {
   readonly #options: TimestampsOptions;
-  #lives: Life[];
+  #osBoots: OsBoot[];
   #isWaiting = true;
   /** Lower bounds for the next recorded and the next published mesh timestamp. */
   #recordedMs: number;
@@ -36,14 +36,14 @@ export class Timestamps {
 
   constructor(options: TimestampsOptions) {
     this.#options = options;
-    this.#lives = options.lives;
+    this.#osBoots = options.osBoots;
     this.#recordedMs = options.lastStampMs ?? Number.NEGATIVE_INFINITY;
     this.#publishedMs = this.#recordedMs;
   }
 
   /** The timestamp for a reading taken now. */
   now(): Stamp {
-    const { clock, mesh, life } = this.#options;
+    const { clock, mesh, osBoot } = this.#options;
     if (mesh?.isSynchronised) {
       const { ms, uncertaintyMs } = mesh.now();
       this.#recordedMs = inOrder(Math.round(ms), this.#recordedMs);
@@ -51,7 +51,7 @@ export class Timestamps {
       return { tsMs: this.#recordedMs, timeQuality };
     }
     const stamp = byWall(clock.wallMs());
-    const moment: Moment = { life, monotonicMs: clock.monotonicMs() };
+    const moment: Moment = { osBoot, monotonicMs: clock.monotonicMs() };
     return mesh === undefined ? stamp : { ...stamp, moment };
   }
 
@@ -69,20 +69,20 @@ export class Timestamps {
   }
 
   /** The boot history plus this run's first sync. Persist it, then call `adopt`. */
-  withFirstLine({ slewed }: FollowedClock): Life[] {
+  withFirstLine({ slewed }: FollowedClock): OsBoot[] {
     const { target, quality } = slewed;
     const { uncertaintyMs, growthPpm } = quality;
-    return withLine(this.#lives, { ...target, uncertaintyMs, growthPpm });
+    return withLine(this.#osBoots, { ...target, uncertaintyMs, growthPpm });
   }
 
   /** Switches to this history and wakes the waiters. */
-  adopt(lives: Life[]): void {
-    this.#lives = lives;
+  adopt(osBoots: OsBoot[]): void {
+    this.#osBoots = osBoots;
     this.#wake();
   }
 
   /** Stops waiting for sync, so that pending readings are published with the best estimate. */
-  giveUp(): void {
+  stopWaiting(): void {
     this.#isWaiting = false;
     this.#wake();
   }
@@ -98,7 +98,7 @@ export class Timestamps {
   }
 
   /** Resets the ordering clamp, for when publishing jumps back in the log. */
-  beginAnew(): void {
+  resetOrder(): void {
     this.#publishedMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -109,8 +109,8 @@ export class Timestamps {
       this.#publishedMs = Math.max(this.#publishedMs, meshStampOf(record) ?? Number.NEGATIVE_INFINITY);
       return record;
     }
-    const found = momentIn(this.#lives, moment.life, moment.monotonicMs, !this.#isWaiting);
-    if (found === undefined) return this.#canBeFound(moment) ? undefined : asItStands(record);
+    const found = momentIn(this.#osBoots, moment.osBoot, moment.monotonicMs, !this.#isWaiting);
+    if (found === undefined) return this.#canBeFound(moment) ? undefined : withProvisionalTime(record);
     this.#publishedMs = inOrder(Math.round(found.ms), this.#publishedMs);
     return restamped(record, this.#publishedMs, found.isSynchronised ? 'sync' : 'est');
   }
@@ -120,8 +120,8 @@ export class Timestamps {
     this.#changed = Promise.withResolvers<void>();
   }
 
-  #canBeFound({ life }: Moment): boolean {
-    const isKnown = this.#lives.some(({ id }) => id === life);
+  #canBeFound({ osBoot }: Moment): boolean {
+    const isKnown = this.#osBoots.some(({ id }) => id === osBoot);
     return this.#isWaiting && isKnown && this.#options.mesh !== undefined;
   }
 }

@@ -8,7 +8,7 @@ import { checkJsonVersion } from '../../core/files/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, systemClock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
-import { asItRuns, isRelease, launchRelease } from './launch.ts';
+import { effectiveState, isRelease, launchRelease } from './launch.ts';
 import { ReleaseFolder } from './release-folder.ts';
 
 export { startAgain } from './launch.ts';
@@ -41,7 +41,7 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
     restart,
     device,
     store: {
-      load: async () => asItRuns(await folder.load()),
+      load: async () => effectiveState(await folder.load()),
       save: (state) => folder.save(state),
       begin: (slot, chunks) => folder.begin(slot, chunks),
     },

@@ -13,7 +13,7 @@ import type { ReleaseFolder } from './release-folder.ts';
 const RELEASE_VARIABLE = 'LATTICE_RELEASE';
 /** The launcher's arguments as JSON, so that a release that replaced it can start it again. */
 const LAUNCHER_VARIABLE = 'LATTICE_LAUNCHER';
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** Between two starts of a release on trial. */
 const PAUSE_MS = 1_000;
 /** Grace period between SIGTERM and SIGKILL. */
@@ -37,7 +37,7 @@ export function isRelease(): boolean {
  * Corrects the state after a rollback that a full disk kept from being saved. Otherwise this program's health would count for the
  * failed trial release.
  */
-export function asItRuns(state: UpdateState): UpdateState {
+export function effectiveState(state: UpdateState): UpdateState {
   if (state.trial === undefined || state.runs === process.env[RELEASE_VARIABLE]) return state;
   return stepUpdate(state, {
     type: 'unwell',
@@ -61,7 +61,7 @@ export async function launchRelease(options: LaunchOptions): Promise<number | un
       const launcher = JSON.stringify([...process.execArgv, ...process.argv.slice(1)]);
       process.execve?.(process.execPath, [process.execPath, ...argv], { ...env, [LAUNCHER_VARIABLE]: launcher });
     }
-    const exitCode = await watchOver(options, argv, env);
+    const exitCode = await supervise(options, argv, env);
     if (exitCode !== undefined) return exitCode;
   }
 }
@@ -88,7 +88,7 @@ async function started({ folder, onFault }: LaunchOptions): Promise<UpdateState>
 }
 
 /** Runs a trial release. Resolves with its exit code after a stop signal, or undefined to select a release again. */
-async function watchOver(
+async function supervise(
   { folder, trialMsMax, clock, onFault }: LaunchOptions,
   argv: string[],
   env: NodeJS.ProcessEnv,
@@ -100,14 +100,14 @@ async function watchOver(
     child.kill('SIGTERM');
     kill.timer ??= clock.setTimer(END_TIMEOUT_MS, () => child.kill('SIGKILL'));
   };
-  let isToldToEnd = false;
+  let isStopRequested = false;
   const passOn = (): void => {
-    isToldToEnd = true;
+    isStopRequested = true;
     end();
   };
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, passOn);
   let isLate = false;
-  const looking = repeat(clock, LOOK_MS, async () => {
+  const looking = repeat(clock, POLL_MS, async () => {
     isLate = clock.monotonicMs() - startedMs > trialMsMax;
     const isOnTrial = await folder.load().then(({ trial }) => trial !== undefined, onFault);
     // A confirmed release is restarted without supervision.
@@ -115,7 +115,7 @@ async function watchOver(
   });
   try {
     const [exitCode] = (await once(child, 'exit')) as [number | null];
-    if (isToldToEnd) return exitCode ?? 1;
+    if (isStopRequested) return exitCode ?? 1;
     const state = await folder.load();
     if (isLate && state.trial !== undefined) {
       const reason = 'The release neither became healthy nor exited before the timeout.';

@@ -5,7 +5,7 @@ import type { CatalogueChange, PolicyRecord } from './catalogue/index.ts';
 import { type Contents, contentsOf, filesToMerge, isExpired, isMostlyGone, type Retention } from './compaction.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import { collectDroppedTables } from './head/index.ts';
-import { chunkPath, type FileDamage, type Helper, type JobResult, type Places } from './maintenance/index.ts';
+import { chunkPath, type FileDamage, type JobResult, type JobRunner, type Places } from './maintenance/index.ts';
 import { filesOf, mergeOf } from './plan-jobs.ts';
 import { type Batch, openFile, type StoredFile } from './points.ts';
 import type { StoreState } from './state.ts';
@@ -19,8 +19,8 @@ export interface CompactorOptions {
   /** A long log also triggers a seal: a repeated string takes eight bytes in memory but its full length in the log. */
   isLogLong(): boolean;
   /** Separate threads, so that a long compaction never delays writes. */
-  sealer: Helper;
-  compactor: Helper;
+  sealer: JobRunner;
+  compactor: JobRunner;
   /** Called once all points before this log position are in chunk files. */
   onSealed(position: number): Promise<void>;
 }
@@ -49,7 +49,7 @@ export class Compactor {
   }
 
   /** Call after each state change. Starts a seal if the head is full or the log is long. */
-  look(): void {
+  sealIfDue(): void {
     const { points } = this.#state;
     const { headBytesMax, isLogLong } = this.#options;
     const isDue = points.active.memory.bytes >= headBytesMax || isLogLong();
@@ -66,7 +66,7 @@ export class Compactor {
   async room(): Promise<void> {
     while (this.isFull) {
       this.#assertWorking();
-      this.look();
+      this.sealIfDue();
       await this.#turn;
     }
   }

@@ -271,7 +271,7 @@ export class ColumnarEngine implements Engine {
       }
     } finally {
       // Also after a log-full error, since sealing frees log space.
-      this.#compactor.look();
+      this.#compactor.sealIfDue();
     }
     return { outcome, taken };
   }
@@ -286,7 +286,7 @@ export class ColumnarEngine implements Engine {
       // The change is already applied and later writes depend on it. It missed the log, so persist it by sealing.
       await this.#compactor.seal();
     }
-    this.#compactor.look();
+    this.#compactor.sealIfDue();
   }
 
   /** Call in the same tick as the state change, so that the log has the same order. */

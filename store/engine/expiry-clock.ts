@@ -3,7 +3,7 @@ import type { PolicyRecord } from './catalogue/index.ts';
 import { horizonMs } from './horizon.ts';
 
 const AHEAD_MS_MAX = 3_600_000;
-const BELIEVED_AFTER_MS = 3_600_000;
+const TRUSTED_AFTER_MS = 3_600_000;
 const NS_PER_MS = 1_000_000n;
 
 export interface ExpiryClockOptions {
@@ -44,7 +44,7 @@ export class ExpiryClock {
     if (wallMs > expectedMs + AHEAD_MS_MAX) {
       if (this.#aheadSinceMs === undefined) onAhead?.(wallMs - expectedMs);
       this.#aheadSinceMs ??= monotonicMs;
-      if (monotonicMs - this.#aheadSinceMs < BELIEVED_AFTER_MS) return expectedMs;
+      if (monotonicMs - this.#aheadSinceMs < TRUSTED_AFTER_MS) return expectedMs;
     }
     this.#aheadSinceMs = undefined;
     this.#wallMs = wallMs;
@@ -63,7 +63,7 @@ export class ExpiryClock {
   noteSeen(atMs: number): void {
     if (this.#isSeen && atMs > this.#wallMs + AHEAD_MS_MAX) {
       this.#seenAheadMs ??= atMs;
-      if (atMs - this.#seenAheadMs < BELIEVED_AFTER_MS) return;
+      if (atMs - this.#seenAheadMs < TRUSTED_AFTER_MS) return;
     }
     this.#seenAheadMs = undefined;
     this.#wallMs = this.#isSeen ? Math.max(this.#wallMs, atMs) : atMs;

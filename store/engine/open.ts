@@ -11,10 +11,10 @@ import { ColumnarEngine, type EngineParts } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
 import { decodeRecord, unknownRecordFormat } from './journal/index.ts';
-import { chunkFileId, chunkPath, type Helper, HelperThread, type Places, placesOf } from './maintenance/index.ts';
+import { chunkFileId, chunkPath, type JobRunner, JobThread, type Places, placesOf } from './maintenance/index.ts';
+import { migrateSqliteRows } from './migrate-sqlite.ts';
 import { openFile } from './points.ts';
 import { StoreState } from './state.ts';
-import { takeOverRows } from './takeover.ts';
 import type { Engine } from './types.ts';
 
 export interface EngineLimits extends IngestLimits, SeriesLimits {
@@ -33,7 +33,7 @@ export interface EngineOptions {
   /** Default: 2 GiB. */
   logBytesMax?: number;
   /** Runs seals and compactions. Default: worker threads. */
-  helper?: () => Helper;
+  helper?: () => JobRunner;
   /** Called when a damaged log or catalogue file is repaired without loss on opening. */
   onRepaired?: (path: string) => void;
   /** See ExpiryClock. */
@@ -55,7 +55,7 @@ const SCRUB_BYTES = 32 * MIB;
  * catalogue is missing.
  */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
-  const { dataDir, clock, limits, logBytesMax = LOG_BYTES_MAX, helper = () => new HelperThread(clock) } = options;
+  const { dataDir, clock, limits, logBytesMax = LOG_BYTES_MAX, helper = () => new JobThread(clock) } = options;
   const places = placesOf(dataDir);
   mkdirSync(places.chunks, { recursive: true, mode: 0o700 });
   await checkStoreFormats(places);
@@ -104,7 +104,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       catalogueFile,
       writeQueueBytesMax,
     });
-    await takeOverRows(dataDir, engine);
+    await migrateSqliteRows(dataDir, engine);
     return engine;
   } catch (error) {
     await log.close();
@@ -176,7 +176,7 @@ async function replay(
       position = record.position + 1;
       state.points.active.nextPosition = position;
     }
-    compactor.look();
+    compactor.sealIfDue();
     // On a full disk, continue anyway so that queries work: these points fitted in memory before.
     if (compactor.isFull) await compactor.room().catch(() => {});
   }

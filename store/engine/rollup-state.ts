@@ -66,7 +66,7 @@ export class RollupState {
   }
 
   /** Moves a span from verified back to pending, after a deletion or a retention change. */
-  doubt(span: Span): void {
+  invalidate(span: Span): void {
     this.#fold();
     const buckets = inBuckets([span], this.bucketMs);
     const kept = minus(this.#verified, buckets);

@@ -110,7 +110,7 @@ export class StoreState {
     }
     const database = catalogue.databases.get(change.type === 'dropDatabase' ? change.name : change.database);
     if (database === undefined) return;
-    this.#doubtRollups(database, change);
+    this.#invalidateRollups(database, change);
     const policiesBefore = rollupPolicies(database);
     switch (change.type) {
       case 'rolledUp':
@@ -176,7 +176,7 @@ export class StoreState {
   }
 
   /** Marks rollups as unverified after a deletion, a retention change or a new default policy. */
-  #doubtRollups(database: DatabaseRecord, change: Change): void {
+  #invalidateRollups(database: DatabaseRecord, change: Change): void {
     if (change.type === 'createDatabase' || change.type === 'dropExpired' || change.type === 'rolledUp') return;
     if (change.type === 'createPolicy' && change.isDefault !== true) return;
     const name = 'measurement' in change ? change.measurement : undefined;
@@ -186,7 +186,7 @@ export class StoreState {
         : [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
     for (const { measurements } of database.policies.values()) {
       for (const measurement of measurements.values()) {
-        if (name === undefined || name === measurement.name) measurement.rollup?.doubt(span);
+        if (name === undefined || name === measurement.name) measurement.rollup?.invalidate(span);
       }
     }
   }

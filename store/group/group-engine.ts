@@ -20,7 +20,7 @@ import type { GroupChange, MeasurementSchema, Place, PolicySchema, Schema } from
 import { type Reading, SharedMeasurement } from './shared-measurement.ts';
 
 /** Operations that fan out to several stores. */
-export interface Spreading {
+export interface FanOut {
   change(change: GroupChange): Promise<void>;
   write(request: WriteRequest): Promise<WriteOutcome>;
 }
@@ -31,15 +31,15 @@ const WIDTH: Record<FieldType, number> = { float: 0, integer: 1, string: 2, bool
 /** Presents a group's data as one store, for one statement. File operations and counters apply only to the local store. */
 export class GroupEngine implements Engine {
   readonly #own: Engine;
-  readonly #spreading: Spreading;
+  readonly #fanOut: FanOut;
   readonly #databases: ReadonlyMap<string, Database>;
   /** Every measurement, with each member's series list version. */
   readonly measurements: { place: Place; shared: SharedMeasurement; versions: ReadonlyMap<number, string> }[] = [];
 
   /** `schemas` is keyed by member index. */
-  constructor(own: Engine, schemas: ReadonlyMap<number, Schema>, reading: Reading, spreading: Spreading) {
+  constructor(own: Engine, schemas: ReadonlyMap<number, Schema>, reading: Reading, fanOut: FanOut) {
     this.#own = own;
-    this.#spreading = spreading;
+    this.#fanOut = fanOut;
     const databases = grouped(schemas, ({ databases }) => databases);
     this.#databases = new Map(
       [...databases].map(([name, members]) => {
@@ -64,31 +64,31 @@ export class GroupEngine implements Engine {
   }
 
   createDatabase(name: string): Promise<void> {
-    return this.#spreading.change({ type: 'createDatabase', name });
+    return this.#fanOut.change({ type: 'createDatabase', name });
   }
 
   dropDatabase(name: string): Promise<void> {
-    return this.#spreading.change({ type: 'dropDatabase', name });
+    return this.#fanOut.change({ type: 'dropDatabase', name });
   }
 
   createPolicy(database: string, name: string, change: PolicyChange): Promise<void> {
-    return this.#spreading.change({ type: 'createPolicy', database, name, ...change });
+    return this.#fanOut.change({ type: 'createPolicy', database, name, ...change });
   }
 
   alterPolicy(database: string, name: string, change: PolicyChange): Promise<void> {
-    return this.#spreading.change({ type: 'alterPolicy', database, name, ...change });
+    return this.#fanOut.change({ type: 'alterPolicy', database, name, ...change });
   }
 
   dropPolicy(database: string, name: string): Promise<void> {
-    return this.#spreading.change({ type: 'dropPolicy', database, name });
+    return this.#fanOut.change({ type: 'dropPolicy', database, name });
   }
 
   dropMeasurement(database: string, name: string): Promise<void> {
-    return this.#spreading.change({ type: 'dropMeasurement', database, name });
+    return this.#fanOut.change({ type: 'dropMeasurement', database, name });
   }
 
   dropSeries(database: string, measurement: string, series: readonly Pick<Series, 'key'>[]): Promise<void> {
-    return this.#spreading.change({ type: 'dropSeries', database, measurement, keys: series.map(({ key }) => key) });
+    return this.#fanOut.change({ type: 'dropSeries', database, measurement, keys: series.map(({ key }) => key) });
   }
 
   deleteRange(
@@ -99,11 +99,11 @@ export class GroupEngine implements Engine {
     toNs: bigint,
   ): Promise<void> {
     const keys = series.map(({ key }) => key);
-    return this.#spreading.change({ type: 'deleteRange', database, measurement, keys, fromNs, toNs });
+    return this.#fanOut.change({ type: 'deleteRange', database, measurement, keys, fromNs, toNs });
   }
 
   write(request: WriteRequest): Promise<WriteOutcome> {
-    return this.#spreading.write(request);
+    return this.#fanOut.write(request);
   }
 
   expire(): Promise<number> {

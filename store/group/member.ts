@@ -123,8 +123,8 @@ export type Warn = (text: string) => void;
  */
 export interface Member {
   readonly name: string;
-  /** `isPatient` uses a longer timeout, so that a busy store is not considered down. */
-  schema(isPatient?: boolean): Promise<Schema>;
+  /** `allowsSlow` uses a longer timeout, so that a busy store is not considered down. */
+  schema(allowsSlow?: boolean): Promise<Schema>;
   series(place: Place): Promise<SeriesList>;
   /** Results are in the order of the request's series. */
   columns(request: ColumnsRequest, warn: Warn): Promise<SeriesPoints[]>;

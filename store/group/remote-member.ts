@@ -29,9 +29,9 @@ import { decodeEnds, decodeFolds, decodePoints } from './responses.ts';
 
 /** A healthy store returns its schema almost at once. */
 const QUICK_TIMEOUT_MS = 2_000;
-const PATIENT_TIMEOUT_MS = 10_000;
+const SLOW_TIMEOUT_MS = 10_000;
 /** Ping interval during a long request. */
-const LOOK_INTERVAL_MS = 1_000;
+const PROBE_INTERVAL_MS = 1_000;
 
 /** An unreachable member; the query is retried without it. */
 export class MemberOffline extends LatticeError {
@@ -48,7 +48,7 @@ export class RemoteMember implements Member {
   readonly name: string;
   readonly #http: HttpClient;
   readonly #quick: HttpClient;
-  readonly #patient: HttpClient;
+  readonly #slow: HttpClient;
   readonly #clock: Clock;
 
   constructor(name: string, config: StoreConfig, deps: StoreDeps) {
@@ -56,11 +56,11 @@ export class RemoteMember implements Member {
     this.#clock = deps.clock;
     this.#http = new HttpClient(config, deps);
     this.#quick = new HttpClient({ ...config, timeoutMs: QUICK_TIMEOUT_MS }, deps);
-    this.#patient = new HttpClient({ ...config, timeoutMs: PATIENT_TIMEOUT_MS }, deps);
+    this.#slow = new HttpClient({ ...config, timeoutMs: SLOW_TIMEOUT_MS }, deps);
   }
 
-  schema(isPatient = false): Promise<Schema> {
-    const http = isPatient ? this.#patient : this.#quick;
+  schema(allowsSlow = false): Promise<Schema> {
+    const http = allowsSlow ? this.#slow : this.#quick;
     return this.#ask('schema', {}, (bytes) => schemaSchema.parse(decodeJson(bytes)), { http });
   }
 
@@ -103,7 +103,7 @@ export class RemoteMember implements Member {
   close(): void {
     this.#http.close();
     this.#quick.close();
-    this.#patient.close();
+    this.#slow.close();
   }
 
   #ask<T>(
@@ -127,7 +127,7 @@ export class RemoteMember implements Member {
     const [answered, lost] = [new AbortController(), new AbortController()];
     const watch = async (): Promise<void> => {
       while (!answered.signal.aborted) {
-        await delay(this.#clock, LOOK_INTERVAL_MS, answered.signal);
+        await delay(this.#clock, PROBE_INTERVAL_MS, answered.signal);
         if (!answered.signal.aborted) await this.#quick.exchange({ method: 'GET', path: '/ping' }, answered.signal);
       }
     };

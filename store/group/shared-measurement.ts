@@ -1,6 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { type Field, pageOf, type Run, type ScanRange, type ScanRow, type Series } from '../engine/index.ts';
-import type { EndPoint, FarMeasurement, FoldRange, Grid, VectorCall, VectorWindow } from '../influxql/index.ts';
+import type { EndPoint, FoldRange, Grid, RemoteMeasurement, VectorCall, VectorWindow } from '../influxql/index.ts';
 import { HeldPoints } from './held-points.ts';
 import { joinWindows, partsOf } from './join.ts';
 import type { FoldCall, Member, Place, SeriesPoints, Warn } from './member.ts';
@@ -27,7 +27,7 @@ export interface Reading {
 type ByMember = ReadonlyMap<number, { places: number[]; ids: number[] }>;
 
 /** One statement's view of a measurement that is spread over a group. */
-export class SharedMeasurement implements FarMeasurement {
+export class SharedMeasurement implements RemoteMeasurement {
   readonly name: string;
   readonly fields: ReadonlyMap<string, Field>;
   readonly #place: Place;

@@ -10,8 +10,8 @@ export interface SpreadOptions {
   splitter: LineSplitter;
   /** The timestamp for lines that have none. */
   wallMs: number;
-  isAway(member: number): boolean;
-  onAway(error: MemberOffline): void;
+  isDown(member: number): boolean;
+  onDown(error: MemberOffline): void;
   /** Called for each owner that missed a write, before the write is acknowledged. */
   onMissed(member: number, request: WriteRequest): void;
 }
@@ -42,13 +42,13 @@ async function writeTo(
   request: WriteRequest,
   options: SpreadOptions,
 ): Promise<WriteOutcome> {
-  const { members, isAway, onAway, onMissed } = options;
+  const { members, isDown, onDown, onMissed } = options;
   // If all owners are marked down, try them anyway, so that the sender gets a real error.
-  const there = owners.filter((owner) => !isAway(owner));
+  const there = owners.filter((owner) => !isDown(owner));
   const asked = there.length > 0 ? there : owners;
   const results = await Promise.allSettled(asked.map((owner) => (members[owner] as Member).write(request)));
   for (const result of results) {
-    if (result.status === 'rejected' && result.reason instanceof MemberOffline) onAway(result.reason);
+    if (result.status === 'rejected' && result.reason instanceof MemberOffline) onDown(result.reason);
   }
   const outcomes = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
   const [first] = outcomes;
@@ -57,7 +57,7 @@ async function writeTo(
   const fenced = outcomes.find(({ fencedBy }) => fencedBy !== undefined);
   if (fenced !== undefined) return fenced;
   // An owner marked down gets a hint even if it accepted the write, to keep the order with its earlier hints.
-  for (const owner of owners) if (isAway(owner) || !asked.includes(owner)) onMissed(owner, request);
+  for (const owner of owners) if (isDown(owner) || !asked.includes(owner)) onMissed(owner, request);
   return first;
 }
 

@@ -7,8 +7,8 @@ import { executeStatement, type QueryContext, type Statement, type StatementResu
 import { sourcesByPart } from './completeness.ts';
 import { GroupEngine } from './group-engine.ts';
 import { heal } from './heal.ts';
+import { HintedHandoff } from './hinted-handoff.ts';
 import type { GroupChange, Member, Place, Schema } from './member.ts';
-import { MissedWrites } from './missed-writes.ts';
 import { OwnMember } from './own-member.ts';
 import { MemberOffline } from './remote-member.ts';
 import type { PartSources } from './shared-measurement.ts';
@@ -32,7 +32,7 @@ export interface StoreGroupOptions {
 }
 
 /** How often a down member is probed. */
-const LOOK_INTERVAL_MS = 500;
+const PROBE_INTERVAL_MS = 500;
 const LISTS_MAX = 1_000;
 
 /**
@@ -43,8 +43,8 @@ export class StoreGroup {
   readonly #options: StoreGroupOptions;
   readonly #splitter: LineSplitter;
   /** Members marked down; skipped while other replicas suffice. */
-  readonly #away = new Set<number>();
-  readonly #missed = new MissedWrites();
+  readonly #down = new Set<number>();
+  readonly #missed = new HintedHandoff();
   readonly #closing = new AbortController();
   /** Series lists cached per measurement until a member's series change. */
   readonly #lists = new Map<string, { versions: string; shared: Promise<SharedSeries> }>();
@@ -55,8 +55,8 @@ export class StoreGroup {
   }
 
   /** Names of the members marked down. */
-  get away(): string[] {
-    return [...this.#away].map((at) => this.#member(at).name);
+  get down(): string[] {
+    return [...this.#down].map((at) => this.#member(at).name);
   }
 
   /**
@@ -83,7 +83,7 @@ export class StoreGroup {
         };
       } catch (error) {
         if (!(error instanceof MemberOffline) || attempt > this.#options.members.length) throw error;
-        this.#noteAway(error.member, error);
+        this.#noteDown(error.member, error);
       } finally {
         hold(-gathered);
       }
@@ -106,12 +106,12 @@ export class StoreGroup {
       placement,
       splitter: this.#splitter,
       wallMs: clock.wallMs(),
-      isAway: (member) => this.#away.has(member),
-      onAway: (error) => this.#noteAway(error.member, error),
+      isDown: (member) => this.#down.has(member),
+      onDown: (error) => this.#noteDown(error.member, error),
       onMissed: (member, missed) => {
         this.#missed.keep(member, missed);
         // The member may have been marked up again during the write.
-        this.#passOver(member);
+        this.#markDown(member);
       },
     });
   }
@@ -145,7 +145,7 @@ export class StoreGroup {
   async #schemas(allowsParts: boolean): Promise<ReadonlyMap<number, Schema>> {
     const { members, placement } = this.#options;
     const places = [...members.keys()];
-    const found = await this.#ask(places.filter((at) => !this.#away.has(at)));
+    const found = await this.#ask(places.filter((at) => !this.#down.has(at)));
     if (allowsParts || placement.partsWithout(new Set(found.keys())).length === 0) return found;
     const late = await this.#ask(
       places.filter((at) => !found.has(at)),
@@ -154,14 +154,14 @@ export class StoreGroup {
     return new Map([...found, ...late].sort(([a], [b]) => a - b));
   }
 
-  async #ask(places: readonly number[], isPatient = false): Promise<Map<number, Schema>> {
+  async #ask(places: readonly number[], allowsSlow = false): Promise<Map<number, Schema>> {
     const answers = await Promise.all(
       places.map(async (at): Promise<[number, Schema][]> => {
         try {
-          return [[at, await this.#member(at).schema(isPatient)]];
+          return [[at, await this.#member(at).schema(allowsSlow)]];
         } catch (error) {
           if (!(error instanceof MemberOffline)) throw error;
-          this.#noteAway(error.member, error);
+          this.#noteDown(error.member, error);
           return [];
         }
       }),
@@ -174,8 +174,8 @@ export class StoreGroup {
     const { members, placement } = this.#options;
     const missing = placement.partsWithout(new Set(schemas.keys()));
     if (missing.length === 0) return undefined;
-    const away = members.filter((_, at) => !schemas.has(at)).map(({ name }) => name);
-    return `${away.join(', ')} did not respond; ${missing.length} of the 64 shards have no available replica`;
+    const down = members.filter((_, at) => !schemas.has(at)).map(({ name }) => name);
+    return `${down.join(', ')} did not respond; ${missing.length} of the 64 shards have no available replica`;
   }
 
   /** `isRead` selects the measurements whose series are loaded. `onHold` receives the size of fetched points. */
@@ -200,11 +200,11 @@ export class StoreGroup {
         throw new LatticeError('QUERY_LIMIT', fault);
       },
     };
-    const spreading = {
+    const fanOut = {
       change: (change: GroupChange) => this.#change(change),
       write: (request: WriteRequest) => this.write(request),
     };
-    const all = new GroupEngine(engine, schemas, reading, spreading);
+    const all = new GroupEngine(engine, schemas, reading, fanOut);
     await Promise.all(
       all.measurements.map(async ({ place, shared, versions }) => {
         if (isRead(place.measurement)) shared.takeSeries(await this.#seriesOf(place, versions));
@@ -236,23 +236,23 @@ export class StoreGroup {
   async #change(change: GroupChange): Promise<void> {
     const { members } = this.#options;
     const removes = change.type.startsWith('drop') || change.type === 'deleteRange';
-    if (removes && this.#away.size > 0) {
-      throw new LatticeError('STORE_MEMBER_AWAY', `${this.away.join(', ')} did not respond; nothing was deleted.`);
+    if (removes && this.#down.size > 0) {
+      throw new LatticeError('STORE_MEMBER_AWAY', `${this.down.join(', ')} did not respond; nothing was deleted.`);
     }
-    await Promise.all(members.filter((_, at) => !this.#away.has(at)).map((member) => member.change(change)));
+    await Promise.all(members.filter((_, at) => !this.#down.has(at)).map((member) => member.change(change)));
   }
 
-  #noteAway(name: string, error: unknown): void {
+  #noteDown(name: string, error: unknown): void {
     const at = this.#options.members.findIndex((member) => member.name === name);
-    if (at < 0 || this.#away.has(at)) return;
+    if (at < 0 || this.#down.has(at)) return;
     this.#options.log.warn({ member: name, err: error }, 'store cluster member unreachable');
-    this.#passOver(at);
+    this.#markDown(at);
   }
 
   /** Marks a member down until it responds and has received its missed writes. */
-  #passOver(at: number): void {
-    if (this.#away.has(at)) return;
-    this.#away.add(at);
+  #markDown(at: number): void {
+    if (this.#down.has(at)) return;
+    this.#down.add(at);
     void this.#awaitReturn(at);
   }
 
@@ -262,7 +262,7 @@ export class StoreGroup {
     const { signal } = this.#closing;
     const member = this.#member(at);
     while (!signal.aborted) {
-      await delay(clock, LOOK_INTERVAL_MS, signal);
+      await delay(clock, PROBE_INTERVAL_MS, signal);
       const isBack = await member
         .schema()
         .then(() => this.#missed.deliver(at, member))
@@ -272,7 +272,7 @@ export class StoreGroup {
         );
       // The member may have missed another write meanwhile.
       if (!isBack || this.#missed.has(at)) continue;
-      this.#away.delete(at);
+      this.#down.delete(at);
       log.info({ member: member.name, dropped: this.#missed.dropped }, 'store cluster member reachable again');
       return;
     }

@@ -3,7 +3,7 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, 
 import { codeOf } from '../../core/errors/index.ts';
 import { groupRoutes } from '../group/index.ts';
 import { authenticate } from './auth.ts';
-import { BodyRoom } from './body-room.ts';
+import { BodyBudget } from './body-budget.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { WriteFastPath } from './fast-path/index.ts';
@@ -52,7 +52,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
       queries: deps.running.stats(),
     }),
   );
-  const room = new BodyRoom(deps.limits.writeQueueBytesMax);
+  const room = new BodyBudget(deps.limits.writeQueueBytesMax);
   writeRoutes(app, deps, room);
   queryRoutes(app, deps);
   maintenanceRoutes(app, deps);

@@ -13,7 +13,7 @@ const WRITE_BYTES_MAX = 128 * 1024;
 /** A query is aborted if its client reads nothing for this long. */
 export const STALL_MS = 30_000;
 /** How long a stopped query's client has to read the error. */
-const FAREWELL_MS = 2_000;
+const ERROR_GRACE_MS = 2_000;
 /** A body that fits TCP's initial window of ten packets (RFC 6928) gains nothing from compression. */
 const GZIP_BYTES_MIN = 14_000;
 /** Higher levels barely shrink numbers and take several times as long. */
@@ -143,12 +143,12 @@ export class QueryResponse {
     return new Promise((resolve) => {
       const settle = (isSent: boolean): void => {
         timer.cancel();
-        if (query.wake === giveUp) query.wake = undefined;
+        if (query.wake === abort) query.wake = undefined;
         resolve(isSent);
       };
-      const giveUp = (): void => settle(false);
-      const timer = clock.setTimer(Math.min(STALL_MS, Math.max(leftMs, FAREWELL_MS)), giveUp);
-      query.wake = giveUp;
+      const abort = (): void => settle(false);
+      const timer = clock.setTimer(Math.min(STALL_MS, Math.max(leftMs, ERROR_GRACE_MS)), abort);
+      query.wake = abort;
       if (isLast) raw.end(bytes, () => settle(true));
       else raw.write(bytes, (error) => settle(!error));
     });

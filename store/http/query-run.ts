@@ -2,13 +2,13 @@ import type { FastifyReply } from 'fastify';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
   executeStatement,
-  giveWay,
   INTERRUPTED,
   type QueryContext,
   type ResultSeries,
   rowBytes,
   type Statement,
   type StatementResult,
+  yieldTurn,
 } from '../influxql/index.ts';
 import type { StoreAppDeps } from './deps.ts';
 import type { Encoder } from './encoder.ts';
@@ -101,7 +101,7 @@ export class QueryRun {
       },
     };
     await this.#response.flush();
-    await giveWay(context);
+    await yieldTurn(context);
     const result = await (shared === undefined || isOwn
       ? executeStatement(statement, context)
       : shared.group.execute(statement, context, allowsParts));
@@ -123,7 +123,7 @@ export class QueryRun {
       for (const piece of piecesOf(series)) {
         response.add(this.#request.encoder.rows(statementId, piece, part.timeZone));
         await response.flush();
-        await giveWay(context);
+        await yieldTurn(context);
       }
     }
   }

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { BYTES, isReadOnly, parseQuery } from '../influxql/index.ts';
 import { authenticate, mayDo } from './auth.ts';
-import { BodyRoom } from './body-room.ts';
+import { BodyBudget } from './body-budget.ts';
 import { CsvEncoder } from './csv.ts';
 import type { StoreAppDeps } from './deps.ts';
 import type { Encoder } from './encoder.ts';
@@ -69,7 +69,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
   };
   app.get('/query', answer);
   // The body is read before authentication, as it may hold the credentials, so its memory is limited.
-  const room = new BodyRoom(FORMS_BYTES_MAX);
+  const room = new BodyBudget(FORMS_BYTES_MAX);
   app.post('/query', { bodyLimit: FORM_BYTES_MAX, onRequest: room.hook(FORM_BYTES_MAX) }, answer);
 }
 

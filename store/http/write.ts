@@ -6,7 +6,7 @@ import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol
 import type { Engine, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import { BodyError, unpack } from './body.ts';
-import type { BodyRoom } from './body-room.ts';
+import type { BodyBudget } from './body-budget.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
 import { parametersOf, unitNs } from './parameters.ts';
@@ -25,7 +25,7 @@ export interface WriteAnswer {
  * were rejected (the rest are stored). With an X-Lattice-Fence header (`scope:token`), a stale token gets 409 and stores nothing;
  * the highest token is as durable as its points.
  */
-export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: BodyRoom): void {
+export function writeRoutes(app: FastifyInstance, deps: StoreAppDeps, room: BodyBudget): void {
   const { engine, authenticator, limits } = deps;
   const writers = new WeakMap<FastifyRequest, Identity>();
   const route = (

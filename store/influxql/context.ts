@@ -55,7 +55,7 @@ export function policyOf(context: QueryContext, database: Database, name: string
 const TURN_MS = 10;
 
 /** Yields if the query's time slice is over. Throws QUERY_LIMIT on timeout, or the error that stopped the query. */
-export async function giveWay(
+export async function yieldTurn(
   context: Pick<QueryContext, 'limits' | 'query' | 'monotonicMs' | 'pause'>,
 ): Promise<void> {
   const { limits, query, monotonicMs } = context;

@@ -1,9 +1,9 @@
 export type { Statement } from './ast.ts';
-export { giveWay, type QueryContext, timedOut } from './context.ts';
+export { type QueryContext, timedOut, yieldTurn } from './context.ts';
 export { executeStatement, isReadOnly } from './execute.ts';
-export type { EndPoint, FarMeasurement } from './far.ts';
 export { accumulatorsFor } from './functions/index.ts';
 export { parseQuery } from './parser.ts';
+export type { EndPoint, RemoteMeasurement } from './remote.ts';
 export type { ResultSeries, ResultValue, StatementResult } from './result.ts';
 export { INTERRUPTED, type QueryStats, RunningQueries, type RunningQuery } from './running-queries.ts';
 export { endOf } from './select/index.ts';

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { RollupLevel } from '../../core/protocol/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../engine/index.ts';
-import { giveWay, type QueryContext } from './context.ts';
+import { type QueryContext, yieldTurn } from './context.ts';
 import type { RunningQuery } from './running-queries.ts';
 
 export interface ScanOptions {
@@ -62,7 +62,7 @@ export class Reader {
     const source: keyof RunningQuery['rowsRead'] = level ?? 'readings';
     this.#context.query.rowsRead[source] += rows;
     this.#rowsLeft -= rows;
-    if (this.#rowsLeft >= 0) return giveWay(this.#context);
+    if (this.#rowsLeft >= 0) return yieldTurn(this.#context);
     const { queryPointsMax } = this.#context.limits;
     const read = queryPointsMax - this.#rowsLeft;
     throw new LatticeError('QUERY_LIMIT', `max-select-point limit exceeed: (${read}/${queryPointsMax})`);

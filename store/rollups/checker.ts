@@ -61,7 +61,7 @@ export class RollupChecker {
       if (piece === undefined || this.#stopped.signal.aborted) return;
       rollup.beginCheck(piece);
       try {
-        rollup.endCheck(await compareRollups(source, rollup, piece, () => this.#giveWay()));
+        rollup.endCheck(await compareRollups(source, rollup, piece, () => this.#yieldTurn()));
       } catch (error) {
         rollup.abandonCheck();
         const what = { measurement: source.name, level: rollup.level, reason: messageOf(error) };
@@ -72,7 +72,7 @@ export class RollupChecker {
     }
   }
 
-  async #giveWay(): Promise<void> {
+  async #yieldTurn(): Promise<void> {
     const { clock } = this.#options;
     if (clock.monotonicMs() < this.#turnEndMs) return;
     await delay(clock, TURN_MS, this.#stopped.signal);

@@ -9,12 +9,12 @@ import {
   runsIn,
 } from '../engine/index.ts';
 
-/** The parts of a span in which the rollups match the readings. Calls `giveWay` between series. */
+/** The parts of a span in which the rollups match the readings. Calls `yieldTurn` between series. */
 export async function compareRollups(
   source: Measurement,
   { measurement: rollup, bucketMs }: Pick<Rollup, 'measurement' | 'bucketMs'>,
   span: Span,
-  giveWay: () => Promise<void>,
+  yieldTurn: () => Promise<void>,
 ): Promise<Span[]> {
   const floats = [...source.fields.values()].filter(({ type }) => type === 'float');
   const raw = floats.map(({ name, id }) => ({ name, places: [id] }));
@@ -30,7 +30,7 @@ export async function compareRollups(
         metrics.size === others?.size && [...metrics].every(([name, one]) => isSameSummary(one, others.get(name)));
       if (!isSame) wrong.add(startMs);
     }
-    await giveWay();
+    await yieldTurn();
   }
   const spans = [...wrong].map((startMs): Span => [startMs, startMs + bucketMs]);
   return minus([span], spans);

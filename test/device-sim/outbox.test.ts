@@ -26,10 +26,10 @@ describe('the outbox', () => {
     outbox.acknowledge(first as never);
     outbox.acknowledge(third as never);
     expect(outbox.size).toBe(1);
-    expect(outbox.underWay).toBe(1);
+    expect(outbox.inFlight).toBe(1);
   });
 
-  it('drops the oldest that was never sent, and tells ranges as they touch', () => {
+  it('drops the oldest unsent reading, and merges adjacent gaps', () => {
     const outbox = filled(5, 5);
     take(outbox, 2);
     outbox.rewind();
@@ -39,7 +39,7 @@ describe('the outbox', () => {
     expect(take(outbox, 5).map(({ seq }) => seq)).toEqual([1, 2, 5, 6, 7]);
   });
 
-  it('keeps a gap until exactly that one is declared', () => {
+  it('keeps a gap until that same gap is declared', () => {
     const outbox = filled(2, 2);
     outbox.push(made(3), []);
     const [declared] = outbox.gaps();

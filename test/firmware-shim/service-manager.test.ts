@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../core/time/index.ts';
-import { tellServiceManager } from '../../firmware-shim/service-manager.ts';
+import { notifyServiceManager } from '../../firmware-shim/service-manager.ts';
 
 function setUp(env: Record<string, string>) {
   const clock = new VirtualClock();
@@ -13,10 +13,10 @@ function setUp(env: Record<string, string>) {
     onFailed: () => {},
     notify: (it: string) => told.push(it),
   };
-  return { clock, told, health, manager: tellServiceManager(options) };
+  return { clock, told, health, manager: notifyServiceManager(options) };
 }
 
-it('says that it is ready, and then that it is well for as long as it is', async () => {
+it('sends READY, then watchdog pings while healthy', async () => {
   const { clock, told, health, manager } = setUp({ NOTIFY_SOCKET: '/run/systemd/notify', WATCHDOG_USEC: '30000000' });
   expect(told).toEqual(['READY=1']);
   const pass = async (): Promise<void> => {
@@ -37,7 +37,7 @@ it('says that it is ready, and then that it is well for as long as it is', async
   expect(told).toHaveLength(4);
 });
 
-it('tells nobody where nobody listens, and has no pulse where none is asked for', async () => {
+it('sends nothing without a socket, and no pings without a watchdog', async () => {
   expect(setUp({}).told).toEqual([]);
   const { clock, told } = setUp({ NOTIFY_SOCKET: '@x' });
   clock.advance(1_000_000);

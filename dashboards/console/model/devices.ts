@@ -46,7 +46,7 @@ interface Device {
   availability: 'online' | 'offline' | undefined;
   seen: Instant | undefined;
   /** Monotonic time of the last message of any kind; sets the eviction order. */
-  heardMs: number;
+  lastMessageMs: number;
   tsMs: number | undefined;
   intervalMs: number | undefined;
   readings: number;
@@ -153,7 +153,7 @@ export class DeviceTable {
     const isOutdated = (name: string): boolean => (liveMetrics === undefined ? isNewer : !liveMetrics.has(name));
     const added = Object.entries(values).filter(([name]) => isOutdated(name) || !Object.hasOwn(device.values, name));
     mergeValues(device, Object.fromEntries(added), units);
-    device.heardMs = device.seen?.monotonicMs ?? now.monotonicMs;
+    device.lastMessageMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
 
   /** Lists a device that has imported history, without marking it as seen. */
@@ -229,7 +229,7 @@ export class DeviceTable {
       (device) =>
         (chosen?.has(device.id) ?? true) &&
         words.every((word) => device.text.includes(word)) &&
-        (show === 'all' || (wasHeard(device) && stateOf(device, now) === show)),
+        (show === 'all' || (hasPublished(device) && stateOf(device, now) === show)),
     );
     return { matched: matches.length, rows: matches.slice(offset, offset + limit).map((device) => rowOf(device, now)) };
   }
@@ -241,7 +241,7 @@ export class DeviceTable {
 
   counts(now: Instant): { total: number; online: number; silent: number; offline: number; forgotten: number } {
     const counts = { total: this.#devices.size, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
-    for (const device of this.#devices.values()) if (wasHeard(device)) counts[stateOf(device, now)]++;
+    for (const device of this.#devices.values()) if (hasPublished(device)) counts[stateOf(device, now)]++;
     return counts;
   }
 
@@ -263,7 +263,7 @@ export class DeviceTable {
         details: {},
         availability: undefined,
         seen: undefined,
-        heardMs: now.monotonicMs,
+        lastMessageMs: now.monotonicMs,
         tsMs: undefined,
         intervalMs: undefined,
         readings: 0,
@@ -279,7 +279,7 @@ export class DeviceTable {
       this.#devices.set(id, device);
       this.#sorted.clear();
     }
-    device.heardMs = now.monotonicMs;
+    device.lastMessageMs = now.monotonicMs;
     device.revision = ++this.#revision;
     return device;
   }
@@ -287,7 +287,7 @@ export class DeviceTable {
   #forgetOne(): void {
     let oldest: Device | undefined;
     for (const device of this.#devices.values()) {
-      if (oldest === undefined || device.heardMs < oldest.heardMs) oldest = device;
+      if (oldest === undefined || device.lastMessageMs < oldest.lastMessageMs) oldest = device;
     }
     if (oldest === undefined) return;
     this.#devices.delete(oldest.id);
@@ -369,7 +369,7 @@ function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDe
 }
 
 /** Accounts that never published, such as a hub's, are listed but do not count as silent. */
-function wasHeard({ seen, meta, availability }: Device): boolean {
+function hasPublished({ seen, meta, availability }: Device): boolean {
   return (seen ?? meta ?? availability) !== undefined;
 }
 

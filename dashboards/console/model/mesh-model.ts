@@ -50,7 +50,7 @@ interface Gateway {
   /** From the gateway's health reports, which also arrive while the console is idle. */
   reported?: { health: GatewayHealth; atMs: number; receivedPerS: number | null; storedPerS: number | null };
   /** The gateway's last reported delivery accounting. */
-  told?: Pick<GatewayStatus, 'account' | 'sharding' | 'delivery' | 'deadLetters'>;
+  lastStatus?: Pick<GatewayStatus, 'account' | 'sharding' | 'delivery' | 'deadLetters'>;
   /** Undefined while the gateway is unreachable or has clock sync off. */
   time?: ClockStatus | undefined;
 }
@@ -136,7 +136,7 @@ export class MeshModel {
       time: this.#time(),
       store: this.#store,
       account: accountOf(this.#account(), gateways, this.#missing.count(now.monotonicMs)),
-      delivery: deliveryOf([...this.#gateways.values()].flatMap(({ told }) => told ?? [])),
+      delivery: deliveryOf([...this.#gateways.values()].flatMap(({ lastStatus }) => lastStatus ?? [])),
       deadLetters: this.#deadLetters.snapshot(),
     };
     return { ...parts, ...stateInWords(parts) };
@@ -290,7 +290,7 @@ export class MeshModel {
     gateway.time = status.time;
     const clock = this.#time()?.rows.find((row) => row.id === id);
     if (clock !== undefined) this.clockOffsets.add(clock, now.wallMs);
-    gateway.told = status;
+    gateway.lastStatus = status;
     this.#missing.add(this.#account().missing, now.monotonicMs);
   }
 
@@ -299,7 +299,7 @@ export class MeshModel {
   }
 
   #account(): ReadingAccount {
-    return meshAccount([...this.#gateways.values()].flatMap(({ told }) => told ?? [])).account;
+    return meshAccount([...this.#gateways.values()].flatMap(({ lastStatus }) => lastStatus ?? [])).account;
   }
 }
 

@@ -19,7 +19,7 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
   const bad = [
     ...downWords('broker', parts.brokers),
     ...downWords('gateway', parts.gateways),
-    ...agreementWords(parts.gateways),
+    ...consensusWords(parts.gateways),
     ...parts.gateways.flatMap(({ id, state, status }) =>
       state === 'up' ? (status?.problems ?? []).map((reason) => `${named('gateway', id)} is unhealthy: ${reason}`) : [],
     ),
@@ -76,12 +76,12 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
 }
 
 /** Reports no leader only if all reachable gateways agree: a single one may be partitioned. */
-function agreementWords(gateways: readonly GatewayRow[]): string[] {
-  const told = gateways.flatMap(({ id, state, status }) =>
+function consensusWords(gateways: readonly GatewayRow[]): string[] {
+  const views = gateways.flatMap(({ id, state, status }) =>
     state === 'up' && status?.agreement ? [{ id, ...status.agreement }] : [],
   );
-  if (told.length > 0 && told.every(({ leader }) => leader === undefined)) return ['The gateways have no leader'];
-  return told
+  if (views.length > 0 && views.every(({ leader }) => leader === undefined)) return ['The gateways have no leader'];
+  return views
     .filter(({ role }) => role === 'failed')
     .map(({ id }) => `${named('gateway', id)} is not participating in consensus`);
 }

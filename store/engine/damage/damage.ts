@@ -114,7 +114,7 @@ export class Damage implements StoreDamage {
 
   /** Queries trust verified rollups, so mark the lost spans as unverified and queue them for recomputation. */
   #invalidate(policy: PolicyRecord, spans: readonly Span[]): Promise<void> {
-    for (const { rollup } of policy.measurements.values()) for (const span of spans) rollup?.doubt(span);
+    for (const { rollup } of policy.measurements.values()) for (const span of spans) rollup?.invalidate(span);
     policy.database.backlog.add(spans);
     return this.#parts.compactor.seal();
   }

@@ -1,4 +1,4 @@
-export { type Helper, HelperThread } from './helper.ts';
+export { type JobRunner, JobThread } from './job-runner.ts';
 export {
   type CompactJob,
   chunkFileId,

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { release } from '../../../core/bytes/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Engine } from '../../engine/index.ts';
-import { BUSY } from '../body-room.ts';
+import { BUSY } from '../body-budget.ts';
 import type { WriteAnswer, WriteTarget } from '../write.ts';
 import { type PlainHead, plainHead } from './head.ts';
 import { responseTo } from './response.ts';
@@ -35,7 +35,7 @@ interface Gathering {
   body: Buffer;
   filled: number;
   destination: Destination;
-  giveBack(): void;
+  unreserve(): void;
 }
 
 const HEAD_END = '\r\n\r\n';
@@ -85,7 +85,7 @@ export class FastPathConnection {
   };
 
   readonly #onClose = (): void => {
-    this.#gathering?.giveBack();
+    this.#gathering?.unreserve();
     this.#gathering = undefined;
     this.#services.left();
   };
@@ -149,26 +149,26 @@ export class FastPathConnection {
       this.#write(destination, body);
       return;
     }
-    const giveBack = this.#services.reserve(contentLength);
-    if (giveBack === undefined) {
+    const unreserve = this.#services.reserve(contentLength);
+    if (unreserve === undefined) {
       this.#socket.end(responseTo(BUSY, this.#services.clock.wallMs()), 'latin1');
       return;
     }
-    const gathering = { body: Buffer.allocUnsafeSlow(contentLength), filled: 0, destination, giveBack };
+    const gathering = { body: Buffer.allocUnsafeSlow(contentLength), filled: 0, destination, unreserve };
     this.#gathering = gathering;
     this.#gather(gathering, this.#rest.subarray(start));
     this.#socket.resume();
   }
 
   #gather(gathering: Gathering, chunk: Buffer): void {
-    const { body, destination, giveBack } = gathering;
+    const { body, destination } = gathering;
     const copied = chunk.copy(body, gathering.filled);
     gathering.filled += copied;
     this.#rest = copied < chunk.length ? chunk.subarray(copied) : NOTHING;
     if (copied === chunk.length) release(chunk);
     if (gathering.filled < body.length) return;
     this.#gathering = undefined;
-    giveBack();
+    gathering.unreserve();
     this.#write(destination, body);
   }
 

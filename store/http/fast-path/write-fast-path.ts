@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import { credentialsOf, passOnLogin } from '../auth.ts';
-import type { BodyRoom } from '../body-room.ts';
+import type { BodyBudget } from '../body-budget.ts';
 import type { StoreAppDeps } from '../deps.ts';
 import { storeFor, targetOf, writeTo } from '../write.ts';
 import { type Destination, FastPathConnection } from './connection.ts';
@@ -12,11 +12,11 @@ import type { PlainHead } from './head.ts';
  */
 export class WriteFastPath {
   readonly #deps: StoreAppDeps;
-  readonly #room: BodyRoom;
+  readonly #room: BodyBudget;
   readonly #connections = new Set<FastPathConnection>();
   #isClosed = false;
 
-  constructor(deps: StoreAppDeps, room: BodyRoom) {
+  constructor(deps: StoreAppDeps, room: BodyBudget) {
     this.#deps = deps;
     this.#room = room;
   }

@@ -1,9 +1,9 @@
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, SelectStatement } from '../ast.ts';
-import { asFar } from '../far.ts';
 import { isTransform } from '../functions/index.ts';
 import { TIME_MIN_NS } from '../plan/index.ts';
+import { asRemote } from '../remote.ts';
 import { BYTES } from '../sizes.ts';
 import { measurementsOf } from '../sources.ts';
 import { FieldReader } from './field-reader.ts';
@@ -19,7 +19,7 @@ import type { Row } from './table.ts';
 const BATCH_BYTES = 4 * 1024 * 1024;
 const ROWS_BYTES = 1024 * 1024;
 /** Batch size for remote groups of unknown size, since each batch costs a request. */
-const FAR_GROUPS = 16;
+const REMOTE_GROUPS = 16;
 const ALL = { limit: 0, offset: 0 };
 
 /**
@@ -82,7 +82,7 @@ function separateMeasurements({ sources }: SelectStatement, options: Options, ru
 function groupsPerBatch(measurement: Measurement, calls: readonly Expr[], options: Options): number {
   const { interval, fromNs, toNs } = options;
   if (calls.some(keepsPoints) || (interval !== undefined && fromNs === TIME_MIN_NS)) {
-    return asFar(measurement) === undefined ? 1 : FAR_GROUPS;
+    return asRemote(measurement) === undefined ? 1 : REMOTE_GROUPS;
   }
   const windows = interval === undefined ? 1 : Math.max(0, Number((toNs - fromNs) / interval.lengthNs)) + 1;
   return Math.ceil(BATCH_BYTES / (windows * calls.length * (BYTES.window + 2 * BYTES.point)));

@@ -1,7 +1,7 @@
 import { type Field, type Measurement, type Series, toTimeNs, valueAt } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
-import { asFar, type EndPoint } from '../far.ts';
 import { kindOfRef } from '../plan/index.ts';
+import { asRemote, type EndPoint } from '../remote.ts';
 import type { FoldRange } from '../vector/index.ts';
 import type { SeriesGroup } from './measurement.ts';
 import type { Options, Run } from './options.ts';
@@ -24,7 +24,7 @@ export async function endPoints(
   const points: Point[] = [];
   const members = groups.map(({ series }) => series[0] as SeriesGroup['series'][number]);
   const isLast = name === 'last';
-  const far = await asFar(measurement)?.ends(
+  const far = await asRemote(measurement)?.ends(
     members.map(({ series }) => series),
     field,
     options,

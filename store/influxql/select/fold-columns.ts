@@ -1,7 +1,7 @@
 import type { Field, Measurement, Series } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
-import { asFar } from '../far.ts';
 import { kindOfRef, TIME_MIN_NS } from '../plan/index.ts';
+import { asRemote } from '../remote.ts';
 import {
   type FoldRange,
   foldSeries,
@@ -60,7 +60,7 @@ export async function foldColumns(
     run.reader.assertRoom(windowsBefore + windowsHere);
     return run.reader.passed(rows, level);
   };
-  const far = asFar(measurement);
+  const far = asRemote(measurement);
   const steps = [];
   for (const { grid, ...range } of ranges) {
     const request = { calls, grid, parts: partsOf(measurement, calls, range, grid) };
@@ -116,7 +116,7 @@ async function gridsOf(
   for (const field of new Set(calls.map((call) => call.field))) {
     for (const isLast of [false, true]) {
       const ends =
-        (await asFar(measurement)?.ends(members, field, range, isLast)) ??
+        (await asRemote(measurement)?.ends(members, field, range, isLast)) ??
         members.map((series) => endOf(measurement, series, field, range, isLast));
       for (const end of ends) {
         if (end !== undefined && end.timeNs < filled.fromNs) filled.fromNs = end.timeNs;

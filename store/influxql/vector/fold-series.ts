@@ -35,8 +35,8 @@ export async function foldSeries(
     foldBytes += bytes;
   });
   // `last` across several series needs exact timestamps, which rollups lack.
-  const isToldApart = series.length === 1 || calls.every(({ name }) => name !== 'last');
-  const read = isToldApart ? parts : [wholeOf(parts)];
+  const canUseRollups = series.length === 1 || calls.every(({ name }) => name !== 'last');
+  const read = canUseRollups ? parts : [wholeOf(parts)];
   for (const one of series) {
     for (const part of read) if (!(await foldPart(fold, measurement, one, part, passed))) return undefined;
   }

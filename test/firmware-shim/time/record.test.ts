@@ -1,37 +1,37 @@
 import { describe, expect, it } from 'vitest';
 import { parseReading } from '../../../core/protocol/index.ts';
 import {
-  asItStands,
   encodeRecord,
   lastRecordOf,
   meshStampOf,
   momentOf,
   restamped,
+  withProvisionalTime,
 } from '../../../firmware-shim/time/record.ts';
 
 const T = 1_763_800_000_000;
-const moment = { life: 'a1b2c3d4e5f6', monotonicMs: 8_123.45678 };
+const moment = { osBoot: 'a1b2c3d4e5f6', monotonicMs: 8_123.45678 };
 const parsed = (text: string) => parseReading(Buffer.from(text), T);
 
-describe('a record that waits for its stamp', () => {
+describe('a record with a provisional timestamp', () => {
   const record = encodeRecord({ temperature: 21.5 }, { tsMs: T - 5, timeQuality: 'est', moment }).toString();
 
-  it('holds its moment, cut to microseconds, and what the wall clock said', () => {
+  it('holds its monotonic time, truncated to microseconds, and the wall time', () => {
     expect(momentOf(record)).toEqual({ ...moment, monotonicMs: 8_123.456 });
-    expect(parsed(asItStands(record))).toMatchObject({
+    expect(parsed(withProvisionalTime(record))).toMatchObject({
       tsMs: T - 5,
       timeQuality: 'est',
       metrics: { temperature: 21.5 },
     });
     expect(lastRecordOf(record)).toEqual({
       kind: 'unstamped',
-      life: moment.life,
+      osBoot: moment.osBoot,
       monotonicMs: 8_123.456,
       wallMs: T - 5,
     });
   });
 
-  it('gets another stamp and keeps its values', () => {
+  it('gets a new timestamp and keeps its values', () => {
     const stamped = restamped(record, T, 'sync');
     expect(parsed(stamped)).toMatchObject({ tsMs: T, timeQuality: 'sync', metrics: { temperature: 21.5 } });
     expect(stamped).not.toContain('@');
@@ -40,21 +40,21 @@ describe('a record that waits for its stamp', () => {
 
   it('may have no wall time at all', () => {
     const timeless = encodeRecord({ x: 1 }, { tsMs: undefined, timeQuality: 'none', moment }).toString();
-    expect(parsed(asItStands(timeless))).toMatchObject({ tsMs: undefined, timeQuality: 'none' });
+    expect(parsed(withProvisionalTime(timeless))).toMatchObject({ tsMs: undefined, timeQuality: 'none' });
     expect(parsed(restamped(timeless, T, 'est'))).toMatchObject({ tsMs: T, timeQuality: 'est', metrics: { x: 1 } });
     expect(lastRecordOf(timeless)).toMatchObject({ wallMs: undefined });
   });
 });
 
-it('a record of a shim of before is as it is', () => {
+it('leaves a record of an earlier shim version unchanged', () => {
   const record = encodeRecord({ x: 1 }, { tsMs: T, timeQuality: 'est' }).toString();
   expect(record).toBe(`{"ts":${T},"tq":"est","x":1}`);
   expect(momentOf(record)).toBeUndefined();
-  expect(asItStands(record)).toBe(record);
+  expect(withProvisionalTime(record)).toBe(record);
   expect(lastRecordOf(record)).toBeUndefined();
 });
 
-it('a text among the values is no moment', () => {
+it('does not mistake a string value for a moment', () => {
   const record = encodeRecord({ note: '{"@":["a",1],' }, { tsMs: T, timeQuality: 'sync' }).toString();
   expect(momentOf(record)).toBeUndefined();
   expect(lastRecordOf(record)).toEqual({ kind: 'stamped', stampMs: T });

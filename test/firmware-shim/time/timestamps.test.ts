@@ -3,13 +3,13 @@ import { FollowedClock } from '../../../core/clock-sync/mesh-clock/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { encodeRecord } from '../../../firmware-shim/time/record.ts';
-import { type LastRecord, withPresent } from '../../../firmware-shim/time/time-lines.ts';
+import { type LastRecord, withCurrentBoot } from '../../../firmware-shim/time/time-lines.ts';
 import { Timestamps } from '../../../firmware-shim/time/timestamps.ts';
 
 const T = 1_763_800_000_000;
 const LIFE = 'a1b2c3d4e5f6';
 
-/** A run of the shim in one life of the machine, told a time that is ahead of the true one; silent: told none. */
+/** One run of the shim, whose time server is ahead of true time or, with `silent`, never responds. */
 function run({
   startMs = 0,
   aheadMs = 0,
@@ -36,8 +36,8 @@ function run({
   const timestamps = new Timestamps({
     clock: machine,
     mesh,
-    life: LIFE,
-    lives: withPresent([], LIFE, last),
+    osBoot: LIFE,
+    osBoots: withCurrentBoot([], LIFE, last),
     lastStampMs,
   });
   const take = (): string => encodeRecord({ x: 1 }, timestamps.now()).toString();
@@ -47,7 +47,7 @@ function run({
 const stampOf = (payload: string | undefined): { ts?: number; tq: string } => JSON.parse(payload ?? '');
 
 describe('Timestamps', () => {
-  it('stamps at once what is taken while the time is known, and later what was taken before', () => {
+  it('timestamps readings at once after sync, and earlier ones retroactively', () => {
     const { machine, mesh, timestamps, take } = run({ startMs: 5_000 });
     const early = take();
     expect(timestamps.published(early)).toBeUndefined();
@@ -57,20 +57,20 @@ describe('Timestamps', () => {
     expect(stampOf(take())).toMatchObject({ ts: T + 7_000, tq: 'sync' });
   });
 
-  it('goes by what an earlier run learnt since the machine started, and not by the wall clock, when it gives up', () => {
+  it('prefers an earlier sync of this boot to the wall clock after a timeout', () => {
     const machine = new VirtualClock(T - 86_400_000);
     machine.advance(60_000);
     const mesh = new FollowedClock({ clock: machine, random: seededRandom(1), servers: ['a'], ask: () => {} });
     const line = { atMs: 1_000, shownMs: T + 1_000, rate: 1, uncertaintyMs: 1, growthPpm: 10 };
-    const lives = [{ id: LIFE, lines: [line] }];
-    const timestamps = new Timestamps({ clock: machine, mesh, life: LIFE, lives, lastStampMs: undefined });
+    const osBoots = [{ id: LIFE, lines: [line] }];
+    const timestamps = new Timestamps({ clock: machine, mesh, osBoot: LIFE, osBoots, lastStampMs: undefined });
     const record = encodeRecord({ x: 1 }, timestamps.now()).toString();
     expect(timestamps.published(record)).toBeUndefined();
-    timestamps.giveUp();
+    timestamps.stopWaiting();
     expect(stampOf(timestamps.published(record))).toMatchObject({ ts: T + 60_000, tq: 'est' });
   });
 
-  it('wakes who waits when more is known, when it gives up, and at the signal', async () => {
+  it('wakes waiters on sync, on timeout and on abort', async () => {
     const { machine, mesh, timestamps, take } = run();
     const early = take();
     const signal = new AbortController();
@@ -80,7 +80,7 @@ describe('Timestamps', () => {
     await known;
     expect(timestamps.published(early)).toBeDefined();
     const over = timestamps.changed(signal.signal);
-    timestamps.giveUp();
+    timestamps.stopWaiting();
     await over;
     const aborted = timestamps.changed(signal.signal);
     signal.abort();
@@ -88,14 +88,14 @@ describe('Timestamps', () => {
     await timestamps.changed(signal.signal);
   });
 
-  it('gives up on what it was not told, and says what the wall clock said', () => {
+  it('falls back to the wall clock after a timeout', () => {
     const { timestamps, take } = run({ silent: true, wallMs: T });
     const early = take();
-    timestamps.giveUp();
+    timestamps.stopWaiting();
     expect(stampOf(timestamps.published(early))).toMatchObject({ ts: T, tq: 'est' });
   });
 
-  it('keeps the order with what an earlier run has stamped by a clock that was a little ahead', () => {
+  it('stays in order after an earlier run whose clock was slightly ahead', () => {
     const last: LastRecord = { kind: 'stamped', stampMs: T + 10_300 };
     const { machine, mesh, timestamps, take } = run({ startMs: 10_000, last });
     const early = take();
@@ -109,14 +109,14 @@ describe('Timestamps', () => {
     expect(stampOf(again.take()).ts).toBe(T + 11_000);
   });
 
-  it('follows the mesh when somebody has set it back', () => {
+  it('follows mesh time when it is set back', () => {
     const { machine, mesh, take } = run({ last: { kind: 'stamped', stampMs: T + 3_600_000 } });
     mesh.start();
     machine.advance(2_000);
     expect(stampOf(take()).ts).toBe(T + 2_000);
   });
 
-  it('says `est` once it has heard nothing for so long that it may be a second off', () => {
+  it('reports `est` once the uncertainty exceeds a second', () => {
     const world = run();
     world.mesh.start();
     world.machine.advance(2_000);
@@ -126,7 +126,7 @@ describe('Timestamps', () => {
     expect(stampOf(world.take()).tq).toBe('est');
   });
 
-  it('judges the stamps of others by the best clock that it has, and not by one of 1970', () => {
+  it('validates external timestamps with its best clock, never an unset one', () => {
     const { machine, mesh, timestamps } = run();
     expect(timestamps.latestMs()).toBe(Number.MAX_SAFE_INTEGER);
     mesh.start();

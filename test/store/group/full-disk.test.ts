@@ -44,9 +44,9 @@ test('what the store that is asked had no room for, and another one took, is not
     await Promise.all(engines.map((one) => one.createDatabase('db')));
     const body = Buffer.from('m,device=a v=1 1\n');
     expect((await group.write({ database: 'db', body, stampUnitNs: 1n })).stored).toBe(1);
-    expect(group.away).toEqual(['s1']);
+    expect(group.down).toEqual(['s1']);
     isFull = false;
-    await eventually(async () => expect(group.away).toEqual([]));
+    await eventually(async () => expect(group.down).toEqual([]));
     expect(contentsOf(first)).toEqual(contentsOf(second));
   } finally {
     group.close();

@@ -9,7 +9,7 @@ const BYTES_MAX = 64 * 1024 * 1024;
  * Hinted handoff (DeCandia et al. 2007, Dynamo, 4.6): keeps the writes that an owner missed until it returns. Members are
  * identified by index.
  */
-export class MissedWrites {
+export class HintedHandoff {
   readonly #byMember = new Map<number, WriteRequest[]>();
   #bytes = 0;
   /** Writes dropped at the size limit. */

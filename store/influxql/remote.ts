@@ -2,7 +2,7 @@ import type { Field, FieldValue, Measurement, Series } from '../engine/index.ts'
 import type { FoldRange, Grid, VectorCall, VectorWindow } from './vector/index.ts';
 
 /** A measurement on other stores of a group. Once fetched it reads like a local one; aggregates are pushed down where possible. */
-export interface FarMeasurement extends Measurement {
+export interface RemoteMeasurement extends Measurement {
   /**
    * Aggregates each list of series as foldSeries does; undefined if the raw points are needed. `passed` receives the number of
    * rows read.
@@ -23,6 +23,6 @@ export interface EndPoint {
 }
 
 /** Undefined for a local measurement. */
-export function asFar(measurement: Measurement): FarMeasurement | undefined {
-  return 'fold' in measurement ? (measurement as FarMeasurement) : undefined;
+export function asRemote(measurement: Measurement): RemoteMeasurement | undefined {
+  return 'fold' in measurement ? (measurement as RemoteMeasurement) : undefined;
 }

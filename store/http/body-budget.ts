@@ -9,7 +9,7 @@ export const BUSY = {
 } as const satisfies WriteAnswer;
 
 /** A memory budget for the incoming bodies of all connections. */
-export class BodyRoom {
+export class BodyBudget {
   readonly #bytesMax: number;
   #bytes = 0;
 
@@ -32,9 +32,9 @@ export class BodyRoom {
       const bytes = headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : bodyBytesMax;
       // Fastify rejects an oversized body without reading it.
       if (bytes > bodyBytesMax) return undefined;
-      const giveBack = this.reserve(bytes);
-      if (giveBack === undefined) return sendError(reply, BUSY.status, BUSY.message, BUSY.code);
-      reply.raw.once('close', giveBack);
+      const release = this.reserve(bytes);
+      if (release === undefined) return sendError(reply, BUSY.status, BUSY.message, BUSY.code);
+      reply.raw.once('close', release);
       return undefined;
     };
   }

@@ -5,7 +5,7 @@ import type { Job, JobResult } from './jobs.ts';
 import type { Answer } from './thread.ts';
 
 /** Runs background jobs. */
-export interface Helper {
+export interface JobRunner {
   /** Runs jobs one at a time, in order. A job that rejects has no effect. */
   run(job: Job): Promise<JobResult>;
   /** Waits for queued jobs to finish. */
@@ -19,7 +19,7 @@ const THREAD = new URL('thread.ts', import.meta.url);
 const IDLE_MS = 10_000;
 
 /** A worker thread that starts on demand. */
-export class HelperThread implements Helper {
+export class JobThread implements JobRunner {
   readonly #clock: Clock;
   #last: Promise<unknown> = Promise.resolve();
   #worker: Worker | undefined;

@@ -16,7 +16,7 @@ interface Named {
 }
 
 /** Resolves with the number of points migrated. Rejects with DATA_LOCKED. */
-export async function takeOverRows(dataDir: string, engine: Engine): Promise<number> {
+export async function migrateSqliteRows(dataDir: string, engine: Engine): Promise<number> {
   const file = `${dataDir}/points.db`;
   if (!existsSync(file)) return 0;
   assertUnused(dataDir);
