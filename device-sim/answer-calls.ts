@@ -4,7 +4,6 @@ import type { Clock } from '../core/time/index.ts';
 import type { DevicePlan } from './plan.ts';
 import type { SimDevice } from './sim-device.ts';
 
-/** Serves the built-in device methods that a simulated device can support. */
 export function answerCalls(
   { id: device, meta }: Pick<DevicePlan, 'id' | 'meta'>,
   simulated: Pick<SimDevice, 'values'>,

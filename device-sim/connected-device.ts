@@ -26,7 +26,6 @@ import { SimUpdates } from './updates/index.ts';
 
 export interface Shared {
   scenario: Scenario;
-  /** The number of devices in this process. */
   devices: number;
   clock: Clock;
   random: Random;

@@ -22,7 +22,6 @@ export function deviceLogin(scenario: Scenario, device: string, hasDialect: bool
   return new DeviceLogin({ ...deviceCredentials(scenario, device, hasDialect), releaseKeys });
 }
 
-/** A login that may subscribe to all devices. */
 export function subscriberCredentials(scenario: Scenario, name: string): Credentials {
   return common(scenario) ?? derived(scenario, 'console', name);
 }

@@ -80,7 +80,6 @@ const csvReplayFleetSchema = z.strictObject({
 });
 export type CsvReplayFleet = z.infer<typeof csvReplayFleetSchema>;
 
-/** Devices in a `mote-replay` fleet. */
 export const MOTE_COUNT = 4;
 
 export const fleetSchema = z.discriminatedUnion('kind', [

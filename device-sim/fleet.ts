@@ -24,13 +24,11 @@ export interface FleetDeps {
   /** Client certificate and key for all connections, as PEM. */
   cert?: string | undefined;
   key?: string | undefined;
-  /** Called when a connection is lost or fails. */
   onProblem?: (device: string, error: LatticeError) => void;
   /** This process's share of the devices, indexed from 0. Default: all. */
   part?: Part | undefined;
   /** Compares what a subscriber receives with what was sent. Default false. */
   isChecked?: boolean | undefined;
-  /** Receives the ground truth: injected faults and clock errors. */
   onTruth?: (truth: Truth) => void;
   /** Replaces the network in tests. */
   createLink?: (plan: DevicePlan, events: DeviceLinkEvents) => Link;

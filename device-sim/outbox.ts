@@ -4,7 +4,6 @@ import type { Counted } from './summary/index.ts';
 
 export interface OutboxEntry extends MadeReading {
   readonly counted: Counted;
-  /** Monotonic time of the first publish, if any. */
   firstSentMs: number | undefined;
   isAcknowledged: boolean;
 }
@@ -66,7 +65,6 @@ export class Outbox {
     this.#inFlight -= done;
   }
 
-  /** Requeues the unacknowledged readings after a lost connection. */
   rewind(): void {
     this.#entries = this.#entries.filter((entry) => !entry.isAcknowledged);
     this.#inFlight = 0;

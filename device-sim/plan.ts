@@ -18,7 +18,6 @@ import { type Recording, readRecording, replayTimes, replayValues } from './repl
 import { labelledEpisodes, loadMotes, MOTE_INTERVAL_MS, type MoteRecording, replay } from './replay/motes.ts';
 import type { Scenario } from './scenario.ts';
 
-/** One device's plan, for a live or a dry run. */
 export interface DevicePlan {
   id: string;
   /** Connection time, in ms after the fleet's start. */
@@ -65,10 +64,8 @@ export async function planDevices(scenario: Scenario, random: Random, onWarning 
 
 interface Place {
   id: string;
-  /** Index in its fleet. */
   index: number;
   startMs: number;
-  /** The device's own random stream. */
   device: Random;
 }
 

@@ -47,7 +47,6 @@ export class ReadingStream {
     return this.#nextDueMs;
   }
 
-  /** The newest reading's values. */
   get values(): Readonly<Record<string, MetricValue>> {
     return this.#values;
   }
@@ -136,7 +135,6 @@ function isEmpty(metrics: object): boolean {
 const BOOT_ALPHABET = 'abcdefghijklmnopqrstuvwxyz0123456789';
 const BOOT_LENGTH = 8;
 
-/** A random id for one boot of a device. */
 export function bootId(random: { below(bound: number): number }): string {
   return Array.from({ length: BOOT_LENGTH }, () => BOOT_ALPHABET[random.below(BOOT_ALPHABET.length)]).join('');
 }

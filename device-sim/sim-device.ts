@@ -13,16 +13,13 @@ export interface SimDeviceOptions {
   boot: string;
   link: Link;
   clock: Clock;
-  /** Reads the device's clock. */
   stamp: () => Stamp;
   stats: FleetStats;
   queueReadingsMax: number;
   windowMax: number;
   /** Called before each reading; false stops the device's readings. */
   mayProduce: () => boolean;
-  /** Called after each due reading. */
   onProduced: () => void;
-  /** Called at the first reading of each injected fault. */
   onFault: (note: FaultNote) => void;
 }
 
@@ -69,7 +66,6 @@ export class SimDevice {
     return this.#stream.intervalMs;
   }
 
-  /** The latest measured values. */
   get values(): Readonly<Record<string, MetricValue>> {
     return this.#stream.values;
   }

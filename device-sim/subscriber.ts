@@ -6,7 +6,6 @@ import { type Clock, delay } from '../core/time/index.ts';
 
 export interface SubscriberOptions {
   site: string;
-  /** Topic filters in addition to the site's readings. */
   filters?: readonly string[];
   brokers: readonly string[];
   /** Must be unique. */

@@ -11,7 +11,6 @@ const JSON_FILES = [
   'releases/state.json',
 ];
 
-/** See time/record.ts for the format. */
 export const unknownReadingFormat: FormatCheck = (record) => unknownJsonKind(record, ['ts', '@', 'tq']);
 
 /** Checks a shim's data before anything is written; the buffer's records are checked as it opens. Rejects with FORMAT_UNSUPPORTED. */

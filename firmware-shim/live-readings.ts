@@ -9,7 +9,6 @@ import type { Timestamps } from './time/index.ts';
 export interface LiveReadingsOptions {
   link: Pick<Link, 'isUp' | 'publish'>;
   clock: Clock;
-  /** A unique id for this run of the shim. */
   boot: string;
   windowMax: number;
   timestamps: Pick<Timestamps, 'published' | 'changed' | 'nowMs'>;

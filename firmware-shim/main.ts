@@ -16,7 +16,6 @@ import { launch, startAgain } from './updates/index.ts';
 export interface RunShimOptions {
   /** YAML; see shimConfigSchema. Optional with `once`. */
   configFile?: string | undefined;
-  /** Overrides the configuration file. */
   sysfsRoot?: string | undefined;
   /** Prints one reading as JSON and exits, without storing or sending it. */
   once?: boolean | undefined;

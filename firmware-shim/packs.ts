@@ -1,7 +1,6 @@
 import { encodeSenml, type ReadingJson } from '../core/protocol/index.ts';
 import type { Span } from './spans.ts';
 
-/** A message to publish, with the log positions that it covers. */
 export interface Item {
   kind: 'state' | 'backfill' | 'gap';
   payload: string;

@@ -29,7 +29,6 @@ export interface PublisherOptions {
   windowMax: number;
   order: () => BackfillOrder;
   source: { site: string; device: string };
-  /** Called for readings that were dropped or damaged before publishing. */
   onGap: (error: LatticeError, readings: number) => void;
 }
 
@@ -129,7 +128,6 @@ export class Publisher {
     }
   }
 
-  /** Reads one batch from the start of the span. */
   async #take({ from, to }: Span): Promise<void> {
     const { log, timestamps } = this.#options;
     if (from < this.#readTo) timestamps.resetOrder();
@@ -230,7 +228,6 @@ export class Publisher {
     }
   }
 
-  /** Adds the sequence number and boot id for the record's position. */
   #numbered(record: string, position: number): string {
     const { boot, seq } = this.#options.boots.of(position);
     return `{"seq":${seq},"boot":"${boot}",${record.slice(1)}`;

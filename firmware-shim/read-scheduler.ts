@@ -41,7 +41,6 @@ export class ReadScheduler {
     this.#threads = Math.max(threads, 3);
   }
 
-  /** Whether a read is queued, or running within its deadline. */
   isPending(id: string): boolean {
     const state = this.#jobs.get(id)?.state;
     return state === 'queued' || state === 'running';

@@ -81,7 +81,6 @@ export class Sampling {
     return { ...this.#latest, ...values };
   }
 
-  /** Starts sampling, or restarts it with the current interval. */
   start(): void {
     if (this.#isStopping) return;
     if (this.#timer === undefined) this.#inputs.start();

@@ -56,11 +56,9 @@ export interface SensorsOptions {
   names?: SensorNames;
   /** Default: all. */
   isEnabled?: (driver: DriverName) => boolean;
-  /** Called when a driver, or one of its devices, misses its deadline. */
   onLate?: (driver: DriverName, device?: string) => void;
 }
 
-/** All of the machine's sensors, named by SensorNames. */
 export class Sensors {
   readonly #options: SensorsOptions;
   readonly #names: SensorNames;

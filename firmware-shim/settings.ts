@@ -14,7 +14,6 @@ import { BACKFILL_ORDERS } from './spans.ts';
 
 const intervalMs = z.int().min(100).max(86_400_000);
 
-/** The settings that a shadow can change. */
 const settingSchemas = {
   /** Sampling interval. */
   intervalMs,
@@ -39,7 +38,6 @@ const savedSchema = z.object({
 });
 export type Settings = z.infer<typeof savedSchema>;
 
-/** Merges the desired state into the settings, and lists the refused entries. */
 export function applied(settings: Settings, desired: ShadowState): { settings: Settings; refused: Refusal[] } {
   const refused: Refusal[] = [];
   const next: Record<string, unknown> = { ...settings };

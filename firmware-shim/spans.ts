@@ -4,7 +4,6 @@ export interface Span {
   to: number;
 }
 
-/** The order in which buffered readings are published. */
 export const BACKFILL_ORDERS = ['oldest-first', 'newest-first'] as const;
 export type BackfillOrder = (typeof BACKFILL_ORDERS)[number];
 

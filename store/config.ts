@@ -7,7 +7,6 @@ import { tlsSchema } from '../core/tls/index.ts';
 
 const MIB = 1024 * 1024;
 
-/** Requests beyond a limit are refused with a message that names it. */
 export const storeLimitsSchema = z.strictObject({
   bodyBytesMax: z.int().min(1024).default(25_000_000).describe('Largest request body after decompression.'),
   writeQueueBytesMax: z

@@ -17,7 +17,6 @@ const TURN_BYTES = 256 * 1024;
 const TURN_PAUSE_MS = 25;
 /** The pause between passes grows with the store: a minute up to 0.7 MB, a day from 1 GB. */
 const REST = { msPerByte: 0.0864, msMin: 60_000, msMax: 86_400_000 };
-/** Exponential backoff between heal attempts. */
 const HEAL_WAIT_MS = { min: 2_000, max: 30_000 };
 /** An attempt may compare the whole store, so the wait is also a multiple of its duration. */
 const HEAL_REST_FACTOR = 4;

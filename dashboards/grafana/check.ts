@@ -3,7 +3,6 @@ import { messageOf } from '../../core/errors/index.ts';
 import { DASHBOARDS } from './dashboards.ts';
 import { choicesOf, interpolate } from './templates.ts';
 
-/** One series of an InfluxQL response. */
 export interface CheckSeries {
   columns: string[];
   values: unknown[][];
@@ -22,7 +21,6 @@ export interface PanelQuery {
 export interface PanelResult extends PanelQuery {
   /** The number of non-null values, excluding time. */
   values: number;
-  /** The store's error. */
   fault?: string;
 }
 
@@ -30,7 +28,6 @@ export interface CheckOptions {
   /** End of the time range, as wall time. */
   nowMs: number;
   spanMs?: number;
-  /** The value of `$__interval`. */
   interval?: string;
   /** Variable values by name. Default: the variable's own default, or its first choice. */
   choices?: Readonly<Record<string, string>>;

@@ -8,7 +8,6 @@ import { metricsql } from './dialects/metricsql.ts';
 
 const BOARDS = [fleet, device, gateways, brokers, time];
 
-/** The dashboards for the embedded store and InfluxDB. */
 export const DASHBOARDS: readonly Dashboard[] = BOARDS.map((board) => board(influxql));
 
 export const VICTORIAMETRICS_DASHBOARDS: readonly Dashboard[] = BOARDS.map((board) => board(metricsql));

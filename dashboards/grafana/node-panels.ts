@@ -4,14 +4,11 @@ import type { GatewayHealth } from '../../core/protocol/index.ts';
 import type { Dialect, Selection } from './dialects/dialect.ts';
 import { type ChartSpec, chart, GAP_MS, type PanelSpec, type StateSpec, stat, timeline } from './panels.ts';
 
-/** The stored fields of a gateway's health report. */
 export type GatewayField = Exclude<keyof GatewayHealth, 'kind' | 'node' | 'atMs'>;
 
-/** Node health panels, with a series per node. */
 export interface NodePanels<Field extends string> {
   /** The current value of each node that is online. */
   last(title: string, field: Field, width: number, unit?: string): Builder<Panel>;
-  /** Gauges. */
   level(title: string, fields: Field[], options?: Partial<ChartSpec>): Builder<Panel>;
   /** Counters as per-second rates, ignoring resets. */
   rate(title: string, fields: Field[], options?: Partial<PanelSpec>): Builder<Panel>;

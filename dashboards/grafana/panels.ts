@@ -93,13 +93,11 @@ export function chart(spec: ChartSpec): TimeSeriesPanel {
   return panel;
 }
 
-/** Readings per minute, in intervals of at least a minute. */
 export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
   const description = `${spec.description} The first and last intervals are incomplete.`;
   return chart({ ...spec, description, gapMs: GAP_MS.readings, min: 0 }).interval('1m');
 }
 
-/** The last value of each series, large. */
 export function stat(spec: PanelSpec): StatPanel {
   return described(new StatPanel(), spec, STAT_HEIGHT)
     .colorMode(BigValueColorMode.None)
@@ -114,7 +112,6 @@ export interface StateSpec {
   colour: string;
 }
 
-/** A bar per series, colored by state and blank where there is no data. */
 export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): StateTimelinePanel {
   const options = spec.states.map(({ value, text, colour }, index) => [value, { text, color: colour, index }]);
   return described(new StateTimelinePanel(), spec)

@@ -18,7 +18,6 @@ export const clockFaultSchema = z.strictObject({
 });
 export type ClockFault = z.infer<typeof clockFaultSchema>;
 
-/** How far the faulty wall clock is ahead after `elapsedMs`. */
 export function aheadMs({ offsetMs, ppm, jumps = [] }: ClockFault, elapsedMs: number): number {
   const jumpedMs = jumps.reduce((sum, { atS, byMs }) => (atS * 1_000 <= elapsedMs ? sum + byMs : sum), 0);
   return offsetMs + jumpedMs + elapsedMs * ppm * PPM;

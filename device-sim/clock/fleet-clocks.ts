@@ -29,7 +29,6 @@ const CARRIERS_MAX = 4;
 export class FleetClocks {
   readonly #clock: Clock;
   readonly #time: FleetClocksOptions['time'];
-  /** Clocks of the devices with a fault. */
   readonly #own = new Map<string, FaultyClock>();
   /** Time sync clients, by the device that carries their messages. */
   readonly #followers = new Map<string, MqttTime>();

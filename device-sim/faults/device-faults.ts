@@ -3,7 +3,6 @@ import type { Random } from '../../core/random/index.ts';
 import { type Episode, EpisodeTrack, episodes } from '../episodes.ts';
 import type { Fault } from './schema.ts';
 
-/** How a reading is sent. */
 export type Delivery =
   | 'once'
   | 'twice'

@@ -32,7 +32,6 @@ const faultSchema = z.discriminatedUnion('kind', [
 ]);
 export type Fault = z.infer<typeof faultSchema>;
 
-/** Faults to inject into a fleet. */
 export const faultsSchema = z
   .array(faultSchema)
   .max(20)

@@ -13,7 +13,6 @@ export interface GeneratorInput {
   intervalMs: number;
   /** Hour of day at the fleet's start, so that values depend on the seed and not on the real time. */
   startHour: number;
-  /** The device's own random stream. */
   device: Random;
   /** A random stream that is identical for all devices in the room. */
   room: Random;

@@ -14,7 +14,6 @@ interface Held {
   dueMs: number;
 }
 
-/** Delays one direction of one connection, preserving order. */
 export class DelayQueue {
   readonly #line: Line;
   readonly #clock: Clock;

@@ -70,7 +70,6 @@ function addressOf(broker: string): string {
   return new URL(broker).host;
 }
 
-/** A device's connection, with a delay queue in each direction. */
 class Connection extends Duplex {
   readonly #socket: Socket;
   readonly #up: DelayQueue;

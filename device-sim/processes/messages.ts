@@ -5,14 +5,12 @@ import type { Scenario } from '../scenario.ts';
 import type { StatsSnapshot } from '../summary/index.ts';
 import type { Truth } from '../truth/index.ts';
 
-/** Messages from the parent to a worker process. */
 export type ToWorker =
   | { type: 'plan'; scenario: Scenario; part: Part; isChecked: boolean; tls: DeviceTls }
   | { type: 'start' }
   | { type: 'end'; timeoutMs: number }
   | { type: 'stop' };
 
-/** Messages from a worker process to the parent. */
 export type FromWorker =
   | { type: 'planned'; devices: string[] }
   | { type: 'failed'; code: ErrorCode; message: string }

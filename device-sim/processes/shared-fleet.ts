@@ -80,7 +80,6 @@ class SharedFleet implements Fleet {
   }
 }
 
-/** The parent's handle on a worker process. */
 class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #planned = Promise.withResolvers<void>();

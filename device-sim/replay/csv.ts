@@ -3,7 +3,6 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type MetricValue, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
 import type { CsvReplayFleet } from '../fleet-shape.ts';
 
-/** A table of numbers over time, a column per metric. */
 export interface Recording {
   /** Each row's time after the first, ascending; undefined if the file has no timestamps. */
   elapsedMs: Float64Array | undefined;

@@ -66,7 +66,6 @@ export function replay(recording: MoteRecording, withLabel: boolean): () => Reco
   };
 }
 
-/** The labelled events of a looping replay. */
 export function* labelledEpisodes(
   { label }: Pick<MoteRecording, 'label'>,
   { firstDueMs, intervalMs }: { firstDueMs: number; intervalMs: number },

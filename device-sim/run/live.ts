@@ -17,7 +17,6 @@ const FINISHED_END_MS = 10_000;
 const SIGNALLED_END_MS = 2_000;
 const EXIT_UNREACHABLE = 3;
 
-/** Runs a fleet against real brokers and prints its summary. */
 export async function runLive(scenario: Scenario, options: RunSimOptions): Promise<number> {
   // Stops V8's nursery from growing, which costs 60 MB with 1,000 devices (measured).
   setFlagsFromString('--semi-space-growth-factor=1');

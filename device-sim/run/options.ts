@@ -10,7 +10,6 @@ export interface RunSimOptions {
   password?: string | undefined;
   siteKey?: string | undefined;
   dialectLogin?: Scenario['dialectLogin'];
-  /** An extra public key that simulated updates trust. */
   releaseKey?: string | undefined;
   seed?: string | number | undefined;
   durationS?: number | undefined;
@@ -22,7 +21,6 @@ export interface RunSimOptions {
   intervalMs?: number | undefined;
   /** Applies to every replay fleet. */
   speed?: number | undefined;
-  /** Prints the readings as NDJSON in virtual time instead of sending them. */
   dryRun?: boolean | undefined;
   /** With dryRun: prints only the output's SHA-256. */
   hash?: boolean | undefined;
@@ -35,7 +33,6 @@ export interface RunSimOptions {
   /** Processes that share the devices. Default 1. */
   processes?: number | undefined;
   json?: boolean | undefined;
-  /** PEM file of the brokers' CA. */
   caFile?: string | undefined;
   /** The CA as PEM text; `caFile` takes precedence. */
   ca?: string | undefined;
@@ -46,7 +43,6 @@ export interface RunSimOptions {
 
 const DEFAULT_DEVICES = 20;
 
-/** The scenario file or the default scenario, with the options applied. */
 export function scenarioOf(options: RunSimOptions): Scenario {
   const base =
     options.scenarioFile === undefined

@@ -51,7 +51,6 @@ export class ArrivalCheck {
     for (const counts of reading.counted) counts.lost++;
   }
 
-  /** Forgets a reading that the device dropped from its queue. */
   dropped(device: string, seq: number): void {
     this.#inFlight.delete(`${device}/${seq}`);
     this.#sources.get(device)?.payloads?.delete(seq);

@@ -8,7 +8,6 @@ export const budgetsSchema = z.strictObject({
 });
 export type Budgets = z.infer<typeof budgetsSchema>;
 
-/** A message for each exceeded budget. */
 export function exceededBudgets({ lossMax, latencyP99MsMax }: Budgets, summary: Summary): string[] {
   const exceeded: string[] = [];
   const lost = summary.outstanding + summary.dropped + (summary.received?.lost ?? 0);

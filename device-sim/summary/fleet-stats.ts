@@ -19,7 +19,6 @@ export interface Summary extends ReadingSummary {
 
 const CONNECTIONS = ['connected', 'connects', 'reconnects'] as const;
 
-/** One worker process's counts. */
 export interface StatsSnapshot extends Record<(typeof CONNECTIONS)[number], number> {
   isChecked: boolean;
   total: CountsSnapshot;

@@ -8,7 +8,6 @@ export interface ReadingSummary {
   acknowledged: number;
   /** QoS 0 readings written. */
   unconfirmed: number;
-  /** Readings queued or in flight. */
   outstanding: number;
   /** Dropped from a full queue, and declared in gap records. */
   dropped: number;
@@ -48,7 +47,6 @@ export type CountsSnapshot = Record<(typeof COUNTS)[number], number> & {
   arrival: string;
 };
 
-/** Counts the readings of a run or a phase. */
 export class ReadingCounts {
   readonly acknowledgement = new Latencies();
   readonly arrival = new Latencies();

@@ -9,7 +9,6 @@ export interface DeviceAlert extends Alert {
 export interface Score {
   /** Distinct alerts, regardless of duration. */
   alerts: number;
-  /** Alerts that match no fault. */
   falseAlerts: number;
   faults: number;
   found: number;
@@ -104,7 +103,6 @@ function stretchesOf(alerts: readonly DeviceAlert[]): Map<string, AlertStretch[]
   return stretches;
 }
 
-/** Sorts the periods and merges overlaps. */
 function union(stretches: readonly Stretch[]): Stretch[] {
   const all: Stretch[] = [];
   for (const { fromMs, toMs } of stretches.toSorted((a, b) => a.fromMs - b.fromMs)) {

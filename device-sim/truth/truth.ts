@@ -46,7 +46,6 @@ export function truthOfFault(site: string, device: string, note: FaultNote, star
   };
 }
 
-/** One record per device with a clock fault. */
 export function truthOfClocks(site: string, plans: readonly DevicePlan[], startWallMs: number): Truth[] {
   return plans.flatMap(({ id: device, clockFault }) =>
     clockFault === undefined

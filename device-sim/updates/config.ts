@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { artifactNameSchema, artifactVersionSchema, hashSchema } from '../../core/device/artifacts/index.ts';
 
-/** A release that fails on some devices. */
 const faultSchema = z.strictObject({
   version: artifactVersionSchema.describe('Version of the faulty release.'),
   kind: z.enum(['crash', 'silent']).describe('`crash` exits at startup; `silent` gets no reading acknowledged.'),

@@ -18,7 +18,6 @@ export interface SimUpdatesOptions {
   isUp: () => boolean;
   /** Called after a simulated restart, when the shadow must be fetched again. */
   onStarted: () => void;
-  /** Called when the reported state changes. */
   onChange: () => void;
   onFault: (error: unknown) => void;
   clock: Clock;

@@ -17,7 +17,6 @@ export interface ShimCallsDeps {
   log: Logger;
   fs: SensorFs;
   meta: DeviceMeta;
-  /** See CallServerOptions. */
   nowMs: () => number | undefined;
   /** Reads the sensors, and also publishes the values. */
   read: () => Promise<Values>;

@@ -15,7 +15,6 @@ export interface Sample {
 export type Driver = (fs: SensorFs) => Promise<Sample[]>;
 
 export interface Channel {
-  /** As in Sample. */
   sensor: string;
   quantity: Quantity;
   /** The value in the quantity's sysfs unit; undefined if the measurement failed. Never rejects. */

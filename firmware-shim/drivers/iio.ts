@@ -20,7 +20,6 @@ const ABI: Channels = {
 
 const withoutIndex = (channel: string): string => channel.replace(/^(in_[a-z]+)\d+/, '$1');
 
-/** Industrial I/O devices. */
 export const scanIio: DeviceScanner = async (fs) => {
   const devices: Device[] = [];
   for (const name of await fs.list(FOLDER)) {

@@ -8,7 +8,6 @@ import { FatVolume } from './target/fat-volume.ts';
 import { bootPartition, type Partition, SECTOR_BYTES } from './target/partition-table.ts';
 import { writeAll } from './target/write.ts';
 
-/** The boot partition files that planning reads. */
 const NAMES = [
   ...['cmdline.txt', 'config.txt', 'issue.txt', I2C_OVERLAY_PATH],
   ...['user-data', 'meta-data', 'network-config', 'firstrun.sh', 'rpi-preseed.toml'],

@@ -6,7 +6,6 @@ export interface CardTlsInput {
   brokers: readonly string[];
   /** False for --no-tls. */
   isWanted: boolean;
-  /** From --ca-file. */
   ca: string | undefined;
   /** The mesh whose credentials the card gets; undefined if it is for another mesh or a third-party broker. */
   mesh: Pick<Endpoints, 'ca' | 'brokers' | 'tlsRequired'> | undefined;

@@ -17,7 +17,6 @@ import {
   type TargetLimits,
 } from './target/block-devices.ts';
 
-/** A writable target, and the confirmation that it requires. */
 export interface Choice extends Target {
   description: string;
   /** The text that the user must type; undefined for a new file. */
@@ -26,7 +25,6 @@ export interface Choice extends Target {
   sizeBytes: number | undefined;
 }
 
-/** Describes the writable disks. */
 export async function candidates(limits: TargetLimits): Promise<string> {
   const fit = (await listDevices()).filter((device) => refusalOf(device, limits) === undefined);
   return fit.length === 0 ? 'no card found' : fit.map(describeDevice).join('; ');

@@ -41,7 +41,6 @@ const GIB = 1024 ** 3;
 /** Left free on the boot partition for the system's later use. */
 const SPARE_BYTES = 8 * 1024 * 1024;
 
-/** Describes the writable disks. */
 export function candidatesFor(options: FlashOptions): Promise<string> {
   return candidates(limitsOf(options));
 }

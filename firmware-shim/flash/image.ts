@@ -10,7 +10,6 @@ import { promisify } from 'node:util';
 import yauzl from 'yauzl';
 import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 
-/** A disk image, possibly compressed. */
 export interface Image {
   name: string;
   /** Uncompressed size. */

@@ -11,7 +11,6 @@ export interface CardPlan {
   files: readonly PlannedFile[];
 }
 
-/** Prints what was or would be written, and writes the label sheet. */
 export async function report(
   plans: readonly CardPlan[],
   { target, dryRun, json, labels }: { target: string; dryRun: boolean; json: boolean; labels?: string | undefined },

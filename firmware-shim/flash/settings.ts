@@ -23,7 +23,6 @@ import { cardTls } from './card-tls.ts';
 import { isNodeName, type NodeIdentity } from './plan/identity.ts';
 import { countryOf, pskOf, type Wifi } from './plan/wifi.ts';
 
-/** A card's mesh and network options. */
 export interface IdentityOptions {
   data: string;
   name: string;

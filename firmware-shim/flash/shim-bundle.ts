@@ -4,7 +4,6 @@ import { prebuilt } from '../../core/prebuilt.ts';
 
 const ENTRY = fileURLToPath(new URL('../standalone.ts', import.meta.url));
 
-/** Bundles the shim into one JavaScript module. */
 export async function bundleShim(): Promise<string> {
   const built = prebuilt('shim.mjs');
   if (built !== undefined) return built;

@@ -53,7 +53,6 @@ export class GpioOutputs {
     await done;
   }
 
-  /** Releases all lines. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await Promise.all(this.#working.values());

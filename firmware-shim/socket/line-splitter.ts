@@ -13,7 +13,6 @@ export class LineSplitter {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** Returns the lines that the chunk completes. */
   push(chunk: Uint8Array): (string | typeof TOO_LONG)[] {
     const lines: (string | typeof TOO_LONG)[] = [];
     let start = 0;

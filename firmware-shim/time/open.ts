@@ -16,7 +16,6 @@ import { Timestamps } from './timestamps.ts';
 
 export interface ShimTime {
   readonly timestamps: Timestamps;
-  /** The device's topic kinds to subscribe to. */
   readonly hears: readonly TopicKind[];
   /** Call on connect: starts time sync, and limits the wait for it to `waitMsMax`. */
   linkUp(): void;
@@ -27,7 +26,6 @@ export interface ShimTime {
 
 export interface ShimTimeDeps {
   fs: SensorFs;
-  /** The readings log, for its newest records. */
   readings: Pick<DurableLog, 'read' | 'durablePosition'>;
   clock: Clock;
   random: Random;
@@ -37,7 +35,6 @@ export interface ShimTimeDeps {
   publish: (payload: string) => void;
 }
 
-/** A transport for mesh time sync. */
 interface TimeTransport {
   clock: FollowedClock;
   stop(): void;

@@ -50,7 +50,6 @@ export function restamped(record: string, tsMs: number, timeQuality: 'sync' | 'e
   return withProvisionalTime(record).replace(STAMP, `{"ts":${tsMs},"tq":"${timeQuality}"`);
 }
 
-/** The record's timestamp, if it came from mesh time. */
 export function meshStampOf(record: string): number | undefined {
   const match = STAMP.exec(record);
   return match?.[1] !== undefined && match[2] === 'sync' ? Number(match[1]) : undefined;

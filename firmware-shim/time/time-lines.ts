@@ -37,7 +37,6 @@ const osBootSchema = z.object({
   /** The last unsynchronized reading's monotonic time, and its wall time if plausible. */
   lastMs: z.number().optional(),
   lastWallMs: z.number().optional(),
-  /** The boot's last mesh timestamp. */
   lastStampMs: z.number().optional(),
   /** For a boot that never synced: its estimated start, and the upper limit for its timestamps. */
   settled: z.object({ startMs: z.number(), untilMs: z.number() }).optional(),
@@ -120,7 +119,6 @@ function startOf({ lastMs = 0, lastWallMs }: OsBoot, notBeforeMs: number | undef
   return Math.max(notBeforeMs ?? Number.NEGATIVE_INFINITY, untilMs - lastMs);
 }
 
-/** The latest known mesh time of these boots. */
 function lastKnownMs(osBoots: readonly OsBoot[]): number | undefined {
   const known = osBoots.flatMap(({ lines, lastMs = 0, lastStampMs, settled }) => [
     ...lines.map((line) => shownAt(line, Math.max(line.atMs, lastMs))),

@@ -11,7 +11,6 @@ export interface TimestampsOptions {
   /** The machine's current boot id. */
   osBoot: string;
   osBoots: OsBoot[];
-  /** The log's last mesh timestamp. */
   lastStampMs: number | undefined;
 }
 
@@ -41,7 +40,6 @@ export class Timestamps {
     this.#publishedMs = this.#recordedMs;
   }
 
-  /** The timestamp for a reading taken now. */
   now(): Stamp {
     const { clock, mesh, osBoot } = this.#options;
     if (mesh?.isSynchronised) {
@@ -75,7 +73,6 @@ export class Timestamps {
     return withLine(this.#osBoots, { ...target, uncertaintyMs, growthPpm });
   }
 
-  /** Switches to this history and wakes the waiters. */
   adopt(osBoots: OsBoot[]): void {
     this.#osBoots = osBoots;
     this.#wake();
@@ -87,7 +84,6 @@ export class Timestamps {
     this.#wake();
   }
 
-  /** Resolves when the clock state changes or the signal aborts. */
   async changed(signal: AbortSignal): Promise<void> {
     const aborted = Promise.withResolvers<void>();
     const onAbort = (): void => aborted.resolve();

@@ -28,7 +28,6 @@ export interface LaunchOptions {
   onFault: (error: unknown) => void;
 }
 
-/** Whether this process was started by the launcher. */
 export function isRelease(): boolean {
   return process.env[RELEASE_VARIABLE] !== undefined;
 }

@@ -1,6 +1,5 @@
 import type { RowField } from '../../core/store-client/index.ts';
 
-/** A list of fields that many series share. */
 export interface RowLayout {
   readonly fields: readonly RowField[];
   /** Cached by the engine: the last measurement with all these fields and types, and their field ids in it. */

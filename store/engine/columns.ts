@@ -39,7 +39,6 @@ export function valueAt(column: Column | undefined, row: number, type: FieldType
   }
 }
 
-/** A writable column with its own string table. */
 export class ColumnBuilder implements Column {
   values: Float64Array;
   texts: string[] | undefined;

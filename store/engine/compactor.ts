@@ -57,7 +57,6 @@ export class Compactor {
     if (points.frozen.length > 0) this.#start();
   }
 
-  /** Whether writes have to wait for memory. */
   get isFull(): boolean {
     return this.#state.points.memoryBytes >= 2 * this.#options.headBytesMax;
   }

@@ -36,7 +36,6 @@ export interface EngineParts {
   clock: Clock;
   expiry: ExpiryClock;
   catalogueFile: string;
-  /** Limit on request bodies waiting to become durable. */
   writeQueueBytesMax: number;
 }
 

@@ -36,7 +36,6 @@ export interface EngineOptions {
   helper?: () => JobRunner;
   /** Called when a damaged log or catalogue file is repaired without loss on opening. */
   onRepaired?: (path: string) => void;
-  /** See ExpiryClock. */
   onClockAhead?: (aheadMs: number) => void;
 }
 
@@ -113,14 +112,11 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
 }
 
 interface Loaded {
-  /** The log position where replay starts. */
   position: number;
-  /** See ExpiryClock. */
   seenMs: number | undefined;
   logLoss: LogLoss;
 }
 
-/** Reads the catalogue and opens its files. */
 function load(state: StoreState, places: Places, log: SegmentedLog, { dataDir, onRepaired }: EngineOptions): Loaded {
   const found = readdirSync(places.chunks).filter((name) => chunkFileId(name) !== undefined);
   if (found.length > 0 && isCatalogueLost(places.catalogue)) {

@@ -3,7 +3,6 @@ import { type EraTime, toEraTime } from './era.ts';
 import type { CompactJob, SealJob } from './maintenance/index.ts';
 import type { Batch, StoredFile } from './points.ts';
 
-/** Plans a batch's chunk files, one per policy. */
 export function filesOf(
   batch: Batch,
   { newId, nowNs }: { newId: () => number; nowNs: (policy: PolicyRecord) => bigint },

@@ -11,7 +11,6 @@ export interface Batch {
   readonly memory: HeadMemory;
   /** The log position after the batch's last durable record. */
   nextPosition: number;
-  /** Appends that are not durable yet. */
   readonly appends: Set<Promise<unknown>>;
   /** Set when the batch is frozen; later batches have greater generations. */
   generation: number;
@@ -57,7 +56,6 @@ export class Points {
     return this.files.reduce((sum, { file }) => sum + file.bytes, 0);
   }
 
-  /** Counts damage found outside the chunk files. */
   noteDamage(): void {
     this.#damagedBefore++;
   }
@@ -132,7 +130,6 @@ export class Points {
     }
   }
 
-  /** Drops a measurement's unsealed points. */
   dropHead(measurement: MeasurementRecord): void {
     this.active.tables.delete(measurement);
     for (const batch of this.frozen) batch.tables.delete(measurement);

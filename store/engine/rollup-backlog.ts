@@ -29,7 +29,6 @@ export class RollupBacklog {
   /** Set while the store writes rollups, so that those writes do not add to the backlog. */
   isWriting = false;
   #spans: Span[] = [ALL_TIME];
-  /** Spans being rolled up. */
   #taken: Span[] = [];
   readonly #noted = new Set<number>();
   #lastNoted = Number.NaN;

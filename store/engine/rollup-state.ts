@@ -19,7 +19,6 @@ export class RollupState {
   #verified: Span[];
   /** Written but not yet verified. */
   #pending: Span[];
-  /** Whether there are unsaved changes. */
   #isChanged = false;
   #checking: Span | undefined;
   /** Spans that changed during the current check. */
@@ -60,7 +59,6 @@ export class RollupState {
     this.#note(this.#measured, startMs);
   }
 
-  /** Records a written rollup point. */
   noteRolledUp(atMs: number): void {
     this.#note(this.#rolledUp, bucketStart(atMs, this.bucketMs));
   }
@@ -90,7 +88,6 @@ export class RollupState {
     this.#change(union(this.#verified, found, Number.POSITIVE_INFINITY), this.#pending);
   }
 
-  /** Returns the span to `pending` after a failed check. */
   abandonCheck(): void {
     if (this.#checking !== undefined) this.#pending = union(this.#pending, [this.#checking]);
     this.#checking = undefined;

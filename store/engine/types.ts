@@ -51,7 +51,6 @@ export interface Measurement {
   fetch?(series: readonly Series[], fields: readonly Field[], range: ScanRange): Promise<void>;
   /** Describes the known damage in a range, for these series or all. Reading may find more. */
   warnings?(range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): readonly string[];
-  /** Frees a series' fetched points. */
   release?(series: Series): void;
 }
 
@@ -71,7 +70,6 @@ export interface Rollup {
   pending(): readonly Span[];
   /** Tracks changes in the span until endCheck or abandonCheck. One check at a time. */
   beginCheck(span: Span): void;
-  /** Reports the buckets that matched. */
   endCheck(right: readonly Span[]): void;
   abandonCheck(): void;
 }
@@ -116,7 +114,6 @@ export interface WriteRequest {
   body: Uint8Array;
   /** The same points pre-parsed, which saves parsing the body. */
   rows?: BodyRows | undefined;
-  /** Nanoseconds per timestamp unit. */
   stampUnitNs: bigint;
   /** The writer's fencing token. Nothing is stored if a later token has been seen. */
   fence?: FencingToken | undefined;
@@ -148,7 +145,6 @@ export interface EngineStats {
   commits: number;
   /** Writes rejected for a stale fencing token since startup. */
   fenced: number;
-  /** Total size on disk. */
   bytes: number;
   /** The chunk files' share of `bytes`. */
   chunkBytes: number;
@@ -159,7 +155,6 @@ export interface EngineStats {
   damaged: number;
 }
 
-/** Stored points that can no longer be read. */
 export interface Loss {
   /** A sentence that names the file and the lost data. */
   readonly text: string;
@@ -229,9 +224,7 @@ export interface Engine {
   expire(): Promise<number>;
   /** Updates the rollups of this store's own readings, and advances the database's expiry time. */
   rollUp(request: RollupRequest): Promise<RollupOutcome>;
-  /** Flushes the head and merges the files. */
   compact(): Promise<Maintenance>;
-  /** Reads every chunk and counts the damaged ones. */
   check(): Promise<Maintenance>;
   /** Copies the store into a new folder that a store can start from. Rejects if the folder exists. */
   backup(directory: string): Promise<Maintenance>;

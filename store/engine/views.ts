@@ -117,7 +117,6 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
   };
 }
 
-/** Converts runs, given in scan order, to one page of rows. */
 export function pageOf(runs: Iterable<Run>, fields: readonly Field[], { rowsMax, descending }: ScanRange): ScanRow[] {
   const rows: ScanRow[] = [];
   for (const run of runs) {

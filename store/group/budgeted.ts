@@ -5,7 +5,6 @@ import type { RunningQueries } from '../influxql/index.ts';
 /** Runs a member's share of a query. `hold` reserves memory until the work ends, and throws QUERY_LIMIT. */
 export type Budgeted = <T>(work: (hold: (bytes: number) => void) => Promise<T>) => Promise<T>;
 
-/** Shares the memory budget of this store's own queries. */
 export function budgeted(running: RunningQueries, clock: Pick<Clock, 'monotonicMs'>): Budgeted {
   return async (work) => {
     const query = running.start('(part of a query of the store group)', '', clock.monotonicMs());

@@ -19,7 +19,6 @@ import {
 import type { GroupChange, MeasurementSchema, Place, PolicySchema, Schema } from './member.ts';
 import { type Reading, SharedMeasurement } from './shared-measurement.ts';
 
-/** Operations that fan out to several stores. */
 export interface FanOut {
   change(change: GroupChange): Promise<void>;
   write(request: WriteRequest): Promise<WriteOutcome>;

@@ -18,7 +18,6 @@ export interface Healing {
   members: readonly Member[];
   /** This store's index in `members`. */
   own: number;
-  /** Schemas of the reachable members. */
   schemas: ReadonlyMap<number, Schema>;
   placement: Placement;
   placedBy: string;

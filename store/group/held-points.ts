@@ -42,7 +42,6 @@ export class HeldPoints {
     this.#toNs = toNs;
   }
 
-  /** Whether the held points satisfy this read. */
   serves(fields: readonly Field[], { fromNs, toNs, descending, rowsMax }: ScanRange): boolean {
     if (!fields.every(({ id }) => this.#places.has(id))) return false;
     if (fromNs >= this.#fromNs && toNs <= this.#toNs) return true;

@@ -12,7 +12,6 @@ const BYTES_MAX = 64 * 1024 * 1024;
 export class HintedHandoff {
   readonly #byMember = new Map<number, WriteRequest[]>();
   #bytes = 0;
-  /** Writes dropped at the size limit. */
   dropped = 0;
 
   has(member: number): boolean {

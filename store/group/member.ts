@@ -1,17 +1,14 @@
 import type { Column, FieldType, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { EndPoint, VectorWindow } from '../influxql/index.ts';
 
-/** A measurement in one policy of a database. */
 export interface Place {
   database: string;
   policy: string;
   measurement: string;
 }
 
-/** A store's databases, policies and measurements, without series or points. */
 export interface Schema {
   databases: { name: string; policies: PolicySchema[] }[];
-  /** See completeness.ts. */
   completeness: number;
   uptimeMs: number;
   /** Stores that gateways report as lacking readings, plus this store while it is damaged. */
@@ -50,7 +47,6 @@ export interface ColumnsRequest extends Selection {
   isDescending: boolean;
   /** Per series, counting rows that have any of the fields. Default: no limit. */
   rowsMax?: number | undefined;
-  /** Size limit of the response. */
   bytesMax: number;
 }
 
@@ -114,7 +110,6 @@ export type GroupChange =
       toNs: bigint;
     };
 
-/** Reports damage in the data that was read. */
 export type Warn = (text: string) => void;
 
 /**

@@ -48,7 +48,6 @@ export class OwnMember implements Member {
   readonly #byId = new WeakMap<readonly Series[], ReadonlyMap<number, Series>>();
   #lists = 0;
 
-  /** `pause` yields to the event loop. */
   constructor(
     name: string,
     engine: Engine,

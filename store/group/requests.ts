@@ -68,7 +68,6 @@ export const outcomeSchema = z.object({
   fencedBy: z.int().optional(),
 });
 
-/** Encodes bigints as strings. */
 export function toJson(value: object): string {
   return JSON.stringify(value, (_key, one: unknown) => (typeof one === 'bigint' ? String(one) : one));
 }

@@ -6,7 +6,6 @@ import { joinWindows, partsOf } from './join.ts';
 import type { FoldCall, Member, Place, SeriesPoints, Warn } from './member.ts';
 import { NONE, type SharedSeries } from './shared-series.ts';
 
-/** The members to query for a partition, by index. */
 export interface PartSources {
   /** Reachable members, best first. The first that has a series is queried for it. */
   order: readonly number[];
@@ -62,7 +61,6 @@ export class SharedMeasurement implements RemoteMeasurement {
     return [];
   }
 
-  /** Damage reported by the members for the points read. */
   warnings(): string[] {
     return [...this.#warnings];
   }

@@ -7,7 +7,6 @@ import type { SeriesList } from './member.ts';
 export interface SharedSeries {
   /** A series' id is its index. */
   list: readonly Series[];
-  /** Each series' partition. */
   parts: Uint8Array;
   /** Per member: its own id for each series, or NONE. */
   idsOf: ReadonlyMap<number, Int32Array>;

@@ -23,7 +23,6 @@ export interface StoreGroupOptions {
   placement: Placement;
   /** The partitioning tag. */
   placedBy: string;
-  /** The local store's engine. */
   engine: Engine;
   clock: Clock;
   log: Pick<Logger, 'info' | 'warn'>;
@@ -31,7 +30,6 @@ export interface StoreGroupOptions {
   gatherBytesMax: number;
 }
 
-/** How often a down member is probed. */
 const PROBE_INTERVAL_MS = 500;
 const LISTS_MAX = 1_000;
 
@@ -54,7 +52,6 @@ export class StoreGroup {
     this.#splitter = new LineSplitter(options.placedBy);
   }
 
-  /** Names of the members marked down. */
   get down(): string[] {
     return [...this.#down].map((at) => this.#member(at).name);
   }

@@ -8,7 +8,6 @@ export const BUSY = {
   code: 'STORE_BUSY',
 } as const satisfies WriteAnswer;
 
-/** A memory budget for the incoming bodies of all connections. */
 export class BodyBudget {
   readonly #bytesMax: number;
   #bytes = 0;

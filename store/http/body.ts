@@ -3,7 +3,6 @@ import { gunzip } from 'node:zlib';
 
 const gunzipBuffer = promisify(gunzip);
 
-/** An invalid body, with the HTTP status to respond with. */
 export class BodyError extends Error {
   readonly statusCode: number;
 

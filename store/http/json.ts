@@ -21,7 +21,6 @@ export class JsonEncoder implements Encoder {
   readonly contentType = 'application/json';
   readonly hasMessages = true;
   readonly #options: JsonOptions;
-  /** Stack of pending closing brackets. */
   readonly #closers: string[] = [];
   #isFirst = true;
   #rowsInChunk = 0;

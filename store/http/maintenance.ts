@@ -71,7 +71,6 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
   );
 }
 
-/** Yields to other requests between pieces. */
 async function* inTurns(pieces: AsyncIterable<string>): AsyncGenerator<string> {
   for await (const piece of pieces) {
     yield piece;

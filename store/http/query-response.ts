@@ -46,7 +46,6 @@ export class QueryResponse {
     this.#isGzip = /\bgzip\b/.test(String(reply.request.headers['accept-encoding'] ?? ''));
   }
 
-  /** Whether the status and the headers have been sent. */
   get hasBegun(): boolean {
     return this.#reply.raw.headersSent;
   }

@@ -27,7 +27,6 @@ export interface QueryRequest extends Pick<QueryContext, 'database' | 'policy' |
   allowsParts: boolean;
 }
 
-/** Runs one request's statements and streams their results. */
 export class QueryRun {
   readonly #deps: StoreAppDeps;
   readonly #request: QueryRequest;

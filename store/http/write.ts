@@ -105,7 +105,6 @@ export function targetOf(parameters: URLSearchParams, identity: Identity): Write
   return { database, policy: parameters.get('rp') || undefined, stampUnitNs };
 }
 
-/** An error response if the database or policy does not exist. */
 function refusalOf(engine: Pick<Engine, 'database'>, { database, policy }: WriteTarget): WriteAnswer | undefined {
   const found = engine.database(database);
   if (found === undefined) return { status: 404, message: `database not found: "${database}"` };

@@ -18,7 +18,6 @@ export interface QueryContext {
   policy: string | undefined;
   nowNs: bigint;
   limits: QueryLimits;
-  /** Yields to the event loop. */
   pause(): Promise<void>;
   monotonicMs(): number;
   running: RunningQueries;
@@ -51,7 +50,6 @@ export function policyOf(context: QueryContext, database: Database, name: string
   throw new LatticeError('STORE_NOT_FOUND', `retention policy not found: ${wanted ?? ''}`);
 }
 
-/** A query's time slice. */
 const TURN_MS = 10;
 
 /** Yields if the query's time slice is over. Throws QUERY_LIMIT on timeout, or the error that stopped the query. */

@@ -18,7 +18,6 @@ export function isReserved(name: string): boolean {
   return RESERVED.has(name.toUpperCase());
 }
 
-/** A token stream with the parser's shared helpers. */
 export class Cursor {
   readonly #lexer: Lexer;
 
@@ -43,7 +42,6 @@ export class Cursor {
     return this.#lexer.placeOf(start);
   }
 
-  /** Consumes the next token if it is one of `words`. */
   takeWord(...words: string[]): string | undefined {
     const token = this.peek();
     if (token.type !== 'word' || !words.includes(token.word)) return undefined;
@@ -71,7 +69,6 @@ export class Cursor {
     return token.type === 'name' || (token.type === 'word' && !RESERVED.has(token.word));
   }
 
-  /** A name, quoted or not. */
   expectName(): string {
     if (!this.isName()) this.fail('identifier');
     const token = this.next();

@@ -13,7 +13,6 @@ import { showContents, showDatabases, showPolicies } from './show.ts';
 /** SHOW statements about other users, which require write access. */
 const CONFIDENTIAL: ReadonlySet<Statement['type']> = new Set(['showUsers', 'showGrants', 'showQueries']);
 
-/** Whether a read-only account may run the statement. */
 export function isReadOnly(statement: Statement): boolean {
   if (statement.type === 'select') return statement.target === undefined;
   return statement.type.startsWith('show') && !CONFIDENTIAL.has(statement.type);

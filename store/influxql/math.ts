@@ -3,7 +3,6 @@ import type { ResultValue } from './result.ts';
 
 type Compute = (...args: number[]) => number;
 
-/** Scalar functions. */
 const FUNCTIONS: Readonly<Record<string, Compute>> = {
   abs: Math.abs,
   acos: Math.acos,

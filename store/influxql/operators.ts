@@ -106,7 +106,6 @@ export function narrow(value: bigint): Whole {
   return Number.isSafeInteger(number) ? number : wrapped;
 }
 
-/** Adds integers without losing precision. */
 export function addWhole(a: Whole, b: Whole): Whole {
   return typeof a === 'number' && typeof b === 'number' && Number.isSafeInteger(a + b)
     ? a + b

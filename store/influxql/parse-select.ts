@@ -4,7 +4,6 @@ import type { Cursor } from './cursor.ts';
 import { SUBQUERY_NESTING_MAX } from './limits.ts';
 import { parseExpr } from './parse-expr.ts';
 
-/** Parses what follows SELECT. */
 export function parseSelect(cursor: Cursor, depth = 0): SelectStatement {
   if (depth > SUBQUERY_NESTING_MAX) {
     cursor.failWith(`subqueries are nested too deeply (the limit is ${SUBQUERY_NESTING_MAX} levels)`);

@@ -9,7 +9,6 @@ const KINDS = [
   ...['DATABASES', 'FIELD', 'GRANTS', 'MEASUREMENT', 'MEASUREMENTS', 'QUERIES', 'RETENTION', 'SERIES', 'TAG', 'USERS'],
 ];
 
-/** Parses what follows SHOW. */
 export function parseShow(cursor: Cursor): Statement {
   const refused = cursor.takeWord(...UNSUPPORTED);
   if (refused !== undefined) unsupported(`SHOW ${refused}`);

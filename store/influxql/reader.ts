@@ -98,7 +98,6 @@ export class Reader {
     throw new LatticeError('QUERY_LIMIT', `the query holds more than limits.queryRowsMax = ${queryRowsMax} rows`);
   }
 
-  /** Releases all memory of the statement. */
   close(): void {
     this.hold(-this.#heldBytes - this.#seriesBytes);
   }

@@ -13,7 +13,6 @@ export interface RemoteMeasurement extends Measurement {
     range: FoldRange,
     passed: (rows: number) => Promise<void>,
   ): Promise<VectorWindow[][][] | undefined>;
-  /** The first or the last value of a field in each series. */
   ends(series: readonly Series[], field: Field, range: FoldRange, isLast: boolean): Promise<(EndPoint | undefined)[]>;
 }
 

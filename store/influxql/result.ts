@@ -15,6 +15,5 @@ export interface StatementResult {
   series?: ResultSeries[];
   messages?: { level: string; text: string }[];
   error?: string;
-  /** The zone for formatting timestamps. */
   timeZone?: string;
 }

@@ -8,11 +8,9 @@ export interface RunningQuery {
   readonly startMs: number;
   /** Set for the site's own queries, such as those of the rollup job. */
   readonly hasPriority: boolean;
-  /** Why the query was stopped. */
   stopped: LatticeError | undefined;
   /** Set while waiting for the client to read; ends the wait. */
   wake: (() => void) | undefined;
-  /** Estimated memory use. */
   heldBytes: number;
   /** End of the current time slice. */
   turnEndMs: number;

@@ -42,7 +42,6 @@ function shardDurationNs(durationNs: bigint): bigint {
   return durationNs < 2n * NS_PER_DAY ? NS_PER_DAY / 24n : NS_PER_DAY;
 }
 
-/** The SHOW statements for a database's contents. */
 export async function showContents(statement: Show, context: QueryContext): Promise<StatementResult> {
   const { rows } = statement;
   const { where, ...unfiltered } = statement;

@@ -4,7 +4,6 @@ import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
 import type { MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 
-/** A measurement and its matching series. */
 export interface Found {
   measurement: Measurement;
   series: readonly Series[];

@@ -20,7 +20,6 @@ export interface BrokerFeedEvents {
   /** The broker that holds the subscription, or null. */
   listeningTo(id: string | null): void;
   message(topic: string, payload: Uint8Array): void;
-  /** A connection attempt failed. */
   fault(id: string, reason: string): void;
 }
 

@@ -11,7 +11,6 @@ export interface Running {
   stop(): void;
 }
 
-/** Runs feeds only while they are in use. */
 export class Demand {
   readonly #clock: Clock;
   readonly #start: () => Running;

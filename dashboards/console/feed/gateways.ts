@@ -20,11 +20,9 @@ export interface UserRequest {
 export interface GatewayClientOptions {
   gateways: readonly { id: string; http: string }[];
   keys: KeySource;
-  /** For the `console` account. */
   password: string;
 }
 
-/** Sends requests to a reachable gateway on behalf of a user. */
 export class GatewayClient {
   readonly #options: GatewayClientOptions;
 

@@ -19,7 +19,6 @@ export class DeviceRoster {
   readonly #options: RosterOptions;
   #labels = new Map<string, DeviceLabel>();
   #revision = -1;
-  /** The label last applied to each listed device. */
   readonly #applied = new Map<string, DeviceLabel>();
   #isPolling = false;
 

@@ -19,7 +19,6 @@ const PING_TIMEOUT_MS = 1_500;
 /** Round bucket widths for a time axis. */
 const BUCKETS_S = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 43_200, 86_400];
 
-/** The smallest round bucket width that fits the span into `points` points. */
 export function bucketMsOf(spanMs: number, points: number): number {
   const bucketS = BUCKETS_S.find((step) => step * 1_000 * points >= spanMs) ?? Math.ceil(spanMs / points / 1_000);
   return bucketS * 1_000;
@@ -32,7 +31,6 @@ export interface StoreReaderOptions extends Omit<ReadTarget, 'url' | 'driver' | 
   driver?: ReadTarget['driver'];
 }
 
-/** Reads history from the site's store, with any driver. */
 export class StoreReader {
   readonly #stores: { target: ReadTarget; ping: HttpClient }[];
   /** Index of the store in use; advances after a failure. */

@@ -24,7 +24,6 @@ export interface TopicMessage {
   payloadBase64?: string;
 }
 
-/** The latest message of each topic, within limits. */
 export class TopicLog {
   readonly #entries = new Map<string, { row: TopicRow; payload: Buffer; isBinary: boolean }>();
   /** Topics with only a retained message; evicted to make room for live topics. */

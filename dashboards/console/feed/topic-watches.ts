@@ -21,7 +21,6 @@ type Viewer = Parameters<typeof viewerClientId>[0];
 
 export const WATCHES_MAX = 16;
 const WATCHES_PER_USER_MAX = 4;
-/** A watch ends this long after its last request. */
 const IDLE_MS = 10_000;
 /** A watch that exceeds either budget disconnects for the rest of the window. */
 const BUDGET = { windowMs: 5_000, messages: 5_000, bytes: 8 * 1024 * 1024 };
@@ -37,7 +36,6 @@ export interface TopicsView {
   /** The message rate exceeds the watch's budget. */
   isSampled: boolean;
   isConnected: boolean;
-  /** Why the broker refused the subscription. */
   refusal?: string | undefined;
   message?: TopicMessage | undefined;
 }
@@ -45,7 +43,6 @@ export interface TopicsView {
 export interface TopicWatchesOptions {
   /** URLs. */
   brokers: readonly string[];
-  /** For the `console` account. */
   password: string;
   gateways: Pick<GatewayClient, 'read'>;
   clock: Clock;

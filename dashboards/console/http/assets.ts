@@ -53,7 +53,6 @@ export function loadScript(): Promise<Asset> {
   return script;
 }
 
-/** The page's code with its libraries, as one module. */
 export async function bundleScript(): Promise<{ code: string; moduleIds: string[] }> {
   const { build } = await import('rolldown');
   const DECODER_TITLES = JSON.stringify(Object.fromEntries(DECODERS.map(({ name, title }) => [name, title])));

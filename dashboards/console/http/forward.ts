@@ -60,7 +60,6 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
   };
 }
 
-/** Converts a gateway's error response to the console's format. */
 async function faultOf(response: Response): Promise<ApiFault> {
   const fault = gatewayFault.safeParse(await response.json().catch(() => undefined)).data ?? {};
   const code = fault.code ?? (response.status === 404 ? 'NOT_FOUND' : 'UNREACHABLE');

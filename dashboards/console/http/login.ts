@@ -19,7 +19,6 @@ declare module 'fastify' {
   }
 }
 
-/** The logged-in user, as delegated to a gateway. */
 export function delegationOf({ user, ip, socket }: FastifyRequest): Delegation {
   return { ...(user as User), isLocal: isLoopback(ip) || ip === socket.localAddress };
 }

@@ -73,7 +73,6 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
 
 export interface ConsoleServerOptions {
   site: string;
-  /** Accepted Host names besides localhost. */
   names: readonly string[];
   model: MeshModel;
   store: StoreReader;
@@ -231,7 +230,6 @@ function pathOf(request: FastifyRequest): string {
   return request.url.split('?', 1)[0] as string;
 }
 
-/** The page requested before the login. */
 function nextPageOf(request: FastifyRequest): string {
   return pageUrlOf(pathOf(request) === '/login' ? (request.query as { next?: unknown }).next : request.url);
 }

@@ -5,7 +5,6 @@ import type { DeviceRow, DeviceView, MeshDelta } from '../model/types.ts';
 
 /** Two deltas per second at most. */
 const TICK_MS = 500;
-/** Further streams are refused. */
 export const STREAMS_MAX = 64;
 /** A stream with this much unread data is paused; after STALLED_MS_MAX it is closed and the page reconnects. */
 const UNREAD_BYTES_MAX = 1024 * 1024;

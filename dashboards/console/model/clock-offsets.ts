@@ -4,7 +4,6 @@ import type { ClockOffsets } from './types.ts';
 const WINDOW_MS = 3_600_000;
 const SAMPLE_MS_MIN = 5_000;
 
-/** Each gateway's offset from mesh time over the last hour. */
 export class ClockOffsetLog {
   readonly #points = new Map<string, [number, number][]>();
 

@@ -5,7 +5,6 @@ import type { DeadLetterRow } from './types.ts';
 export const DEAD_LETTERS_MAX = 100;
 const PREVIEW_LENGTH_MAX = 160;
 
-/** The newest dead letters, newest first. */
 export class DeadLetterList {
   #rows: DeadLetterRow[] = [];
   #total = 0;

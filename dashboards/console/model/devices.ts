@@ -19,7 +19,6 @@ const SILENT_MS_MIN = 60_000;
 const SILENT_INTERVALS = 5;
 /** Until the interval is known: twice Tasmota's default of five minutes. */
 const SILENT_MS_UNKNOWN = 600_000;
-/** Weight of the newest interval in the moving average. */
 const INTERVAL_WEIGHT = 0.2;
 
 export interface Instant {
@@ -62,13 +61,11 @@ interface Device {
   imported?: ImportedDevice;
   sparkMetric: string | undefined;
   spark: Spark;
-  /** Lowercase search text. */
   text: string;
   /** Revision of the last change; streams use it to send only changed rows. */
   revision: number;
 }
 
-/** All known devices and their last values. */
 export class DeviceTable {
   readonly #devices = new Map<string, Device>();
   #rate = new RateMeter();

@@ -49,7 +49,6 @@ interface Gateway {
   polledMs: number;
   /** From the gateway's health reports, which also arrive while the console is idle. */
   reported?: { health: GatewayHealth; atMs: number; receivedPerS: number | null; storedPerS: number | null };
-  /** The gateway's last reported delivery accounting. */
   lastStatus?: Pick<GatewayStatus, 'account' | 'sharding' | 'delivery' | 'deadLetters'>;
   /** Undefined while the gateway is unreachable or has clock sync off. */
   time?: ClockStatus | undefined;

@@ -1,7 +1,6 @@
 import type { ClockFault, ReadingAccount } from '../../../core/protocol/index.ts';
 import type { AccountRow, GatewayRow, Overview, Problem } from './types.ts';
 
-/** Mesh-wide delivery accounting from the gateways' last reports. */
 export function accountOf(sum: ReadingAccount, gateways: readonly GatewayRow[], overdue: number): AccountRow {
   return {
     ...sum,

@@ -38,7 +38,6 @@ export interface BrokerRow {
     refusedTotal: number;
     commitP99Ms: number;
     publishedPerS: number | null;
-    /** The broker accepts no new clients. */
     isDraining: boolean;
     /** An error code while its journal refuses writes. */
     journalFault: string | null;
@@ -71,7 +70,6 @@ export interface GatewayRow {
   } | null;
 }
 
-/** Mesh time, as reported by the reachable gateways. */
 export interface TimeOverview {
   master: { id: string; term: number; round: number } | null;
   /** The master's external UTC source, or null. */
@@ -99,7 +97,6 @@ export interface AccountRow extends ReadingAccount {
   unknown: string[];
 }
 
-/** Delivery accounting from broker to store. */
 export interface DeliveryRow {
   counts: DeliveryCounts;
   /** A journal is lost or unreachable, so more may have been received. */
@@ -177,7 +174,6 @@ export interface DeviceRow {
   source: 'simulated' | 'replay' | 'sensor' | 'unknown';
   state: DeviceState;
   lastSeenMs: number | null;
-  /** The device's timestamp on its last reading. */
   tsMs: number | null;
   /** Mean time between readings. */
   intervalMs: number | null;
@@ -200,7 +196,6 @@ export type DeviceShow = 'all' | DeviceState;
 export const DEVICE_SORTS = ['id', 'name', 'location', 'state', 'lastSeen', 'interval'] as const;
 export type DeviceSort = (typeof DEVICE_SORTS)[number];
 
-/** One page of the device list. */
 export interface DeviceView {
   /** Words that must all occur in the id, label, location or metadata. */
   query: string;
@@ -247,7 +242,6 @@ export interface History {
   warnings?: string[];
 }
 
-/** The body of an API error response. */
 export interface ApiFault {
   code: string;
   message: string;

@@ -23,7 +23,6 @@ export class ApiError extends Error {
 export interface RequestOptions {
   /** Default: POST with a body, otherwise GET. */
   method?: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  /** Sent as JSON. */
   body?: unknown;
   signal?: AbortSignal | undefined;
 }

@@ -68,7 +68,6 @@ export interface ShownValue {
   symbol: string;
 }
 
-/** Formats a value with its label and unit from the metric table. */
 export function shown(metric: string, value: number | boolean | string | null, unit = ''): ShownValue {
   const row: Metric | undefined = metricOf(metric);
   const suffix = /_(\d+)$/.exec(metric)?.[1];

@@ -59,7 +59,6 @@ export interface Action {
   error: Error | undefined;
 }
 
-/** Tracks the progress and error of a user action. */
 export function useAction(): Action {
   const [state, setState] = useState<{ isBusy: boolean; error?: Error }>({ isBusy: false });
   const isRunning = useRef(false);
@@ -87,7 +86,6 @@ export function useDebounced<Value>(value: Value, delayMs = 150): Value {
   return settled;
 }
 
-/** A ref for an element, and that element's width in CSS pixels. */
 export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
   const ref = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);

@@ -9,9 +9,7 @@ const RECONNECT_MS = 2_000;
 const NO_DEVICES = queryString({ limit: 1 });
 
 export interface LiveDevices {
-  /** The requested page of the list. */
   rows: DeviceRow[];
-  /** Total matches across all pages. */
   matched: number;
   /** The row of the view's `device`, if the console knows it. */
   device: DeviceRow | undefined;
@@ -67,7 +65,6 @@ export function nowMs(): number {
   return Date.now() + serverAheadMs;
 }
 
-/** `nowMs()`, re-rendering every second. */
 export function useNow(): number {
   const [, setTicks] = useState(0);
   useEffect(() => {

@@ -6,7 +6,6 @@ export function useUrl(): URL {
   return useStore(current);
 }
 
-/** Navigates without reloading the document. */
 export function navigate(to: string, { replace = false } = {}): void {
   const url = new URL(to, location.href);
   history[replace || url.href === location.href ? 'replaceState' : 'pushState'](null, '', url);

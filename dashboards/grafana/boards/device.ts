@@ -7,7 +7,6 @@ import { chart, GAP_MS, readingRateChart, stat, table, timeline } from '../panel
 const scope = ['site', 'device'] as const;
 const picked = { measurement: MEASUREMENTS.reading, field: PICKED, scope };
 
-/** One metric of one device in detail. */
 export function device(dialect: Dialect): Dashboard {
   const value = (title: string, aggregate: 'last' | 'min' | 'max') =>
     stat({ title, targets: [dialect.total(aggregate, { ...picked, name: PICKED })], hasMetricUnits: true, width: 6 });

@@ -9,7 +9,6 @@ import { formatOf } from '../units.ts';
 const scope = ['site'] as const;
 const readings = (field: string) => ({ measurement: MEASUREMENTS.reading, field, scope });
 
-/** All devices of a site at a glance. */
 export function fleet(dialect: Dialect): Dashboard {
   const mean = (title: string, metric: 'temperature' | 'humidity') =>
     stat({

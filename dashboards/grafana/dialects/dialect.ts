@@ -35,7 +35,6 @@ export interface Dialect {
   series(aggregate: 'mean' | 'min' | 'max' | 'rate', selection: Selection): Target;
   /** One value for the whole range. */
   total(aggregate: 'last' | 'min' | 'max' | 'count', selection: Selection): Target;
-  /** The mean of each device's last value. */
   meanOfDevices(selection: Selection): Target;
   /** Readings per minute in each interval (0 if none), counting all readings or those with the picked metric. */
   readingRate(counted: 'all' | 'picked', selection: Omit<Selection, 'measurement' | 'field'>): Target;

@@ -8,7 +8,6 @@ export type FirstBoot = (typeof FIRST_BOOTS)[number];
 /** Reads a file of the boot partition as it was before flashing; undefined if it does not exist. */
 export type ReadBootFile = (path: string) => string | undefined;
 
-/** What a first-boot mechanism adds to the boot partition. */
 export interface FirstBootFiles {
   files: Record<string, string>;
   /** Appended to cmdline.txt. */

@@ -1,6 +1,5 @@
 import type { Wifi } from './wifi.ts';
 
-/** One card's unique settings and mesh credentials. */
 export interface NodeIdentity {
   /** The device name and host name. */
   node: string;

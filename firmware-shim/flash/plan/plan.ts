@@ -23,7 +23,6 @@ export interface PlanInput {
   /** Lines of config.txt. */
   overlays: readonly string[];
   firstBoot?: FirstBoot | undefined;
-  /** Reads the current boot partition. */
   read: (path: string) => string | undefined;
 }
 
@@ -31,7 +30,6 @@ const FOLDER = 'lattice';
 /** card/status.sh replaces it. */
 const INITIAL_STATUS =
   'This card has not run for a minute since it was flashed, or its first boot did not start the installer.\n';
-/** Files that may contain the Wi-Fi key. */
 const WITH_WIFI = ['network-config', 'firstrun.sh', 'rpi-preseed.toml'];
 
 /** All files to write to one card's boot partition. Throws IMAGE_UNUSABLE. */

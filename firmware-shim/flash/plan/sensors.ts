@@ -13,7 +13,6 @@ interface Placement {
   name: string;
   model: SensorModel;
   line: string;
-  /** The pin or address that the sensor occupies. */
   resource: string;
   /** The supported pins or addresses, each with the text after `@` that selects it. */
   choices: { resource: string; suffix: string }[];

@@ -31,7 +31,6 @@ export type BlockDevice = z.infer<typeof deviceSchema>;
 /** Boot partitions, which eMMC chips have and SD cards do not. */
 const CHIP_PART = /^(mmcblk\d+)boot\d$/;
 
-/** Parses the output of `lsblk` with LSBLK_ARGS. */
 export function parseLsblk(json: string): BlockDevice[] {
   const { blockdevices } = z.object({ blockdevices: z.array(deviceSchema) }).parse(JSON.parse(json));
   // lsblk reports every MMC device as hotplug, even a laptop's built-in eMMC.

@@ -74,7 +74,6 @@ export class FatVolume {
     this.#check(ff.f_close(this.#file), path);
   }
 
-  /** Lists files recursively. */
   files(folder = ''): string[] {
     const ff = this.#ff;
     const directory = ff.malloc(FatFs.sizeof_DIR);
@@ -118,11 +117,9 @@ export class FatVolume {
   }
 }
 
-/** readSync or writeSync. */
 type Move = (fd: number, bytes: Uint8Array, offset: number, length: number, position: number) => number;
 
 function diskOf(fd: number, { offsetBytes, sizeBytes }: Partition): FatFs.DiskIO {
-  /** Copies whole sectors between the disk and FatFs's memory. */
   const move = (by: Move, ff: FatFs.FatFs, at: number, sector: number, count: number): number => {
     const length = count * SECTOR_BYTES;
     try {

@@ -22,12 +22,10 @@ export interface MeasurementRecord {
   nextSeries: number;
   /** Unsealed points, by era. */
   readonly tables: Map<number, HeadTable>;
-  /** The most recently written table. */
   table: HeadTable | undefined;
   /** Cached field layouts of recent lines. */
   readonly layouts: Map<string, Layout>;
   deletions: Deletion[];
-  /** Set if the measurement holds rollups. */
   rollup: RollupState | undefined;
 }
 
@@ -72,7 +70,6 @@ export class Catalogue {
     this.#changes.push(change);
   }
 
-  /** Returns and clears the pending changes. */
   takeChanges(): CatalogueChange[] {
     this.#noteRollups();
     const changes = this.#changes;

@@ -70,7 +70,6 @@ const SCHEMA = `
 `;
 /** Format 1 had no rollups; a file is upgraded on its first change. */
 const FORM = 2;
-/** The format version's offset in SQLite's file header. */
 const USER_VERSION_OFFSET = 60;
 const SQLITE_IOERR_SHMSIZE = 4874;
 /** The key of the change counter in `state`. */

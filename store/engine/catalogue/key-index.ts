@@ -16,7 +16,6 @@ const HASH_START = 0x811c_9dc5;
 const HASH_PRIME = 0x0100_0193;
 
 export class KeyIndex<T> {
-  /** The value for each key. */
   readonly owners: T[] = [];
   #bytes = new Uint8Array(0);
   #words = new DataView(this.#bytes.buffer);

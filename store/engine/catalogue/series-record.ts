@@ -2,7 +2,6 @@ import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/inde
 import type { FieldType, Series } from '../types.ts';
 import type { MeasurementRecord } from './catalogue.ts';
 
-/** The sequence of fields in a line. */
 export interface Layout {
   /** Each escaped name, with its `=`. */
   readonly names: readonly Uint8Array[];

@@ -39,7 +39,6 @@ export class ChunkCache {
     return chunk;
   }
 
-  /** Evicts a file's chunks. */
   forget(file: ChunkFile): void {
     for (const [key, entry] of this.#chunks) {
       if (Math.floor(key / CHUNKS_PER_FILE) !== file.id) continue;

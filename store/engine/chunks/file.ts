@@ -15,7 +15,6 @@ export interface Group {
   end: number;
 }
 
-/** A chunk file reader. */
 export class ChunkFile {
   readonly id: number;
   readonly path: string;
@@ -61,7 +60,6 @@ export class ChunkFile {
     return this.#damaged;
   }
 
-  /** Whether some points are known to be unreadable. */
   get isDamaged(): boolean {
     return this.#damaged.size > 0 || !this.isComplete;
   }
@@ -126,7 +124,6 @@ export class ChunkFile {
     return (isPlain ? payload : this.#key?.decrypt(payload.subarray(KEY_ID_BYTES), header)) ?? this.#lose(at);
   }
 
-  /** Reads every chunk, to find all damage. */
   verify(): void {
     for (let at = 0; at < this.entries.count; at++) this.read(at);
   }

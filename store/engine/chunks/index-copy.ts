@@ -31,7 +31,6 @@ export function isMarkedDamaged(path: string): boolean {
   return existsSync(besideOf(path, 'damaged'));
 }
 
-/** Removes a chunk file, its index copy and its marker. */
 export function removeChunkFile(path: string): void {
   for (const name of [besideOf(path, 'index'), besideOf(path, 'damaged'), path]) rmSync(name, { force: true });
 }

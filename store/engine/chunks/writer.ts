@@ -115,7 +115,6 @@ export class ChunkFileWriter {
     closeSync(directory);
   }
 
-  /** Deletes the partial file. */
   abandon(): void {
     this.#close();
     rmSync(this.#path, { force: true });

@@ -52,7 +52,6 @@ export function writeChunk(into: SectionWriter, chunk: ChunkRows): void {
   }
 }
 
-/** A chunk whose columns are decoded lazily. */
 export class Chunk {
   readonly rows: number;
   readonly timesNs: Float64Array;

@@ -5,7 +5,6 @@
 const ALIGNMENT_BYTES = 8;
 const BYTES_MIN = 64 * 1024;
 
-/** A growable buffer of aligned sections. */
 export class SectionWriter {
   #bytes = new Uint8Array(BYTES_MIN);
   #length = 0;

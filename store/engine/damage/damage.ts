@@ -14,7 +14,6 @@ export interface DamageParts {
   state: StoreState;
   compactor: Pick<Compactor, 'rewrite' | 'seal'>;
   logLoss: LogLoss;
-  /** The current time for the policy's retention. */
   nowNs(policy: PolicyRecord): bigint;
 }
 

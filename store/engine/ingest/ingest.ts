@@ -111,7 +111,6 @@ class LineApplier implements LineSink {
     this.checksUtf8 = context.requiresUtf8 && !isUtf8(bytes);
   }
 
-  /** Applies the line at `start` and returns the next line's offset. */
   parse(start: number, line: ParsedLine): number {
     const { stored } = this.outcome;
     const next = Math.min(parseLineAt(this.#bytes, start, line, this), this.#bytes.length);

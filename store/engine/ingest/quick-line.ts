@@ -80,7 +80,6 @@ export class QuickLines {
 
   #count = 0;
 
-  /** Reads the values into the buffers and returns the timestamp's offset. */
   #readFields(start: number, series: SeriesRecord): number {
     const { layout } = series;
     if (layout === undefined || layout.names.length > FIELDS_MAX) return -1;

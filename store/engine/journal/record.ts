@@ -77,7 +77,6 @@ function encode(kind: number, header: Buffer, body: readonly Uint8Array[], nowMs
   return record;
 }
 
-/** The FormatCheck of the journal. */
 export function unknownRecordFormat(record: Buffer): string | undefined {
   if (record.length < PREFIX_BYTES) return 'no header';
   const kind = record.readUInt16LE(0);

@@ -1,7 +1,6 @@
 import { ChunkFile } from '../chunks/index.ts';
 import { type CheckJob, chunkPath, type JobResult } from './jobs.ts';
 
-/** Reads and decompresses every chunk. */
 export function check(job: CheckJob): JobResult {
   const faulty: number[] = [];
   const result: JobResult = { files: [], chunks: 0, damaged: 0, faulty, bytes: 0 };

@@ -3,7 +3,6 @@ import { ERA_NS } from '../era.ts';
 import { fileSources, readRuns } from '../read/index.ts';
 import { type CompactJob, chunkPath, type JobResult } from './jobs.ts';
 
-/** Cache for decompressed input chunks. */
 const CACHE_BYTES = 16 * 1024 * 1024;
 
 export function compact(job: CompactJob): JobResult {

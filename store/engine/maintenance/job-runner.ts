@@ -4,7 +4,6 @@ import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { Job, JobResult } from './jobs.ts';
 import type { Answer } from './thread.ts';
 
-/** Runs background jobs. */
 export interface JobRunner {
   /** Runs jobs one at a time, in order. A job that rejects has no effect. */
   run(job: Job): Promise<JobResult>;
@@ -18,7 +17,6 @@ const THREAD = new URL('thread.ts', import.meta.url);
 /** An idle thread exits to free its 10 MB or so. */
 const IDLE_MS = 10_000;
 
-/** A worker thread that starts on demand. */
 export class JobThread implements JobRunner {
   readonly #clock: Clock;
   #last: Promise<unknown> = Promise.resolve();

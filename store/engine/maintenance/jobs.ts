@@ -6,7 +6,6 @@ import type { Deletion } from '../read/index.ts';
 /** A background job. It must be transferable to another thread. */
 export type Job = SealJob | CompactJob | CheckJob | BackupJob;
 
-/** The store's file paths. */
 export interface Places {
   catalogue: string;
   chunks: string;
@@ -42,19 +41,16 @@ export interface CompactJob {
 }
 
 export interface FileDamage {
-  /** The unreadable entries. */
   entries: readonly number[];
   isComplete: boolean;
 }
 
-/** Verifies every chunk. */
 export interface CheckJob {
   type: 'check';
   places: Places;
   files: number[];
 }
 
-/** Copies the catalogue and its chunk files into a new folder. */
 export interface BackupJob {
   type: 'backup';
   places: Places;
@@ -67,7 +63,6 @@ export interface JobResult {
   /** Chunks read, and how many were damaged. */
   chunks: number;
   damaged: number;
-  /** Ids of the files in which the job found damage. */
   faulty?: number[];
   bytes: number;
 }

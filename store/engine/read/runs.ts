@@ -72,7 +72,6 @@ function hold(held: Held[], generation: number, run: Run): void {
   if (run.from < run.to) held.push({ generation, run });
 }
 
-/** Yields runs in order, merging those that overlap. */
 function* settle(held: Held[], isDescending: boolean): Generator<Run> {
   if (held.length <= 1) {
     for (const { run } of held) yield run;

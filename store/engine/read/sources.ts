@@ -3,7 +3,6 @@ import type { HeadTable } from '../head/index.ts';
 import { type Deletion, isDeleted, withoutDeleted } from './deletions.ts';
 import type { Source } from './runs.ts';
 
-/** The chunks of a file that may hold the series. */
 export function* fileSources(
   file: ChunkFile,
   generation: number,

@@ -37,7 +37,6 @@ export interface Update {
   lines: Record<RollupLevel, string[]>;
   /** Buckets whose stored rollup was kept although the readings differ. */
   kept: number;
-  /** The first minute with readings. */
   oldestMs: number;
 }
 

@@ -24,9 +24,7 @@ export interface RollerHost {
   record: DatabaseRecord;
   view: Database;
   clock: Pick<Clock, 'monotonicMs'>;
-  /** Monotonic time at which the store was opened. */
   openedMs: number;
-  /** See ExpiryClock. */
   ownMs(): number;
   /** Yields to other requests, and resolves when the head has room. */
   pause(): Promise<void>;

@@ -69,7 +69,6 @@ export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSourc
   }
 }
 
-/** Merges buckets into longer ones. */
 export function coarser(buckets: Buckets, bucketMs: number): Buckets {
   const result: Buckets = new Map();
   for (const [startMs, metrics] of [...buckets].sort(([a], [b]) => a - b)) {

@@ -30,7 +30,6 @@ interface KnownHead {
   destination: Destination;
 }
 
-/** A partly received body. */
 interface Gathering {
   body: Buffer;
   filled: number;
@@ -49,7 +48,6 @@ const AHEAD_BYTES_MAX = 64 * 1024;
 const IDLE_MS = 72_000;
 const NOTHING = Buffer.alloc(0);
 
-/** Handles one connection's requests strictly in sequence. */
 export class FastPathConnection {
   readonly #socket: Socket;
   readonly #services: FastPathServices;
@@ -100,7 +98,6 @@ export class FastPathConnection {
     else if (this.#rest.length > AHEAD_BYTES_MAX) this.#socket.pause();
   };
 
-  /** Parses the next buffered request. */
   #next(): void {
     const rest = this.#rest;
     if (rest.length === 0) {

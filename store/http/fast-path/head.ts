@@ -1,4 +1,3 @@
-/** The head of a write request that the fast path can handle. */
 export interface PlainHead {
   /** The query string, without `?`. */
   query: string;

@@ -31,7 +31,6 @@ export class WriteFastPath {
     server.on('connection', (socket) => this.#take(socket, serve));
   }
 
-  /** Closes each connection after its request in flight. */
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections) connection.close();

@@ -72,7 +72,6 @@ function minus(kind: Kind, a: FieldValue, b: FieldValue): number | bigint {
 }
 
 function movingAverage({ kind, size }: TransformOptions): Transformer {
-  /** A ring buffer. */
   const values: FieldValue[] = [];
   let count = 0;
   let sum: number | bigint = 0;

@@ -33,7 +33,6 @@ const plain = (name: string, isSelector: boolean, over: FunctionRule['over'] = '
   { isSelector, over, check: (args) => count(name, args, 1) },
 ];
 
-/** The rule for a function with an optional time unit. */
 const perUnit = (name: string): [string, FunctionRule] => [
   name,
   {

@@ -14,7 +14,6 @@ export { kindOfRef, kindOfResult } from './types.ts';
 export interface SelectPlan {
   /** With names typed and wildcards expanded. */
   statement: SelectStatement;
-  /** The time column's name or alias. */
   timeName: string;
 }
 

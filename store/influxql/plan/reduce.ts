@@ -21,7 +21,6 @@ export function reduce(expr: Expr): Expr {
   return toLiteral(kind, value) ?? { ...expr, args };
 }
 
-/** Like `reduce`, for operands that are already reduced. */
 export function reduceBinary(expr: BinaryExpr): Expr {
   const { op, left, right } = expr;
   if (op === 'AND' || op === 'OR') {

@@ -8,7 +8,6 @@ import { tagKeysIn } from '../sources.ts';
 import { columnNamed, fieldName } from './names.ts';
 import { print } from './print.ts';
 
-/** Resolves the types of a statement's names. */
 export class Types {
   readonly #find: (source: MeasurementSource) => Measurement[];
   readonly #found = new Map<MeasurementSource, Measurement[]>();
@@ -119,7 +118,6 @@ function wider(a: DataType | undefined, b: DataType | undefined): DataType | und
   return RANKS.indexOf(b) < RANKS.indexOf(a) ? b : a;
 }
 
-/** A name's type after planning. */
 export function kindOfRef({ cast }: RefExpr): Kind {
   return cast === 'field' ? undefined : kindOf(cast);
 }

@@ -38,7 +38,6 @@ export async function endPoints(
   return points;
 }
 
-/** The first or the last point of a series that has the field. */
 export function endOf(
   measurement: Measurement,
   series: Series,

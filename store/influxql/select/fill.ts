@@ -41,7 +41,6 @@ class Filler {
     [this.#firstNs, this.#lastNs] = options.isDescending ? [to, from] : [from, to];
   }
 
-  /** Takes one series' points, in order. */
   fill(points: readonly Point[], reader: Reader): Point[] {
     const { isDescending, timeZone } = this.#options;
     const filled: Point[] = [];

@@ -22,7 +22,6 @@ import { type GridRange, zonedGrids } from './zoned-grids.ts';
 /** Longer ranges are narrowed to the data before the day-by-day zone lookup: an unbounded range starts in 1677. */
 const LONG_RANGE_NS = 3n * 366n * 86_400_000_000_000n;
 
-/** An aggregate of a field, and the fold that receives its results. */
 export interface ColumnRequest {
   name: string;
   ref: RefExpr;

@@ -137,7 +137,6 @@ function pointOf({ place: { name, tags }, startNs }: Cell, { value, timeNs, besi
 const NOTHING: readonly never[] = [];
 const POINT_ORIGIN: Origin = { besideOf: (point) => (point as Point).beside };
 
-/** Folds points that are already in memory. */
 export function foldPoints(
   points: readonly Point[],
   create: () => Accumulator,

@@ -30,7 +30,6 @@ export interface Options {
 export interface Run {
   context: QueryContext;
   reader: Reader;
-  /** Runs a subquery. */
   computeRows(statement: SelectStatement, options: Options, run: Run): Promise<Table>;
   /** Hard limits on the time range read, even for a subquery's look-back. */
   fromNs: bigint;

@@ -24,7 +24,6 @@ type Values = ResultValue[];
 /** Values assembled between time slice checks. */
 const TURN_VALUES = 16_384;
 
-/** Computes a planned SELECT's rows, sorted by series and time. */
 export async function computeRows(statement: SelectStatement, options: Options, run: Run): Promise<Table> {
   const builder = new RowBuilder(statement);
   return { columns: builder.columns, rows: await builder.compute(statement.sources, options, run) };
@@ -81,7 +80,6 @@ export class RowBuilder {
     return this.#assemble(scanners, options, run);
   }
 
-  /** For a statement without functions. */
   rowsOf(points: readonly Point[], options: Options, run: Run): Promise<Row[]> {
     return this.#assemble([new Scanner(points, [undefined, ...this.#besideSlots], options)], options, run);
   }
@@ -152,7 +150,6 @@ function nextHead(scanners: readonly Scanner[], isDescending: boolean): Point | 
   return first;
 }
 
-/** Feeds one function's points, or the raw points, into rows. */
 class Scanner {
   readonly #points: readonly Point[];
   readonly #slots: readonly (Slot | undefined)[];

@@ -9,7 +9,6 @@ import { type Head, mergeSorted } from './merge.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
 import { type Point, pointBytes } from './points.ts';
 
-/** Memory for the pages of all merged series. */
 const PAGES_BYTES = 6 * 1024 * 1024;
 /** Extra memory to grow the pages of series that run out first. */
 const SPARE_BYTES = 2 * 1024 * 1024;
@@ -69,7 +68,6 @@ export async function* scanPoints(
 
 interface Cursor extends Head {
   member: BoundSeries;
-  /** Start of the next page. */
   nextNs: bigint;
   pointsLeft: number;
   pageRows: number;

@@ -64,7 +64,6 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
   });
 }
 
-/** A SELECT's rows before they are grouped into series. */
 export interface Selection {
   columns: Table['columns'];
   timeName: string;
@@ -105,7 +104,6 @@ export async function withSelection<T>(
   }
 }
 
-/** The largest column count of the statement and its subqueries. */
 function columnsOf({ fields, sources }: SelectStatement): number {
   const inner = sources.map((source) => (source.type === 'subquery' ? columnsOf(source.statement) : 0));
   return Math.max(fields.length, ...inner);

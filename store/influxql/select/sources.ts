@@ -62,7 +62,6 @@ async function readPoints(
   return isFiner ? limitPoints(all, options.rows) : all;
 }
 
-/** An aggregate that folds a field's points as they are read. */
 export interface FoldRequest {
   name: string;
   ref: RefExpr;

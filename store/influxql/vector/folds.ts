@@ -4,7 +4,6 @@ import { Median, Percentile } from './quantile.ts';
 
 /** Aggregates one window from column slices [from, to), in which NaN means no value. */
 export interface Fold {
-  /** Memory for buffered values, if any. */
   readonly bytes?: number;
   take(values: Float64Array, from: number, to: number, timesNs: Float64Array, era: number): void;
   /** Like `take`, for rollups. Absent if the function cannot be computed from them. */
@@ -18,7 +17,6 @@ export type RolledUp = Readonly<Record<RollupPart, Float64Array>>;
 
 export interface VectorResult {
   value: FieldValue;
-  /** The timestamp of a selector's point. */
   timeNs?: bigint;
 }
 

@@ -2,7 +2,6 @@ import { toTimeNs } from '../../engine/index.ts';
 import type { Fold, VectorResult } from './folds.ts';
 
 const ROWS_MIN = 8;
-/** Overhead of an empty typed array. */
 const ARRAY_BYTES = 200;
 
 /** Buffers a window's values, eight bytes each; subclasses may add timestamps. */

@@ -37,7 +37,6 @@ export class VectorFold {
     this.#grid = grid;
   }
 
-  /** The number of non-empty windows. */
   get size(): number {
     return this.#windows.size;
   }
@@ -81,7 +80,6 @@ export class VectorFold {
     });
   }
 
-  /** A call's non-empty windows, unordered. */
   *results(call: number): Generator<VectorWindow> {
     for (const [window, folds] of this.#windows) {
       const result = (folds[call] as Fold).result();

@@ -24,12 +24,9 @@ interface ChartProps {
   bucketMs: number;
   /** Points are bucket means, so the legend's extremes are not the readings' extremes. */
   isMeans?: boolean;
-  /** Formats a value with its unit. */
   format: (value: number) => string;
   height?: number;
-  /** Replaces the message of an empty chart. */
   note?: string | undefined;
-  /** Enables zooming by dragging. */
   onZoom?: (fromMs: number, toMs: number) => void;
 }
 

@@ -26,7 +26,6 @@ export function boundsOf(range: TimeRange): { fromMs: number; toMs: number } {
   return { fromMs: Math.max(0, toMs - range.spanMs), toMs };
 }
 
-/** The stored means of each series, in at most `points` buckets. */
 export async function fetchHistories(
   series: readonly Series[],
   range: TimeRange,

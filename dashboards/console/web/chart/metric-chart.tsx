@@ -12,13 +12,11 @@ interface MetricChartProps {
   /** Where the span ends. Default: now. */
   endMs?: number | undefined;
   unit?: string | undefined;
-  /** The newest value. */
   value?: number | undefined;
   /** The newest value's timestamp, which lets it be drawn before the store has it. */
   atMs?: number | undefined;
 }
 
-/** A live chart of one device's metric over the last `spanMs`. */
 export function MetricChart({ device, metric, spanMs, endMs, unit, value, atMs }: MetricChartProps) {
   const range = endMs === undefined ? { spanMs } : { fromMs: Math.max(0, endMs - spanMs), toMs: endMs + 1 };
   const { data, error } = useHistories([{ device, metric }], range, 300);

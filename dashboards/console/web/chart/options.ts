@@ -14,7 +14,6 @@ interface PlotSettings {
   onZoom: ((fromMs: number, toMs: number) => void) | undefined;
 }
 
-/** uPlot's options, in the current color scheme. */
 export function plotOptions({ width, height, colors, range, onCursor, onZoom }: PlotSettings): uPlot.Options {
   const style = getComputedStyle(document.documentElement);
   const css = (name: string): string => style.getPropertyValue(name).trim();

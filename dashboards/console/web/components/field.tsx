@@ -83,7 +83,6 @@ export function SelectField<Value extends string>(
   );
 }
 
-/** A single-choice row of toggle buttons. */
 export function Segmented<Value extends string | number>(props: {
   label: string;
   value: Value | undefined;

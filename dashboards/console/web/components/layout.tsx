@@ -80,7 +80,6 @@ export function ErrorMessage({ error }: { error: Error | undefined }) {
   );
 }
 
-/** Renders a resource's loading state, data and error. */
 export function Loaded<Data>(props: { resource: Resource<Data>; children: (data: Data) => ComponentChildren }) {
   const { data, error } = props.resource;
   return (

@@ -22,7 +22,6 @@ interface TableProps<Row> {
   columns: readonly (Column<Row> | false)[];
   rows: readonly Row[];
   rowKey: (row: Row) => string | number;
-  /** Shown in place of a table without rows. */
   empty?: ComponentChildren;
   /** The caller sorts the rows. */
   sort?: Sort;

@@ -3,11 +3,9 @@ import { gateway, type RequestOptions } from '../../api.ts';
 
 export interface Responses<Result> {
   results: { id: string; result: Result }[];
-  /** Names the gateways that failed. */
   error: Error | undefined;
 }
 
-/** Calls a route on every gateway, for per-gateway state. */
 export async function eachGateway<Result>(
   gateways: readonly Pick<Overview['gateways'][number], 'id'>[],
   route: string,

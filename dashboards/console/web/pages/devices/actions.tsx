@@ -12,7 +12,6 @@ interface ActionProps {
   kind: Kind;
 }
 
-/** The operator's buttons and dialogs on a device's page. */
 export function DeviceActions(props: ActionProps) {
   const { route, name } = props;
   const [open, setOpen] = useState<'label' | 'rotate' | 'remove'>();

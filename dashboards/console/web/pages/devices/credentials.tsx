@@ -23,7 +23,6 @@ export interface Credentials {
 declare const DECODER_TITLES: Record<Convention, string>;
 const KINDS: Record<Kind, string> = { '': 'Any MQTT client (Lattice topics)', ...DECODER_TITLES };
 
-/** Maps a decoder name to a firmware. */
 export function kindOf(input = ''): Kind {
   return Object.hasOwn(KINDS, input) ? (input as Kind) : '';
 }

@@ -1,7 +1,6 @@
 /** Not `/devices/new`, which is the page of a device named `new`. */
 export const ADD_DEVICE_URL = '/devices/-/new';
 
-/** A device's route on the gateway API. */
 export function deviceRoute(site: string, device: string): string {
   return `/devices/${site}/${encodeURIComponent(device)}`;
 }

@@ -24,7 +24,6 @@ const NODE_HEIGHT = 70;
 const NODE_WIDTH_MAX = 250;
 const COLUMN_GAP_MIN = 70;
 const ROW_GAP = 12;
-/** Room for the link label between brokers. */
 const LINK_GAP = 40;
 const PHONE_ROW_GAP = 34;
 const PHONE_LINK_GAP = 60;
@@ -101,7 +100,6 @@ interface Spot {
   y: number;
 }
 
-/** The anchor points of outgoing and incoming lines. */
 export function exitOf(box: Box, isWide: boolean): Spot {
   return isWide
     ? { x: box.x + box.width, y: box.y + box.height / 2 }

@@ -1,7 +1,6 @@
 import type { BrokerRow, GatewayRow, LinkRow, Overview, PartState } from '../../../model/types.ts';
 import { bytes, count, duration, rate } from '../../format.ts';
 
-/** A map node's text, in full and narrow forms. */
 export interface NodeText {
   name: string;
   state: PartState;
@@ -22,7 +21,6 @@ interface Link {
   /** Shorter forms for phones. */
   narrowLabel: string;
   narrowWaiting: string;
-  /** The tooltip. */
   title: string;
 }
 

@@ -13,7 +13,6 @@ import {
   storeText,
 } from './map-text.ts';
 
-/** Cards narrower than this get the short text. */
 const NARROW_WIDTH = 190;
 const TEXT_PX_PER_CHAR = 6.1;
 const PADDING_PX = 14;

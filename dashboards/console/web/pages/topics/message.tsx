@@ -8,7 +8,6 @@ import type { Topic } from './branches.tsx';
 
 const DECODE_MS = 3_000;
 
-/** A topic's latest message, and how the gateways decode it. */
 export function Message({ row, message }: { row: Topic; message: TopicMessage }) {
   const { topic, input } = row;
   const { text, isBinary, payloadBase64 } = message;
