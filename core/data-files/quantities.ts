@@ -59,7 +59,7 @@ export function standardUnit(text: string): string {
   // A column of units repeats a few spellings in every row.
   const known = spelled.get(text);
   if (known !== undefined) return known;
-  const plain = text.normalize('NFKC');
+  const plain = text.replace(/[º˚]/, '°').normalize('NFKC');
   const unit = isUnit(text) ? text : (SPELLINGS.find(({ pattern }) => pattern.test(plain))?.unit ?? plain);
   if (spelled.size < SPELLED_MAX && text.length < HEADING_LENGTH_MAX) spelled.set(text, unit);
   return unit;
@@ -90,6 +90,11 @@ export function recognize(heading: string, stated = ''): Quantity | undefined {
     if (metric !== undefined) return { metric, unit, sensor };
   }
   return undefined;
+}
+
+/** Whether a label names a quantity and nothing else, as `Temperatur` does. */
+export function isQuantity(label: string): boolean {
+  return recognize(label)?.metric.includes('.') === false;
 }
 
 /** As `recognize`, but undefined also for a name such as `temp` or `cellar_temp_c`, which devices send as it is. */

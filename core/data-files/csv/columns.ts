@@ -1,10 +1,10 @@
 import type { FileOptions } from '../options.ts';
-import { standardUnit } from '../quantities.ts';
+import { isQuantity, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
 import { findColumn, HEADINGS, keyOf, namedColumn } from './headings.ts';
 import type { Layout } from './layout.ts';
-import { isUnit } from './numbers.ts';
+import { isUnit, parseNumber } from './numbers.ts';
 import { cellAt } from './records.ts';
 
 /** The role of each column. */
@@ -62,6 +62,10 @@ export function findColumns(
   const hasUnits = (at: number): boolean => sample.every((cells) => !cells[at] || isUnit(standardUnit(cells[at])));
   const isLong = found(HEADINGS.value).length > 0;
   const metric = named(options.metricColumn) ?? found(HEADINGS.metric).filter((at) => isLong && !device.includes(at));
+  // InfluxDB 1 has the measurement under `name`, and it says what a lone `value` field is.
+  const isLone = sample.every((cells) => cells.slice(headings.indexOf('time') + 1).filter(parseNumber).length <= 1);
+  const isMeasurement = /^name,(?:tags,)?time,/.test(headings.join()) && isQuantity(sample[0]?.[0] ?? '');
+  if (isLong && isLone && isMeasurement && metric.length === 0 && !device.includes(0)) metric.push(0);
   // Home Assistant names InfluxDB measurements after their unit.
   const units = [
     ...found(HEADINGS.unit),

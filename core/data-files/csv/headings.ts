@@ -36,5 +36,5 @@ export function splitUnit(heading: string): { quantity: string; unit: string } {
     /^(.{1,100}?)[ _]?[([](.{1,12})[)\]]$/.exec(heading) ??
     /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ??
     [];
-  return isUnit(unit) ? { quantity, unit: unit.normalize('NFKC') } : { quantity: heading, unit: '' };
+  return isUnit(unit) ? { quantity, unit: unit.replace('º', '°').normalize('NFKC') } : { quantity: heading, unit: '' };
 }

@@ -146,7 +146,7 @@ function blocksOf(records: readonly CsvRecord[], namesTime: (record: CsvRecord) 
 }
 
 function bareUnit(cell: string): string {
-  return standardUnit(cell.replace(/^[([](.*)[)\]]$/, '$1').normalize('NFKC'));
+  return standardUnit(cell.replace(/^[([](.*)[)\]]$/, '$1'));
 }
 
 function isSamplingRow({ cells }: CsvRecord): boolean {

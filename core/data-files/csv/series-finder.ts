@@ -1,5 +1,5 @@
 import { converterOf } from '../../protocol/index.ts';
-import { recognize, standardUnit } from '../quantities.ts';
+import { isQuantity, recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import type { Columns } from './columns.ts';
 import { isClock, parseDate } from './dates.ts';
@@ -10,7 +10,8 @@ import { parseCell } from './value-column.ts';
 
 // A column of labels either identifies a series (hall, freezer) or is a state of one series (heat, off). Its heading may
 // say which. Otherwise it identifies series if rows with different labels share a timestamp, or if time starts again
-// with each label. Labels that take turns, each with its own run of values, are suspect, and the user decides.
+// with each label. Labels that take turns or follow each other, each with its own run of values, are suspect, and the user
+// decides. Any other label that is no known state gets a warning.
 
 const ID =
   /^(?:(?:sensor|device|logger|probe|node|station|meter|inverter|channel|serial|mac|ean|host|client|ger[aä]te?|z[aä]hler|f[uü]hler|kanal|capteur|sonde?a?|compteur|dispositivo|contador)(?:id|name|no|nr|number|nummer|address|code)?|deveui|seriennummer|id|name|nom|nombre|topic|tags)$/;
@@ -20,7 +21,7 @@ const METRIC =
 /** These name metrics only if the rows show it. */
 const KIND = /(?:type?|kind|key|phase|direction|richtung|tarif+|stat|statistic|field|property)$/;
 const STATE =
-  /stat(?:e|us)|mode|action|note|comment|dir|cond|weather|quality|flag|alarm|event|trend|tarif|timezone|^tz|dst|offset/;
+  /stat(?:e|us)|mode(?!l)|action|note|comment|dir|cond|weather|quality|flag|alarm|event|trend|tarif|timezone|^tz|dst|offset/;
 const STATE_WORD =
   /^(?:on|off|true|false|yes|no|open|closed?|ok|error|idle|heat(?:ing)?|cool(?:ing)?|running|stopped|an|aus|ein)$/i;
 const CODE = /^\d+[A-Z]?$/;
@@ -28,8 +29,11 @@ const CONVERTED = ['temperature', 'pressure', 'wind_speed', 'rain'];
 const LABELS_MAX = 100_000;
 /** In a file this short, a label need not recur. */
 const FEW_ROWS = 20;
+/** A step this many times the usual one is unlikely to be of one sensor. */
+const JUMP_FACTOR = 10;
 
 type Steps = [backward: number, tied: number, forward: number];
+type Range = [min: number, max: number];
 
 /** A column of text or of integers, and how its label changes from row to row. */
 class Candidate {
@@ -45,6 +49,8 @@ class Candidate {
   readonly switches: Steps = [0, 0, 0];
   /** Changes to an earlier label, and there the value's distance from the previous row's and from the label's own last one. */
   readonly returns = { count: 0, across: 0, within: 0 };
+  /** The distance between the values on both sides of each change of label, summed. */
+  jumps = 0;
 
   constructor(at: number, heading: string, isText: boolean) {
     this.at = at;
@@ -65,10 +71,15 @@ export class SeriesFinder {
   readonly #steps: Steps = [0, 0, 0];
   /** Distances between values at one timestamp, and between the first values of successive timestamps. */
   readonly #distance = { tied: 0, apart: 0 };
+  /** The distance between successive values, summed. */
+  #travel = 0;
+  /** The rows below each header. */
+  readonly #sections: { line: number; times: Range; values: Range }[] = [];
 
   constructor({ headings, sample }: Layout, columns: Columns) {
     this.#headings = headings;
     this.#columns = columns;
+    this.startSection(0);
     const used = [columns.time, columns.device, columns.metric, columns.dropped].flat();
     const free = [...headings.keys()].filter((at) => !used.includes(at));
     const cellsOf = (at: number): string[] =>
@@ -90,27 +101,39 @@ export class SeriesFinder {
     });
   }
 
+  /** Call this at a repeated header. */
+  startSection(line: number): void {
+    if (this.#sections.length > LABELS_MAX || this.#sections.at(-1)?.times[0] === Infinity) return;
+    this.#sections.push({ line, times: [Infinity, -Infinity], values: [Infinity, -Infinity] });
+  }
+
   /** `time` is in any unit. */
   survey(cells: readonly string[], series: string, time: number): void {
+    widen(this.#sections.at(-1)?.times, time);
+    widen(this.#sections.at(-1)?.values, numberIn(cells[this.#probe]));
     const last = this.#last.get(series);
     if (last === undefined) return void this.#last.set(series, { cells, time, opening: cells });
     const step = (Math.sign(time - last.time) + 1) as 0 | 1 | 2;
     this.#steps[step]++;
-    if (step === 1) this.#distance.tied += distance(cells[this.#probe], last.cells[this.#probe]);
+    const jump = distance(cells[this.#probe], last.cells[this.#probe]);
+    this.#travel += jump;
+    if (step === 1) this.#distance.tied += jump;
     else {
       if (this.#steps[1] > 0) this.#distance.apart += distance(cells[this.#probe], last.opening[this.#probe]);
       last.opening = cells;
     }
-    for (const { at, labels, labelsMax, values, switches, returns } of this.#candidates) {
+    for (const candidate of this.#candidates) {
+      const { at, labels, labelsMax, values, switches, returns } = candidate;
       const from = last.cells[at];
       const to = cells[at];
       if (from === to || !from || !to || labels.size > labelsMax || values.size > LABELS_MAX) continue;
       switches[step]++;
+      candidate.jumps += jump;
       labels.add(from).add(to);
       const earlier = values.set(`${series}\n${from}`, last.cells[this.#probe] ?? '').get(`${series}\n${to}`);
       if (earlier === undefined) continue;
       returns.count++;
-      returns.across += distance(cells[this.#probe], last.cells[this.#probe]);
+      returns.across += jump;
       returns.within += distance(cells[this.#probe], earlier);
     }
     last.cells = cells;
@@ -130,30 +153,40 @@ export class SeriesFinder {
       return isByUnit ? { ...columns, metric: [unit] } : undefined;
     }
     const { at, key, labels } = found;
-    const areQuantities = [...labels].every((label) => recognize(label)?.metric.includes('.') === false);
-    const isMetric = areQuantities || at === this.#columns.unit || METRIC.test(key) || KIND.test(key);
+    const isMetric = [...labels].every(isQuantity) || at === this.#columns.unit || METRIC.test(key) || KIND.test(key);
     if (!isMetric) return { ...columns, device: [...device, at], isSplit: true };
     return { ...columns, metric: [...metric, at] };
   }
 
   /** Throws FILE_INVALID if the rows may still be of several series. */
   check(report: FileReport): void {
-    const suspect = this.#candidates.find((candidate) => this.#verdict(candidate) === 'suspect');
-    const error = (reason: string, column: string): Error =>
-      report.error(`${reason}; set --device-column ${column} to separate them, or --one-series if they are one`);
-    if (suspect !== undefined) {
-      const names = [...this.#columns.device, suspect.at].map((at) => this.#headings[at]);
-      const labels = [...suspect.labels].slice(0, 3).join(', ');
-      throw error(`column "${names.at(-1)}" (${labels}) seems to name several series`, `"${names}"`);
+    const advice = (column: string): string =>
+      `set --device-column ${column} to separate them, or --one-series if they are one`;
+    for (const candidate of this.#candidates) {
+      const verdict = this.#verdict(candidate);
+      const names = [...this.#columns.device, candidate.at].map((at) => this.#headings[at]);
+      const column = `column "${names.at(-1)}" (${[...candidate.labels].slice(0, 3).join(', ')})`;
+      if (verdict === 'suspect') throw report.error(`${column} seems to name several series; ${advice(`"${names}"`)}`);
+      if (verdict === 'possible')
+        report.warn(`${column} was read as a state, but may name series; ${advice(`"${names}"`)}`);
+    }
+    // Two downloads from one logger overlap too, but they share values.
+    for (const [at, { line, times, values }] of this.#sections.entries()) {
+      const before = this.#sections[at - 1];
+      if (before === undefined || this.#last.size > 1 || !overlap(times, before.times)) continue;
+      const reason = 'a table for the same period starts here; if it is of another sensor, put each in its own file';
+      if (overlap(values, before.values) || values[0] === Infinity) report.warn(reason, line);
+      else throw report.error(`${reason}, else set --one-series`, line);
     }
     // A logger that is faster than its timestamps also repeats them, but its values continue each other.
     const [backward, tied, forward] = this.#steps;
     const isJumpy = this.#distance.tied / tied > (2 * this.#distance.apart) / (backward + forward);
     if (tied > 1 && tied * 3 >= backward + forward && isJumpy)
-      throw error(`${tied} rows repeat a timestamp with other values, as several series do`, 'NAME');
+      throw report.error(`${tied} rows repeat a timestamp with other values, as several series do; ${advice('NAME')}`);
   }
 
-  #verdict({ at, key, isText, labels, labelsMax, switches, returns }: Candidate): 'sure' | 'suspect' | undefined {
+  #verdict(candidate: Candidate): 'sure' | 'suspect' | 'possible' | undefined {
+    const { at, key, isText, labels, labelsMax, switches, returns, jumps } = candidate;
     const [backward, tied, forward] = this.#steps;
     const [steps, changes, all] = [
       backward + tied + forward,
@@ -165,6 +198,7 @@ export class SeriesFinder {
       const isScaled = all.every((unit) => rescale(1, unit, all[0] ?? ''));
       return isScaled || CONVERTED.some((name) => all.every((unit) => converterOf(name, unit))) ? undefined : 'sure';
     }
+    if (this.#columns.value !== undefined && !STATE.test(key) && all.every(isQuantity)) return 'sure';
     const recurs = labels.size * 2 <= steps + this.#last.size;
     if (!recurs && (!isText || steps >= FEW_ROWS || key === 'id')) return undefined;
     const isNamed = ID.test(key) || METRIC.test(key) || (isText && PLACE.test(key));
@@ -178,15 +212,31 @@ export class SeriesFinder {
     const against = forward - switches[2] >= backward - switches[0] ? 0 : 2;
     const restarts = switches[against] * 3 >= changes && this.#steps[against] - switches[against] <= steps / 10;
     if (shares || (restarts && recurs && !isState)) return isText || isNamed ? 'sure' : 'suspect';
-    if (isState || !recurs) return undefined;
+    if (!recurs || (isState && (STATE.test(key) || all.every((label) => STATE_WORD.test(label))))) return undefined;
+    const fallback = isText ? 'possible' : undefined;
+    if (isState) return fallback;
     const alternates = changes >= 0.9 * steps && returns.count > 0 && returns.within <= returns.across;
-    if (isNamed) return isSmooth || (alternates && labels.size <= FEW_ROWS) ? 'sure' : undefined;
+    if (isNamed) return isSmooth || (alternates && labels.size <= FEW_ROWS) ? 'sure' : fallback;
     if (!isText) return alternates && isSmooth ? 'suspect' : undefined;
-    if (!alternates && !(isSmooth && changes * 8 >= steps)) return undefined;
+    const follows = returns.count === 0 && jumps / changes > (JUMP_FACTOR * (this.#travel - jumps)) / (steps - changes);
+    if (!alternates && !(isSmooth && changes * 8 >= steps)) return follows ? 'suspect' : fallback;
     return KIND.test(key) ? 'sure' : 'suspect';
   }
 }
 
+function numberIn(cell = ''): number {
+  return Number.parseFloat(cell.replace(',', '.'));
+}
+
 function distance(a = '', b = ''): number {
-  return Math.abs(Number.parseFloat(a.replace(',', '.')) - Number.parseFloat(b.replace(',', '.'))) || 0;
+  return Math.abs(numberIn(a) - numberIn(b)) || 0;
+}
+
+function widen(range: Range | undefined, value: number): void {
+  if (range && value < range[0]) range[0] = value;
+  if (range && value > range[1]) range[1] = value;
+}
+
+function overlap(a: Range, b: Range): boolean {
+  return a[0] <= b[1] && b[0] <= a[1];
 }

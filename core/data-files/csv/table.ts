@@ -153,6 +153,7 @@ class RowReader {
 
   survey(record: CsvRecord): void {
     const { cells, line } = record;
+    if (cells[0] === this.#layout.headings[0] && this.#isHeader(record)) this.finder?.startSection(line);
     if (this.#isHeader(record) || this.#problemOf(cells) !== undefined) return;
     const position = this.#time?.survey(timeText(cells, this.#columns), line);
     const series = this.#seriesOf(cells);

@@ -76,6 +76,11 @@ it.each<[string, string, object]>([
   ['a utility with two services', 'TYPE,DATE,START TIME,USAGE,UNITS,COST\nElectric,2026-11-03,10:00,1.5,kWh,0.25\nGas,2026-11-03,10:00,0.5,therms,0.75', { Electric: [1.5], 'Electric.COST': [0.25], Gas: [0.5], 'Gas.COST': [0.75] }],
   ['InfluxDB 1 with tags', 'name,tags,time,co2\nair,"floor=1,room=a",1793696400,1\nair,"floor=1,room=b",1793696400,2', { '1.a name': ['air'], '1.a co2': [1], '1.b name': ['air'], '1.b co2': [2] }],
   ['Home Assistant in InfluxDB 1', 'name,time,domain,entity_id,value\n°F,1793696400,sensor,hall_temperature,68', { 'hall.temperature': [20] }],
+  ['InfluxDB 1 with a quantity as measurement', 'name,time,sensor,value\ntemperature,1793696400,a,20\ntemperature,1793696460,b,4', { 'a temperature': [20], 'b temperature': [4] }],
+  ['InfluxDB 1 with two measurements', 'name,time,sensor,value\nhumidity,1793696400,a,60\nname,time,sensor,value\ntemperature,1793696460,a,4\ntemperature,1793696520,b,5', { 'a humidity': [60], 'a temperature': [4], 'b temperature': [5] }],
+  ['InfluxDB 1 with a second field', 'name,time,n,value\ntemperature,1793696400,3,20', { name: ['temperature'], n: [3], value: [20] }],
+  ['an ordinal sign for degrees', 'time,Temperatura (ºF)\n2026-11-03 10:00,68', { temperature: [20] }],
+  ['an ordinal sign in a row of units', 'time,Temperatura\n,ºF\n2026-11-03 10:00,68', { temperature: [20] }],
   ['InfluxDB 2, pivoted', ',result,table,_start,_time,box,co2\n,,0,2026-11-03,1793696400,a,1\n,,1,2026-11-03,1793696400,b,2', { 'a co2': [1], 'b co2': [2] }],
   ['no header, with names', '2026-11-03 10:00;a;1,5\n2026-11-03 10:00;b;2,5', { 'a column3': [1.5], 'b column3': [2.5] }],
 ])('reads %s', async (_, content, series) => {
@@ -95,6 +100,7 @@ describe('series', () => {
     ['numbered channels', 'channel,v', '0,1,20.5 1,2,4.5 2,1,20.6 3,2,4.6', { '1 v': [20.5, 20.6], '2 v': [4.5, 4.6] }],
     ['two columns', 'device,probe,v', '0,x,a,1.5 1,x,b,9.5 2,x,a,1.6 3,x,b,9.6', { 'x.a v': [1.5, 1.6], 'x.b v': [9.5, 9.6] }],
     ['quantities as labels', 'name,value', '0,temperature,20 1,humidity,50', { temperature: [20], humidity: [50] }],
+    ['quantities under any heading', 'Größe,Wert,Einheit', '0,Temperatur,68,°F 1,Taupunkt,5,°C', { temperature: [20], dew_point: [5] }],
     ['phases', 'phase,voltage,x', '0,L1,230,1 0,L2,231,2', { 'l1.voltage': [230], 'L1.x': [1], 'l2.voltage': [231], 'L2.x': [2] }],
     ['sensor and type', 'sensor,type,value,unit', '0,a,temperature,68,°F 0,a,humidity,50,% 0,b,temperature,5,°C', { 'a temperature': [20], 'a humidity': [50], 'b temperature': [5] }],
     ['sensor and unit', 'sensor,value,unit', '0,a,68,°F 1,a,50,% 2,b,41,°F', { 'a temperature': [20], 'a value (%)': [50], 'b temperature': [5] }],
@@ -138,6 +144,30 @@ describe('series', () => {
     expect(await seriesOf(turns, { metricColumn: 'box' })).toEqual({ 'a.v': APART['a v'], 'b.v': APART['b v'] });
     expect(Object.keys(await seriesOf(turns, { oneSeries: true }))).toEqual(['box', 'v']);
     await expect(read(table('v', '0,20.5 0,4.5 1,20.6 1,4.6'))).rejects.toThrow('2 rows repeat a timestamp');
+  });
+
+  it.each(['Bereich,v', 'model,v', 'Bereich,value'])(
+    'need an option if they follow each other in %s',
+    async (header) => {
+      const content = table(header, '0,a,20.5 1,a,20.6 2,b,4.5 3,b,4.6');
+      await expect(read(content)).rejects.toThrow(`--device-column "${header.split(',')[0]}"`);
+    },
+  );
+
+  it('get a warning if only an unknown label suggests them', async () => {
+    const warnings = async (header: string, options: Options = {}): Promise<string> =>
+      (await read(table(header, '0,a,20.5 1,a,20.6 2,b,20.4 3,b,20.6'), options)).warnings;
+    expect(await warnings('box,v')).toMatch(/"box" \(a, b\) was read as a state.*--device-column "box"/);
+    expect(await warnings('box,v', { oneSeries: true })).toBe('');
+    expect(await warnings('mode,v')).toBe('');
+  });
+
+  it('are not joined from two tables for one period', async () => {
+    const joined = (rows: string): string => `${table('v', '0,20.5 2,20.6 4,20.7')}\n${table('v', rows)}`;
+    await expect(read(joined('1,4.5 3,4.6'))).rejects.toThrow(/line 5: a table for the same period.*--one-series/);
+    expect((await read(joined('1,4.5 3,4.6'), { oneSeries: true })).rows).toHaveLength(5);
+    expect((await read(joined('4,20.7 6,20.8'))).warnings).toContain('same period');
+    expect((await read(joined('6,4.5 8,4.6'))).warnings).not.toContain('same period');
   });
 
   it('never merge, under any heading and in any order of rows', async () => {
