@@ -12,7 +12,7 @@ import { PlainBroker } from '../support/plain-broker.ts';
 import { SteppedClock } from '../support/stepped-clock.ts';
 import { FakeSysfs } from './fake-sysfs.ts';
 
-/** After four seconds the process ends, whatever is still in its memory; see core/process/host.ts. */
+/** The process exits after four seconds, losing anything still in memory; see core/process/host.ts. */
 const STOP_MS_MAX = 4_000;
 
 it('what waits in memory is on the disk in time when it is stopped, though a thermometer takes long', async () => {

@@ -12,7 +12,7 @@ it('thermometers on a bus that is wedged hold up nothing else, however many ther
   const thermometers = ['1', '2', '3', '4', '5'].map((digit) => {
     const folder = join(sysfs.root, 'sys/bus/w1/devices', `28-00000000000${digit}`);
     mkdirSync(folder, { recursive: true });
-    // Opening it blocks, as reading the chip does, until somebody writes to it.
+    // Opening a FIFO blocks until it has a writer, like a read on a wedged bus.
     execFileSync('mkfifo', [join(folder, 'temperature')]);
     return join(folder, 'temperature');
   });
@@ -23,7 +23,7 @@ it('thermometers on a bus that is wedged hold up nothing else, however many ther
   });
   while (!isRead) {
     await new Promise((resolve) => setTimeout(resolve, 3_000));
-    // Lets go of those that are being read.
+    // Unblock the pending reads.
     for (const path of thermometers) closeSync(openSync(path, 'r+'));
   }
   expect(await reading).toMatchObject({ cpu_temperature: 48.312, pressure: expect.any(Number), load1: 0.52 });

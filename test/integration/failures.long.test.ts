@@ -13,14 +13,13 @@ import { assertShardsBalanced } from '../support/mesh-faults.ts';
 import { processOf } from '../support/process-of.ts';
 
 /*
- * Every process is killed once while readings flow. A fleet of its own counts what was acknowledged to it; the store must
- * then have exactly that many of its readings, none less and none twice. One fleet sees all of the kills: a start, an end and
- * a count for each would take most of the time of these tests.
+ * Kills every process once while readings flow. The store must then hold exactly the readings acknowledged to the test's fleet.
+ * One fleet spans all kills, since a fleet per kill would dominate the test time.
  */
 const PREFIX = 'near';
 /** Forty devices with five readings a second each. */
 const READINGS_PER_S = 200;
-/** A tenth of them is published twice. */
+/** A tenth of the readings are published twice. */
 const TENTH_TWICE = { kind: 'duplicate', everyS: 9, durationS: 1 };
 let mesh: TestMesh;
 
@@ -44,7 +43,7 @@ describe('SIGKILL while readings flow', () => {
       const pid = await pidOf(name);
       process.kill(pid, 'SIGKILL');
       await eventually(async () => expect([0, pid]).not.toContain(await pidOf(name)));
-      // Of two gateways that are away at once nobody promises anything.
+      // Wait for recovery, since two gateways down at once would lose the quorum.
       await eventually(() => assertShardsBalanced(mesh));
       await flows(await eventually(countOf));
     },
@@ -114,7 +113,7 @@ describe('Ctrl-C', () => {
     await mesh.up('--devices', '5');
     expect(mesh.endpoints.password).toBe(password);
     expect((await status()).storeCount).toBeGreaterThanOrEqual(before.storeCount);
-    // The account lacks a shard while that moves back to the gateway that hung.
+    // Retry, because the accounting lacks a shard while it moves back to the gateway that hung.
     await eventually(async () => expect((await status()).account.stored).toBeGreaterThanOrEqual(before.account.stored));
   });
 
@@ -131,7 +130,7 @@ interface Status {
 }
 
 interface Fleet {
-  /** Publishes no more, waits for what is under way, and tells what it has counted. */
+  /** Stops publishing, waits for in-flight readings, and returns the counts. */
   end(): Promise<{ sent: number; acknowledged: number; dropped: number }>;
 }
 
@@ -157,12 +156,12 @@ function startFleet(): Fleet {
   };
 }
 
-/** Resolves when a second's readings more than so many are stored. */
+/** Resolves once another second's worth of readings beyond `stored` is stored. */
 async function flows(stored: number): Promise<void> {
   await eventually(async () => expect(await countOf()).toBeGreaterThan(stored + READINGS_PER_S));
 }
 
-/** Readings of the fleet that the store has. */
+/** Number of the fleet's readings in the store. */
 async function countOf(): Promise<number> {
   const query = `SELECT count("seq") FROM "reading" WHERE "device" =~ /^${PREFIX}-/`;
   const [series] = await queryStore(mesh.endpoints, query);

@@ -42,7 +42,7 @@ async function api({ endpoints, portBase }: TestMesh, path: string, body?: objec
   return JSON.parse(text);
 }
 
-/** The API spares most accounts the start of a command. */
+/** Uses the API where possible, which is faster than starting a command. */
 async function addAccount(node: TestMesh, [name, ...args]: string[]): Promise<string> {
   const added = args.includes('--publish')
     ? await command(node, 'device', 'add', name as string, ...args)

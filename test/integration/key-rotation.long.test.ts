@@ -163,7 +163,7 @@ it('rotates a `serve` site from a login context: an offline node catches up, and
   expect(rotation).toMatchObject({ pending: ['node-3'], previous: [{ isInGrace: false }] });
   await offline.up();
   await eventually(async () => expect(await laptop.json('key status')).toMatchObject({ pending: [] }), 60_000);
-  // It may start before the others have told it of its removal.
+  // The stolen node may start before it learns of its removal.
   await stolen.up().catch(() => {});
   await eventually(() => expect(isRunning(stolen.pid)).toBe(false), 60_000);
   expect(await readState(stolen.dataDir)).toMatchObject({

@@ -47,7 +47,7 @@ export class Machine {
     mkdirSync(this.home);
   }
 
-  /** As a new DHCP lease does. */
+  /** Changes the address, like a new DHCP lease. */
   moveTo(host: number): void {
     this.namespace.ip(`address delete ${this.address}/24 dev ${this.#port}`);
     this.address = `192.168.78.${host}`;

@@ -89,7 +89,7 @@ describe('lattice up', () => {
       expect(code).toBe(0);
       const { rows, sources } = JSON.parse(stdout);
       expect(rows).toMatchObject([{ site: 'home' }]);
-      // Of 29 devices two may look like one.
+      // The distinct count is approximate, and may be off by one.
       expect(Math.abs(rows[0].value - 29)).toBeLessThanOrEqual(1);
       expect(sources.map(({ isAway }: { isAway: boolean }) => isAway)).toEqual([false, false, false]);
     });
@@ -130,7 +130,7 @@ describe('lattice up', () => {
   });
 
   it('shows what its leader does by the clock, and does it at once when told to', async () => {
-    // Its own time may have come just now: then it is running already.
+    // Retry in case a scheduled run is in progress.
     const last = await eventually(async () => {
       const { code, stdout, stderr } = await lattice('jobs', 'run', 'rollups', '--json', '--data', mesh.dataDir);
       expect(code, stderr).toBe(0);
@@ -189,7 +189,7 @@ describeWithPeers('the time of the mesh, asked by chronyd', ['chronyd'], () => {
     const server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
     try {
       await once(createInterface({ input: server.stdout }), 'line');
-      // All clocks of this machine are one, so it finds nothing to correct.
+      // All processes share this machine's clock, so the offset is near zero.
       await eventually(async () => expect(Math.abs(await chronydOffsetMs(port))).toBeLessThan(20));
     } finally {
       server.kill();
@@ -212,7 +212,7 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
     const lines = createInterface({ input: subscriber.stdout });
     const seen: string[] = [];
     lines.on('line', (line) => seen.push(line));
-    // Interest has to reach the other broker before the message is sent, so it may take more than one.
+    // Retry until the subscription has propagated to the other broker.
     await eventually(async () => {
       const payload = JSON.stringify({ temperature: 21.5 });
       const sent = await run('mosquitto_pub', [
@@ -321,7 +321,7 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
     const browser = await launchBrowser();
     try {
       const page = await browser.context.newPage();
-      // Below the test's own, so that what was waited for in vain is named.
+      // Shorter than the test timeout, so that a failure names the missing element.
       page.setDefaultTimeout(60_000);
       await page.goto(mesh.endpoints.console);
       await page.getByRole('heading', { name: 'Delivery' }).waitFor();
@@ -344,7 +344,7 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
   });
 });
 
-/** Panels that are empty as long as all is well. */
+/** Panels that are empty on a healthy mesh. */
 const OF_FAULTS = ['Unavailable sensors'];
 
 describe('the Grafana dashboards', () => {

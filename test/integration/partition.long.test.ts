@@ -8,8 +8,8 @@ import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account
 import { TestMesh } from '../support/mesh.ts';
 
 /*
- * One gateway is cut off from the two others, and all go on reaching brokers and the store: it still thinks that it owns its devices,
- * and the others give them to the stand-bys. So both sides store readings, and write the state that all gateways share.
+ * Cuts one gateway off from the other two, while all still reach the brokers and the store. It still believes that it owns its
+ * shards, and the others reassign them. Both sides then store readings and write the shared state.
  */
 const CUT_OFF = 'gateway-2';
 let mesh: TestMesh;
@@ -33,7 +33,7 @@ it('a partition of one gateway against two costs no reading and stores none twic
   await eventually(async () => expect(ownedIn(await view('gateway-1'))).toEqual([]));
   const [before, storedBefore] = [await statusOf(CUT_OFF), await countOf(mesh, 'parted')];
   await eventually(async () => expect(await countOf(mesh, 'parted')).toBeGreaterThan(storedBefore + 100));
-  // It goes on, and loses its leader once its own election timeout has passed.
+  // The isolated gateway keeps storing, and loses its leader after its election timeout.
   await eventually(async () => {
     const during = await statusOf(CUT_OFF);
     expect(during.written?.stored).toBeGreaterThan(before.written?.stored ?? 0);
@@ -59,7 +59,7 @@ const view = async (gateway: string): Promise<ShardsView> =>
 
 const statusOf = (gateway: string) => gatewayStatus(mesh.endpoints, endpointOf(gateway));
 
-/** How much a gateway holds of the state that all share; rejects while something is on its way or wrong. */
+/** The size of a gateway's shared state. Rejects while the state is incomplete or diverged. */
 async function sharedBy(gateway: string) {
   const { state } = await statusOf(gateway);
   expect(state).toMatchObject({ isWhole: true, diverged: 0 });

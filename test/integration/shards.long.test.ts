@@ -13,9 +13,9 @@ import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
 import { processOf } from '../support/process-of.ts';
 
 /*
- * Shards move while readings flow, on real processes: an owner dies, one stands still for so long that it counts as dead, one
- * joins and leaves. A fleet of its own counts what was acknowledged to it; the store must then have exactly that many of its
- * readings, and the account of the mesh must close.
+ * Moves shards between real processes while readings flow: one owner dies, one stalls until it is declared dead, and one gateway
+ * joins and leaves. The store must then hold exactly the readings acknowledged to the test's fleet, and the delivery accounting
+ * must balance.
  */
 const SHARDS = [...Array(64).keys()];
 let mesh: TestMesh;
@@ -58,13 +58,13 @@ describe('shards that move', () => {
   });
 });
 
-/** SIGKILL: the stand-bys take over at once, with what the owner had not stored. Then it may be started again. */
+/** After SIGKILL the standbys take over at once, including the owner's unstored readings. The owner may then restart. */
 async function ownerDies(): Promise<void> {
   const owned = (await view(0)).shards.filter(({ owner }) => owner === 'gateway-3');
   expect(owned.length).toBeGreaterThan(5);
-  // While they all come up on full cores one may have been taken for dead.
+  // A gateway may have been falsely declared dead during the CPU-heavy startup.
   const before = takenOver((await statuses()).filter(({ id }) => id !== 'gateway-3'));
-  // Nobody starts it again before we want it.
+  // Pause the supervisor, so that it does not restart the gateway yet.
   await freeze(mesh.pid);
   try {
     const killedMs = performance.now();
@@ -98,7 +98,7 @@ async function oneLeaves(): Promise<void> {
   console.log(`left: its shards had other owners ${since(leftMs)}`);
 }
 
-/** It counts as dead after a while; then it goes on as if nothing had been, and writes what it has. */
+/** Pauses an owner until it is declared dead. It then resumes unaware, and writes its buffered readings. */
 async function ownerStandsStill(): Promise<void> {
   const pid = await processOf(mesh, 'gateway-2');
   const stoppedMs = performance.now();
@@ -111,12 +111,12 @@ async function ownerStandsStill(): Promise<void> {
   }
 }
 
-/** The map that a gateway goes by. */
+/** A gateway's current shard map. */
 async function view(gateway: number): Promise<ShardsView> {
   return (await gatewayShards(mesh.endpoints, mesh.endpoints.gateways[gateway]!)) as ShardsView;
 }
 
-/** Once the first gateway goes by such a map. */
+/** Waits until the first gateway's map passes the check. */
 async function viewThat(fits: (view: ShardsView) => void): Promise<ShardsView> {
   await eventually(async () => fits(await view(0)));
   return view(0);
@@ -131,7 +131,7 @@ function takenOver(all: readonly GatewayStatus[]): number {
   return all.reduce((sum, { sharding }) => sum + (sharding?.takeovers.shards ?? 0), 0);
 }
 
-/** A fourth gateway, as a person would add it. */
+/** Adds a fourth gateway as an operator would. */
 async function join4(): Promise<ChildProcess> {
   const config = parse(readFileSync(join(mesh.dataDir, 'config', 'gateway-3.yaml'), 'utf8'));
   const port = mesh.portBase + 40;

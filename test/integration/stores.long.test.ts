@@ -8,7 +8,10 @@ import { freeze } from '../support/freeze.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { processOf } from '../support/process-of.ts';
 
-/* Three stores of a mesh share the data. One loses its disk while readings flow: nobody who asks notices, and it gets back what it had. */
+/*
+ * Three stores share a mesh's data, and one loses its disk while readings flow. Queries must be unaffected, and the store must
+ * recover its data.
+ */
 const DAY_S = 86_400;
 const HISTORY = 2_000;
 let mesh: TestMesh;
@@ -54,7 +57,7 @@ it('one loses its disk: questions are answered in full, and it is repaired from 
   process.kill(pid, 'SIGKILL');
   await eventually(async () => expect(await countOf('history', 1)).toBe(0));
   await eventually(async () => {
-    // Refused while it runs by its schedule, which does as well.
+    // Refused while a scheduled run is in progress, which repairs the store just as well.
     await lattice('jobs', 'run', 'repair', '--data', mesh.dataDir);
     expect(await countOf('history', 1)).toBe(before);
   });

@@ -40,7 +40,7 @@ async function publish(broker: number, login: Login, topic: string, payloads: st
   }
 }
 
-/** Starts a trace. The result returns its events of one type so far. */
+/** Starts a trace. Returns a function that lists its events of one type so far. */
 async function startTrace(args: string): Promise<(type: string) => Event[]> {
   const running = await laptop.start(`trace ${args} --json`, /"start"/);
   return (type) =>
@@ -124,7 +124,7 @@ describe('lattice trace, run by a reader after lattice login', () => {
     ]);
     expect(hops.every(({ atMs = 0 }) => Math.abs(atMs - Date.now()) < 600_000)).toBe(true);
 
-    // The gateway that owns nothing of the device reports the same.
+    // The gateway that does not own the device reports the same.
     const url = `${mesh.endpoints.gateways[far]?.http}/devices/home/kitchen/rejections`;
     const { rejections } = (await (await gatewayRequest(url, { account: mesh.endpoints })).json()) as DeviceRejections;
     expect(rejections.map(({ code }) => code).sort()).toEqual(['AUTH_FAILED', 'READING_NOT_JSON', 'TOPIC_FORBIDDEN']);

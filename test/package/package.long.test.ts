@@ -32,13 +32,13 @@ const output = async (program: string, ...args: string[]): Promise<string> =>
 beforeAll(async () => {
   tarball = await packTarball(folder);
   lattice = await installLattice(project, { spec: tarball });
-  // Nothing may depend on the place of the build.
+  // The package must not depend on the build directory.
   rmSync(join(folder, 'source'), { recursive: true });
 });
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** It reports its version, and replays a shipped scenario to the same readings as the source does. */
+/** Asserts that the executable reports its version, and replays a shipped scenario to the same readings as the source. */
 async function expectWorking(executable: string): Promise<void> {
   expect(await output(executable, '--version')).toBe(`${VERSION}\n`);
   const sim = ['sim', 'device-sim/scenarios/demo.yaml', '--dry-run', '--readings', '50', '--hash'];

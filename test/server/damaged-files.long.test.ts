@@ -32,7 +32,7 @@ const segments = (): string[] =>
     .filter((name) => name.endsWith('.log'))
     .sort();
 
-/** Changes one bit behind the text, or else in the middle. */
+/** Flips one bit just after `text`, or else in the middle of the file. */
 function flip(name: string, text?: string): void {
   const bytes = readFileSync(at(name));
   const offset = text === undefined ? bytes.length >> 1 : bytes.indexOf(text) + text.length;

@@ -17,7 +17,7 @@ export function flipBit(path: string, bit: number): void {
   editFile(path, (bytes) => bytes.writeUInt8(bytes.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3));
 }
 
-/** Overwrites part of the first chunk of 256 points or more beyond correction, and returns how many it has. */
+/** Corrupts the first chunk of at least 256 points beyond repair, and returns its point count. */
 export function spoilFirstChunk(path: string): number {
   const bytes = readFileSync(path);
   let offset = 0;

@@ -2,7 +2,7 @@ import { codeOf } from '../../core/errors/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { createStore, type FencedStore, storeTargetSchema } from '../../gateway/outputs/index.ts';
 
-/** A leader as a process of its own, for tests that make it stand still: each message is a write in its name. */
+/** A leader in its own process, for tests that pause it. Each IPC message triggers a fenced write. */
 const store = createStore(storeTargetSchema.parse(JSON.parse(process.argv[2] as string)), { clock: systemClock });
 const fence = { scope: 'home/leader', token: Number(process.argv[3]) };
 

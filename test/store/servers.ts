@@ -23,7 +23,7 @@ export interface TestServer {
   stop(): Promise<void>;
 }
 
-/** In memory where there is room: no power is cut here, and stores sync a lot. */
+/** Uses /dev/shm if it has room, since stores sync a lot and these tests cut no power. */
 export function tempFolder(): { path: string; remove(): void } {
   const path = mkdtempSync(join(hasRoom(MEMORY) ? MEMORY : tmpdir(), 'lattice-store-'));
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
@@ -43,7 +43,7 @@ function hasRoom(folder: string): boolean {
 
 let passwordHash: Promise<string> | undefined;
 
-/** The configuration of an embedded store; the port is free unless one is given. */
+/** An embedded store's configuration, by default on an ephemeral port. */
 export async function storeConfig(dataDir: string, overrides: Record<string, unknown> = {}) {
   passwordHash ??= hashPassword(PASSWORD);
   const accounts = [{ username: USERNAME, passwordHash: await passwordHash, role: 'operator' }];
@@ -90,7 +90,7 @@ export async function startLocal(dataDir: string, overrides: Record<string, unkn
   };
 }
 
-/** An embedded store in a process of its own, where it is as fast as a user has it. */
+/** An embedded store in its own process, where it runs at production speed. */
 export async function startEmbeddedProcess(overrides: Record<string, unknown> = {}): Promise<TestServer> {
   const folder = tempFolder();
   const port = await freePort();
@@ -109,7 +109,7 @@ export async function startEmbeddedProcess(overrides: Record<string, unknown> = 
   };
 }
 
-/** Debian's influxd with an administrator, its files in a folder of its own. */
+/** Debian's influxd with an admin user and its own data folder. */
 export async function startInfluxd(): Promise<TestServer & { kill(): Promise<void>; start(): Promise<void> }> {
   const folder = tempFolder();
   const [httpPort, rpcPort] = [await freePort(), await freePort()];
@@ -146,7 +146,7 @@ export async function startInfluxd(): Promise<TestServer & { kill(): Promise<voi
   };
 }
 
-/** Debian's victoria-metrics, its files in a folder of its own. */
+/** Debian's victoria-metrics with its own data folder. */
 export async function startVictoriaMetrics(...flags: string[]): Promise<TestServer> {
   const folder = tempFolder();
   const port = await freePort();

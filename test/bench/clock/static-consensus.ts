@@ -6,11 +6,11 @@ import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 
 type LeadershipListener = (fencingToken: number | undefined) => void;
 
-/** Members that agree on what they are told from outside: who they are never changes, and who leads is set. */
+/** A fake consensus with fixed members and an externally set leader. */
 export class StaticConsensus implements Consensus {
   readonly driver = 'raft';
   readonly transport: Transport;
-  /** Not asked for: it is said where probes are answered. */
+  /** Unused, because the probe ports are configured explicitly. */
   readonly listen = { host: '127.0.0.1', port: 0 };
   readonly #name: string;
   readonly #members: readonly string[];

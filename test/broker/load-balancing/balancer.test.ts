@@ -29,7 +29,7 @@ it('publishes address changes immediately and throttles weight changes', async (
       fields = { ...fields, weight: second % 2 === 0 ? 0.4 : 0.6 };
       balancer.publishHealth();
       clock.advance(1_000);
-      // The next second is counted from the end of this one.
+      // Let the balancer schedule its next tick.
       await new Promise((resolve) => setImmediate(resolve));
     }
   };

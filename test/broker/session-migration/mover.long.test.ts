@@ -19,7 +19,7 @@ interface ModelSession {
   known: Set<string>;
 }
 
-/** Kept sessions of one broker as a model: what is durable survives restart(). */
+/** Models one broker's persistent sessions. Durable state survives a restart. */
 class Model implements MoveStore {
   session: ModelSession | undefined;
   username = 'owner';
@@ -137,7 +137,7 @@ describe('a session that moves', () => {
     const { clock, network, start, models } = createPair('whole');
     const from = models.a.begin();
     for (let each = 0; each < 10; each++) from.filters.add(`f${each}`);
-    // One that is larger than any page, among others.
+    // One message is larger than a page.
     for (let each = 0; each < 500; each++) models.a.push(deliveryOf(each, each === 250 ? 700_000 : 1_000));
     start('a', models.a);
     const mover = start('b', models.b);
@@ -190,7 +190,7 @@ describe('a session that moves', () => {
     const mover = start('b', models.b);
     const cluster = network.node('b') as FakeCluster;
     const asked: string[] = [];
-    // By now the senders send here too, and what they sent before arrives where the client was.
+    // At this point publishers also send to b, while their earlier messages still arrive at a.
     cluster.settled = async () => {
       models.b.push(deliveryOf(2));
       return true;
@@ -294,7 +294,7 @@ describe('a session that moves', () => {
       const answer = await exporter.answer('b', { clientId: ID, stampMs, step: 'deliveries', run: 0, page: 0 });
       expect(answer.status).toBe('ok');
     }
-    // The memory of buffers is given back behind a collection, not by it.
+    // Buffer memory is freed some time after a garbage collection.
     await eventually(() => {
       collectGarbage();
       expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(30_000_000);
@@ -314,7 +314,7 @@ describe('a session that moves', () => {
       for (let each = 0; each < count; each++) models.a.push(deliveryOf(each, random.below(4_000)));
       const movers = { a: start('a', models.a), b: start('b', models.b) };
       void movers.b.take(ID, 1, ['a']);
-      /** A process dies: what was under way is forgotten, what was durable is there again. */
+      /** A crash loses in-flight work and keeps durable state. */
       const crash = (id: 'a' | 'b'): void => {
         movers[id].stop();
         network.leave(id);
@@ -347,7 +347,7 @@ describe('a session that moves', () => {
       start('a', models.a);
       const mover = start('b', models.b);
       let looks = 0;
-      // The second time it is asked so that whatever is published from then on goes to the new broker.
+      // After the second caughtUp() call, new messages go to the new broker.
       (network.node('b') as FakeCluster).caughtUp = async (node) => {
         if (node === 'a') looks += 1;
         return true;

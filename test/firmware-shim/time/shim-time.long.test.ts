@@ -15,14 +15,14 @@ import { SocketClient } from '../socket-client.ts';
 
 const DEVICE = 'pi';
 const SITE_KEY = 'a site key of some length';
-/** Mesh time over this machine's monotonic clock, in 2001: no wall clock of anybody says that. */
+/** Mesh time is in 2001, so that it cannot be confused with any wall clock. */
 const MESH_MS = 1_000_000_000_000;
 const meshAt: MeshAt = (monotonicMs) => ({ ms: MESH_MS + monotonicMs, uncertaintyMs: 0.5, kind: 'relative' });
 const meshNow = (): number => meshAt(systemClock.monotonicMs()).ms;
 const LIFE_A = '11111111-2222-4333-8444-555555555555';
 const LIFE_B = '66666666-7777-4888-9999-aaaaaaaaaaaa';
 
-/** A machine that starts now, with a wall clock that says so. */
+/** The clock of a machine that boots now, with its wall clock at `wallMs`. */
 function machine(wallMs: number): Clock {
   const bootMs = systemClock.monotonicMs();
   return {
@@ -41,7 +41,7 @@ const clients: SocketClient[] = [];
 
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lattice-shim-time-'));
-  // Without sensors, so that each reading is one that the test has handed in.
+  // No sensors, so that all readings come from the test.
   sysfs = await FakeSysfs.create({ 'proc/sys/kernel/random/boot_id': LIFE_A });
   broker = await new PlainBroker().start();
 });
@@ -71,7 +71,7 @@ async function start(clock: Clock, time: object = {}, input: object = {}): Promi
   shim = await startShim(config, { log: pino({ level: 'silent' }), clock });
 }
 
-/** Hands readings in, and waits until they are on disk. */
+/** Submits readings and waits until they are on disk. */
 async function handIn(...lines: string[]): Promise<void> {
   const client = new SocketClient(join(folder, 'readings.sock'));
   clients.push(client);
@@ -107,11 +107,11 @@ describe('a machine that starts in 1970', () => {
     const [zero, one, two, three] = published();
     expect([zero?.tq, one?.tq, three?.tq]).toEqual(['sync', 'sync', 'sync']);
     const timestamps = [bootMs, zero?.ts, one?.ts, beforeMs, three?.ts, meshNow()] as number[];
-    // Stamps are whole ms, and the time is known to a few.
+    // Timestamps are whole ms, and accurate to a few ms.
     for (let at = 1; at < timestamps.length; at++) {
       expect((timestamps[at] as number) - (timestamps[at - 1] as number), `stamp ${at}`).toBeGreaterThan(-10);
     }
-    // A program that knows the time is believed, and its stamp left as it is.
+    // A timestamp supplied by the program is kept unchanged.
     expect(two).toMatchObject({ ts: MESH_MS, tq: 'est' });
   });
 

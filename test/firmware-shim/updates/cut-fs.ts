@@ -1,15 +1,15 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { nodeSlotFs, type SlotFs } from '../../../firmware-shim/updates/slot-fs.ts';
 
-/** A folder whose power is never cut, so that nothing has to be synced. */
+/** Skips syncs, for tests without power cuts. */
 export const quickFs: SlotFs = { ...nodeSlotFs, async sync() {}, async syncDirectory() {} };
 
-/** The power is gone. */
+/** Thrown when the simulated power fails. */
 export class PowerCut extends Error {}
 
 /**
- * A real folder whose power is cut after so many steps. Of files that were written and not synced by then half is left, and the step in which it is
- * cut is half done where it can be.
+ * A real file system that loses power after `stepsMax` steps. Unsynced files keep half their bytes, and the interrupted step is
+ * half done where possible.
  */
 export function cuttingFs(stepsMax: number): { fs: SlotFs; steps: () => number } {
   let steps = 0;

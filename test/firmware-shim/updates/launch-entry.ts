@@ -2,7 +2,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { launchRelease } from '../../../firmware-shim/updates/launch.ts';
 import { ReleaseFolder } from '../../../firmware-shim/updates/release-folder.ts';
 
-/* The program that a device came with, as far as it starts others: says what it is when it is to run itself. */
+/* The launcher part of a device's factory program. It prints a marker when it would run itself instead of a release. */
 const directory = process.argv[2] as string;
 const exitCode = await launchRelease({
   folder: new ReleaseFolder({ directory, onDamaged: (reason) => process.stdout.write(`${reason}\n`) }),

@@ -76,7 +76,7 @@ it('goes on with the release before when the card has lost bytes of the program'
     version: 2,
     reason: 'The release is incomplete or corrupt on disk.',
   });
-  // Nothing is known of the bytes where what they are known by is lost; they run.
+  // Without the chunk list the release cannot be verified, and runs anyway.
   await writeFile(join(directory, 'a', 'chunks.json'), '\0');
   expect(await launch()).toMatchObject({ code: 0, stdout: '1\n' });
 });
@@ -99,7 +99,7 @@ it('updates a real shim to a release of itself, and returns from one that ends a
     }),
   );
   const shim = spawn(process.execPath, [ENTRY, 'shim', '--config', config], { stdio: 'ignore', detached: true });
-  // With the release that it has started.
+  // Kill the process group, including the release that the shim started.
   cleanup(() => process.kill(-(shim.pid as number), 'SIGKILL'));
   await site.put(1, Buffer.from(await bundleShim()));
   await site.put(2, Buffer.from('process.exit(3);'));
@@ -110,7 +110,7 @@ it('updates a real shim to a release of itself, and returns from one that ends a
   expect(halted).toMatchObject({ phase: 'halted' });
   expect(halted.reason).toContain('The release was started 3 times and never became healthy.');
   expect(runningVersion(await own.load())).toBe(1);
-  // It is the same process, which the release has taken over.
+  // The original launcher process is still running.
   expect(shim.exitCode).toBeNull();
   await eventually(async () => {
     const shown = (await site.ask(`/devices/${SITE}/kitchen`)) as { availability: string };

@@ -10,7 +10,7 @@ import { cuttingFs, PowerCut, quickFs } from './cut-fs.ts';
 
 const programOf = (version: number): Buffer => Buffer.alloc(1_000, `// version ${version}\n`);
 
-/** One life of a device, as the shim and its launcher lead it: it starts, does what is desired, and is well or not. */
+/** One boot of a device, following the shim and its launcher: start, update to the desired version, and report health. */
 async function live(directory: string, desired: number, isWell: (version: number) => boolean, fs: SlotFs = quickFs) {
   const folder = new ReleaseFolder({ directory, fs, onDamaged: (reason) => expect.fail(reason) });
   const take = async (event: UpdateEvent) => {
@@ -22,7 +22,7 @@ async function live(directory: string, desired: number, isWell: (version: number
   for (;;) {
     const { state } = await take({ type: 'started' });
     const program = await folder.programOf(state);
-    // Whatever is to run is whole, at every start.
+    // At every start, the selected program is intact.
     const version = runningVersion(state);
     if (program === undefined) expect(version).toBe(0);
     else expect((await readFile(program)).equals(programOf(version))).toBe(true);

@@ -13,7 +13,7 @@ import { MemoryNetwork } from '../../support/memory-transport.ts';
 const SITE = 'home';
 const SITE_KEY = 'the key of a site, for tests';
 
-/** How the gateways agree, as the test says: who leads, by a word. */
+/** A fake consensus whose leader is chosen by the test. */
 class FakeConsensus {
   readonly driver = 'raft';
   readonly transport;
@@ -70,22 +70,22 @@ export interface SiteClock {
 
 interface AddOptions {
   time?: Record<string, unknown>;
-  /** The wall clock is so far ahead. */
+  /** Offset of the wall clock. */
   aheadMs?: number;
-  /** By MQTT alone: no address of the others is known, and there is no connection with them. */
+  /** Use only MQTT: the gateway has no peer addresses or peer connections. */
   isByMqtt?: boolean;
-  /** How long the machine has slept, which moves its wall clock and its uptime. */
+  /** Time spent suspended, which advances the wall clock and the uptime. */
   sleptMs?: () => number;
 }
 
-/** Clock services of one site in this process: real sockets and threads, and a leader that the test names. */
+/** One site's clock services in this process, with real sockets and threads. The test chooses the leader. */
 export class ClockSite {
   readonly names: string[];
   ports: number[] = [];
   leader = '';
   term = 0;
   folder = '';
-  /** What the services have said, warnings and errors alone. */
+  /** Warnings and errors logged by the services. */
   readonly logged: string[] = [];
   readonly clocks = new Map<string, SiteClock>();
   readonly #network = new MemoryNetwork(systemClock);
@@ -148,14 +148,14 @@ export class ClockSite {
     await rm(this.folder, { recursive: true, force: true });
   }
 
-  /** How far the clocks are apart at one moment. */
+  /** The largest difference between the clocks at one instant. */
   spreadMs(): number {
     const atMs = systemClock.monotonicMs();
     const all = [...this.clocks.values()].map(({ service }) => service.meshAt(atMs).ms);
     return Math.max(...all) - Math.min(...all);
   }
 
-  /** A broker of one topic each. */
+  /** An in-memory broker with exact topic matching. */
   #topicsOf(): TimeTopics {
     return {
       publish: (topic, payload) => {

@@ -9,7 +9,7 @@ import { SectionReader, SectionWriter } from '../../../store/engine/codec/words.
 type Write = (into: SectionWriter, values: Float64Array, count: number) => void;
 type Read = (from: SectionReader, into: Float64Array, count: number) => void;
 
-/** Writes, reads back, and says how many bytes it took. */
+/** Round-trips the values, and returns them with the encoded size. */
 function thereAndBack(write: Write, read: Read, values: readonly number[]): { values: number[]; bytes: number } {
   const writer = new SectionWriter();
   write(writer, Float64Array.from(values), values.length);
@@ -18,7 +18,7 @@ function thereAndBack(write: Write, read: Read, values: readonly number[]): { va
   return { values: [...back], bytes: writer.length };
 }
 
-/** Runs of one value, small steps and leaps, so that blocks differ in their widths. */
+/** A mix of small and large values, so that blocks differ in bit width. */
 const whole = fc.oneof(
   fc.integer({ min: -100, max: 100 }),
   fc.integer(),
@@ -35,7 +35,7 @@ test('a full chunk of what does not pack comes back, however large it is', () =>
   const columns = [column(), column(), undefined, { values: Float64Array.from(texts.keys()), texts }, column()];
   const timesNs = Float64Array.from({ length: rows }, (_, at) => at * 1_000_000 + random.below(1_000_000));
   const writer = new SectionWriter();
-  // The second one begins with the room that the first one needed.
+  // The second write reuses the buffer that the first one grew.
   for (let time = 0; time < 2; time++) {
     writer.reset();
     writeChunk(writer, { rows, series: [3, 9], counts: [8_000, 192], timesNs, columns });

@@ -42,14 +42,14 @@ const lines = (from: number, count: number): Buffer =>
 const write = (to: Engine, from: number, count: number) =>
   to.write({ database: 'db', body: lines(from, count), stampUnitNs: 1n });
 
-/** The points that are there, by their numbers; each must be as it was written. */
+/** The numbers of the surviving points. Asserts that each is unchanged. */
 function numbersIn(model: Model): Set<number> {
   const numbers = new Set<number>();
   for (const [key, points] of model) {
     for (const [time, fields] of points) {
       const at = Number(time - 1_760_000_000_000_000_000n);
       const isSame = fields['v'] === at / 10 && fields['seq'] === at && fields['state'] === `s${at % 5}`;
-      // Thousands of points are looked at after each damage, and expect() takes longer than all the rest.
+      // expect() is too slow for thousands of points after each damage.
       if (!isSame || key !== `reading,device=d${at % 7}`) expect.fail(`${key} has ${inspect(fields)} at ${time}`);
       numbers.add(at);
     }
@@ -111,7 +111,7 @@ describe('a store whose files were damaged', () => {
     await engine.check();
     reader.close();
     await engine.close();
-    // As after a while, when the log has been trimmed.
+    // Simulate a trimmed log.
     rmSync(join(path, 'log'), { recursive: true });
     engine = await openHere(path);
     expect(numbersIn(contentsOf(engine)).size).toBe(200);
@@ -131,7 +131,7 @@ describe('a store whose files were damaged', () => {
     for (let start = 0; start < 2; start++) {
       expect(codeOf(await openHere(path).catch((error: unknown) => error))).toBe('REFUSED_FOR_SAFETY');
     }
-    // As after a while, when the log has been trimmed.
+    // Simulate a trimmed log.
     rmSync(join(path, 'log'), { recursive: true });
     cpSync(away, join(path, 'catalogue.db'));
     engine = await openHere(path);
@@ -240,7 +240,7 @@ describe('a store whose files were damaged', () => {
     await write(engine, 0, 100);
     await engine.check();
     await engine.close();
-    // As after a power cut, which leaves no mark of where the log ended.
+    // Simulate a power cut, which leaves no end mark.
     rmSync(join(path, 'log/end-mark'));
     const log = join(path, 'log', readdirSync(join(path, 'log')).find((name) => name.endsWith('.log')) as string);
     truncateSync(

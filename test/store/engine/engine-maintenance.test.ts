@@ -56,7 +56,7 @@ test('lines that are read slowly, time and again, do not fill the index of keys'
 
 test('a long body does not keep others waiting until all of it is read', async () => {
   const order: string[] = [];
-  // Only lines that need the general parser, as these numbers do, are taken in turns.
+  // These numbers need the general parser, which is the only path that yields to other requests.
   const lines = Array.from({ length: 24_000 }, (_, n) => `m,s=${n % 7} a=${n}e-300 ${n}`);
   const long = write(`${lines.join('\n')}\nbroken\nm a="text" 1`).then((outcome) => {
     order.push('long');
@@ -139,7 +139,7 @@ test('series leave with their last point, and make room for others', async () =>
   await engine.write({ database: 'db', policy: '1h', body: Buffer.from('m,s=2 a=1 1'), stampUnitNs: 1n });
   await engine.check();
   clock.advance(0.75 * DAY_MS);
-  // One chunk has them all, and the one that stays is between those that go.
+  // All series share one chunk, with the surviving series between the expiring ones.
   await write(`m,s=2 a=2 ${clock.wallMs()}`);
   await engine.check();
   await engine.expire();
@@ -149,7 +149,7 @@ test('series leave with their last point, and make room for others', async () =>
   await engine.expire();
   expect(keys()).toEqual(['m,s=2']);
   expect(engine.stats().series).toBe(2);
-  // A name that comes again may have fields of other types.
+  // A recreated measurement may have fields of other types.
   const more = `m,s=3 a=3 ${clock.wallMs()}\nm,s=4 a=4 ${clock.wallMs()}\nn a="text" ${clock.wallMs()}`;
   expect((await write(more)).stored).toBe(3);
   await engine.expire();
@@ -166,7 +166,7 @@ test('series leave with their last point, and make room for others', async () =>
 });
 
 test('what was deleted stays so when other files are merged', async () => {
-  // Its file would go much sooner than the small ones that follow, so it is not merged with them.
+  // The large file expires much sooner than the small ones that follow, so it is not merged with them.
   await engine.alterPolicy('db', 'autogen', { durationNs: 40n * NS_PER_DAY });
   const nowMs = clock.wallMs();
   const lines = Array.from({ length: 2_000 }, (_, n) => `m a=${n} ${nowMs - n * 1_000_000}`);
@@ -245,7 +245,7 @@ test('a store opens and answers while its disk is full, however much is not pack
 test('a backup has its name once it is whole', async () => {
   await write('m a=1 1');
   const target = join(folder.path, 'backup');
-  // Of a process that was killed.
+  // Left over from a killed backup.
   mkdirSync(`${target}.unfinished/chunks`, { recursive: true });
   await engine.backup(target);
   expect(existsSync(`${target}.unfinished`)).toBe(false);

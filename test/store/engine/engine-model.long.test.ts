@@ -6,10 +6,10 @@ import { tempFolder } from '../servers.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
 
 /*
- * The engine against a map of points, over random requests in random order: writes, rewrites, late points, deletions, drops,
- * packing, merging, restarts and crashes.
+ * Checks the engine against a map of points under random operations: writes, rewrites, late points, deletions, drops, flushes,
+ * merges, restarts and crashes.
  */
-/** Two eras of the engine, and a day on both sides of their border. */
+/** The length of an engine era. Points span a day on each side of an era boundary. */
 const ERA_NS = 4_838_400_000_000_000n;
 const STEP_NS = 3_600_000_000_000n;
 
@@ -116,7 +116,7 @@ const sorted = (model: Model): unknown =>
 
 const flagged = (fields: Fields): Step => ({ do: 'write', lines: [{ measurement: 'm', series: 0, step: 0, fields }] });
 
-/** A file that was written after a merge and a restart once took the name of the merged one. */
+/** Regression: a file written after a merge and a restart reused the merged file's name. */
 const ID_GIVEN_TWICE: Step[] = [
   flagged({ text: '' }),
   { do: 'seal' },

@@ -19,7 +19,7 @@ export const LIMITS: EngineLimits = {
   cacheBytesMax: 100_000,
 };
 
-/** An engine that packs and merges in the test's own thread. */
+/** An engine that flushes and merges in the test's own thread. */
 export function openHere(dataDir: string, options: Partial<EngineOptions> = {}): Promise<Engine> {
   return openEngine({
     dataDir,
@@ -30,7 +30,7 @@ export function openHere(dataDir: string, options: Partial<EngineOptions> = {}):
   });
 }
 
-/** By series, stamp and field. */
+/** Values by series, timestamp and field. */
 export type Model = Map<string, Map<bigint, Record<string, FieldValue>>>;
 
 /** Everything that a database's default policy holds, read page by page. */

@@ -7,7 +7,7 @@ import type { Engine, FieldValue } from '../../../store/engine/index.ts';
 import { tempFolder } from '../servers.ts';
 import { contentsOf, LIMITS, type Model, openHere } from './engine-support.ts';
 
-/** A folder as the first versions left it: a table per measurement, a column per field. */
+/** The catalogue of early versions: a table per measurement and a column per field. */
 const ROWS = `
   CREATE TABLE database(id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE) STRICT;
   CREATE TABLE policy(id INTEGER PRIMARY KEY, database_id INTEGER NOT NULL, name TEXT NOT NULL,

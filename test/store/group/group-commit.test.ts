@@ -7,7 +7,7 @@ import { freePort } from '../../support/free-port.ts';
 import { askAll } from '../oracle/answers.ts';
 import { ask, sendLines, storeConfig, tempFolder } from '../servers.ts';
 
-/* A store that was alone has all history; two others join it, and what comes from then on goes where it belongs. */
+/* A standalone store holds all the history. Two others join it, and later points are placed across the group. */
 const folder = tempFolder();
 let services: StoreService[] = [];
 const deps = { clock: systemClock, log: pino({ level: 'silent' }) };
@@ -53,7 +53,7 @@ test('answers have both, each point once', async () => {
   expect(valuesOf(0)).toEqual([[[0, 700, 0, 699, 349.5]]]);
   expect(valuesOf(1)).toEqual(Array.from({ length: 20 }, () => [[0, 35]]));
   expect(valuesOf(2)).toEqual([[[0, 0, 699]]]);
-  // Stamps of the newest points of d3: 683, 663 and 643.
+  // The newest points of d3 are at 683, 663 and 643.
   expect((valuesOf(4)[0] as number[][]).map(([, v]) => v)).toEqual([683, 663, 643]);
   const { text } = await ask(services[0]?.detail.url as string, { q: 'SHOW SERIES', db: 'lattice' });
   expect(JSON.parse(text).results[0].series[0].values).toHaveLength(20);

@@ -8,7 +8,7 @@ const DEVICES = 40;
 const linesAt = (timeNs: number): string =>
   Array.from({ length: DEVICES }, (_, n) => `reading,device=d${n} v=${n} ${timeNs}`).join('\n');
 
-/** The way of the others to the second store. */
+/** The proxy through which the other stores reach the second one. */
 let way: FaultyProxy;
 let urls: string[] = [];
 let servers: TestServer[] = [];
@@ -38,7 +38,7 @@ test('a store that was away for a moment has what it missed before it is asked a
   const share = await countIn(1, { own: 'true' });
   expect(share).toBeGreaterThan(0);
   await way.stop();
-  // The first one finds out that it is away, and the second one knows.
+  // The first write detects the outage; the second already knows of it.
   for (const timeNs of [2, 3]) expect((await write(timeNs)).status).toBe(204);
   expect(await countIn(0)).toBe(3 * DEVICES);
   await way.start();

@@ -10,7 +10,7 @@ import { startGroup, type TestGroup } from './stores.ts';
 const SEED = process.env['LATTICE_TEST_SEED'] ?? '1';
 const STATEMENT_COUNT = Number(process.env['LATTICE_GROUP_STATEMENTS'] ?? 200);
 
-/* The statements that are held against influxd elsewhere: three stores that share the data answer them as one that has it all. */
+/* Runs the influxd oracle's statements: a group of three stores must answer like a single store. */
 describe.each(['host', 'region'])(`three stores, placed by %s, LATTICE_TEST_SEED=${SEED}`, (placedBy) => {
   let one: TestServer;
   let group: TestGroup;

@@ -7,7 +7,7 @@ export interface TestGroup {
   stop(): Promise<void>;
 }
 
-/** Embedded stores that share the data, in this process. */
+/** Starts a group of embedded stores in this process. */
 export async function startGroup(
   stores: number,
   { copies = 2, placedBy = 'device', limits = {} }: { copies?: number; placedBy?: string; limits?: object } = {},

@@ -20,7 +20,7 @@ afterEach(async () => {
 
 const credentials = { authorization: `Basic ${Buffer.from(`${USERNAME}:${PASSWORD}`).toString('base64')}` };
 
-/** Sends the head of a request, and keeps its body back. */
+/** Sends a request's headers and withholds its body. */
 function begin(path: string, headers: Record<string, string | number>): void {
   const one = request(`${server.url}${path}`, { method: 'POST', headers });
   one.on('error', () => {}).flushHeaders();

@@ -214,7 +214,7 @@ describe('the HTTP API of the embedded store', () => {
     ]) {
       expect((await first(q)).error, q).toContain('queryRowsMax');
     }
-    // These can do without most points.
+    // These functions need not keep all points.
     expect((await first('SELECT top(w, 2) FROM m')).series[0].values).toEqual([
       [3_999e9, 3_998],
       [4_000e9, 3_999],

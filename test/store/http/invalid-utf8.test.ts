@@ -14,7 +14,7 @@ afterAll(() => server.stop());
 
 const latin1 = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'));
 
-/** The series and its fields are known, so that the quick line reader would take further lines. */
+/** Creates the series and fields first, so that later lines qualify for the fast path. */
 async function newDatabase(): Promise<string> {
   const db = `utf8_${++databases}`;
   await ask(server.url, { q: `CREATE DATABASE ${db}` });

@@ -43,7 +43,7 @@ afterAll(async () => {
 
 const stats = async (at = url): Promise<QueryStats> => (await (await fetch(`${at}/health`)).json()).queries;
 
-/** A response whose body nobody reads yet. */
+/** Returns a response with its body unread. */
 async function open(q: string, headers = {}): Promise<IncomingMessage> {
   const request = get(`${url}/query?${new URLSearchParams({ q, db })}`, { auth: `${USERNAME}:${PASSWORD}`, headers });
   const [response] = await once(request, 'response');

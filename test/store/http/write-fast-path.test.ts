@@ -5,8 +5,8 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { ask, PASSWORD, startEmbedded, type TestServer, USERNAME } from '../servers.ts';
 
 /*
- * Plain writes do not go through the HTTP server. A header that it does not know sends a request there, and the answers must be the same, in whatever pieces the
- * bytes come and whatever follows on the connection.
+ * Plain writes bypass the HTTP server, unless they have an unknown header. Both paths must respond alike, however the bytes are
+ * split and whatever follows on the connection.
  */
 const SLOW = 'x-slow: 1\r\n';
 const authorization = (password = PASSWORD): string =>
@@ -21,7 +21,7 @@ afterAll(() => server.stop());
 const write = (body: string, { path = '/write?db=db', headers = authorization() } = {}): string =>
   `POST ${path} HTTP/1.1\r\nhost: store\r\n${headers}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
 
-/** Sends the requests over one connection, in pieces; resolves with status line and body of each answer. */
+/** Sends the requests in pieces over one connection. Resolves with each response's status line and body. */
 async function answersTo(requests: readonly string[], pieces: () => number): Promise<string[]> {
   const { hostname, port } = new URL(server.url);
   const socket = connect(Number(port), hostname);
@@ -105,7 +105,7 @@ it('refuses a wrong password, and a body that is too long, before it is sent', a
 it('lets go of a connection as soon as its sender does, and not before the last answer', async () => {
   const { hostname, port } = new URL(server.url);
   for (const request of ['', write('m v=1 1')]) {
-    // It says that nothing more comes, and waits for the other side to say the same.
+    // Half-close the connection, and wait for the server to close its side.
     const socket = connect({ port: Number(port), host: hostname, allowHalfOpen: true });
     const ended = once(socket, 'end');
     let answer = '';
@@ -124,7 +124,7 @@ it('keeps what was written', async () => {
 });
 
 it('counts a wrong password once', async () => {
-  // Ten are allowed; one that was tried here and by the HTTP server would count twice.
+  // Ten attempts are allowed. Counting on both paths would turn these seven into fourteen.
   const wrong = (await startEmbedded({ database: 'db' })) as TestServer;
   const usual = server;
   server = wrong;

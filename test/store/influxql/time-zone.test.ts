@@ -7,7 +7,7 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** Which no other test has asked for, since what was found is kept. */
+/** A zone that no other test uses, since lookups are cached. */
 const ZONE = 'Europe/Sofia';
 
 test('a zone is looked up by the day, and not for each hour of a year', () => {
@@ -28,7 +28,7 @@ test('a zone is looked up by the day, and not for each hour of a year', () => {
   const start = BigInt(Date.UTC(2026, 0)) * 1_000_000n;
   const offsets = Array.from({ length: 8_760 }, (_, hour) => zoneOffsetNs(ZONE, start + BigInt(hour) * NS_PER_HOUR));
   const changes = offsets.flatMap((offset, hour) => (hour > 0 && offset !== offsets[hour - 1] ? [hour] : []));
-  // On the last Sundays of March and October, at one o'clock UTC.
+  // The last Sundays of March and October, at 01:00 UTC.
   expect(changes).toEqual(
     [Date.UTC(2026, 2, 29, 1), Date.UTC(2026, 9, 25, 1)].map((ms) => (ms - Date.UTC(2026, 0)) / 3_600_000),
   );

@@ -3,8 +3,8 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { ask, sendLines, startEmbedded, type TestServer } from '../servers.ts';
 
 /*
- * Most functions run over columns. A condition on a field that every point fulfils makes the same statement look at each row,
- * which must come to the same. The stamps lie on both sides of a border between eras (see engine/era.ts).
+ * Most functions run over columns. An always-true field condition forces row-by-row evaluation, which must give the same result.
+ * The timestamps straddle an era boundary (see engine/era.ts).
  */
 const BORDER_S = 4_838_400 * 365;
 const ALWAYS = 'AND always = 1';
@@ -26,7 +26,7 @@ beforeAll(async () => {
   });
   for (let start = 0; start < POINTS; start += 500) {
     await sendLines(server.url, 'v', lines.slice(start, start + 500).join('\n'));
-    // Some of it in files, some in memory.
+    // Leave some points in files and some in memory.
     if (start === 1_500) await fetchMaintenance('compact');
   }
 });
@@ -38,7 +38,7 @@ async function fetchMaintenance(what: string): Promise<void> {
   expect((await fetch(`${url}/store/${what}`, { method: 'POST', headers: { authorization } })).status).toBe(200);
 }
 
-/** Sums in another order differ in their last digits. */
+/** Rounds numbers, since a sum depends on the order of addition. */
 function rounded(text: string): unknown {
   return JSON.parse(text, (_key, value) => (typeof value === 'number' ? Number(value.toPrecision(10)) : value));
 }

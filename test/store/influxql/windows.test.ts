@@ -8,7 +8,7 @@ test.each([
   ['Europe/Berlin', 2n, '2026-10-25T00:00:00Z', '2026-10-25T03:00:00Z'],
   ['Atlantic/Azores', 24n, '2026-10-25T00:00:00Z', '2026-10-26T01:00:00Z'],
   ['America/New_York', 24n, '2026-11-01T04:00:00Z', '2026-11-02T05:00:00Z'],
-  // Each of the two hours has a window of its own.
+  // The repeated hour gets two separate windows.
   ['Europe/Berlin', 1n, '2026-10-25T00:00:00Z', '2026-10-25T01:00:00Z'],
   ['Europe/Berlin', 1n, '2026-10-25T01:00:00Z', '2026-10-25T02:00:00Z'],
 ])('%s: all of a window of %i h has the same window when clocks are set back, from %s', (timeZone, hours, from, to) => {

@@ -1,13 +1,13 @@
 import { ask } from '../servers.ts';
 
-/** What a server says to one statement: its result, or the refusal of a text that cannot be parsed. */
+/** A server's response to one statement: its result, or a parse error. */
 export type Answer = Record<string, unknown>;
 
 const STATEMENTS_PER_REQUEST = 100;
 
 /**
- * Asks many statements with few requests. influxd does not run what stands behind a statement that fails, and does not say
- * why it failed unless it is the last, so that one is asked again alone.
+ * Runs many statements in few requests. influxd skips the statements after a failing one, and gives the reason only if that is
+ * the last, so a failing statement is repeated alone.
  */
 export async function askAll(url: string, db: string, statements: readonly string[]): Promise<Answer[]> {
   const answers: Answer[] = [];
@@ -17,7 +17,7 @@ export async function askAll(url: string, db: string, statements: readonly strin
     const { text } = await ask(url, { q: batch.join(';\n'), db, epoch: 'ns' });
     const { results, error } = JSON.parse(text) as { results?: Answer[]; error?: string };
     if (results === undefined) {
-      // One of them cannot be parsed, so none was run.
+      // One statement has a parse error, so none was run.
       if (batch.length === 1) answers.push({ refusal: error });
       batchSize = Math.max(1, batch.length >> 1);
       continue;
@@ -32,7 +32,7 @@ export async function askAll(url: string, db: string, statements: readonly strin
 
 const RELATIVE_ERROR_MAX = 1e-9;
 
-/** Sums in another order differ in their last digits. */
+/** Compares with a tolerance, since a sum depends on the order of addition. */
 export function isAlike(a: unknown, b: unknown): boolean {
   if (typeof a === 'number' && typeof b === 'number') {
     return a === b || Math.abs(a - b) <= RELATIVE_ERROR_MAX * Math.max(Math.abs(a), Math.abs(b), 1);

@@ -1,6 +1,6 @@
 import type { Answer } from './answers.ts';
 
-/** Where the embedded store answers otherwise than influxd 1.6.7 on purpose. */
+/** A deliberate difference between the embedded store and influxd 1.6.7. */
 export interface Exception {
   reason: string;
   applies(statement: string, influxd: Answer): boolean;

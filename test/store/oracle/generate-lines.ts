@@ -1,6 +1,6 @@
 import type { Random } from '../../../core/random/index.ts';
 
-/** Fields are named after what they hold, so that lines do not contradict each other. */
+/** Fields are named after their type, to avoid type conflicts between lines. */
 const FIELDS: Readonly<Record<string, readonly string[]>> = {
   f: ['1', '-1.5', '0.25', '1e3', '-2.5E-3', '007', '.5', '3.', '123456789012345678901234567890'],
   i: ['1i', '-7i', '0i', '9223372036854775807i', '9223372036854775808i'],
@@ -10,10 +10,10 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
 const NAMES = ['', 'x', '\\ y', '\\,z', '\\=w', 'é', '"q"', '\\v'];
 const VALUES = ['a', 'b\\ c', 'd\\,e', 'f\\=g', '"h"', 'ü', '\\i', '1'];
 const STAMPS = [' 1', ' 1234567890', ' -5', '  7', ' 9 ', ' 9223372036854775806', ' 0'];
-/** What damages a line: all that has a meaning somewhere in it. */
+/** Characters for corrupting a line: all those with a meaning in line protocol. */
 const CHARACTERS = [...', =,\\i.-+eEtfTu09#N_:\t', 'é', ' '];
 
-/** Lines of line protocol, a good half of them damaged in one to three places. Each has a measurement of its own. */
+/** Generates line protocol, with about half of the lines corrupted in one to three places. Each has its own measurement. */
 export function generateLines(random: Random, count: number): string[] {
   return Array.from({ length: count }, (_, at) => {
     const line = soundLine(random);
@@ -37,7 +37,7 @@ function damage(line: string, damages: number, random: Random): string {
   for (let left = damages; left > 0; left--) {
     const at = random.below(characters.length + 1);
     const character = CHARACTERS[random.below(CHARACTERS.length)] as string;
-    // Puts one in, takes one out, or puts one in the place of another.
+    // Insert, delete or replace a character.
     const isPut = random.below(3);
     characters.splice(at, isPut === 0 ? 0 : 1, ...(isPut === 1 ? [] : [character]));
   }

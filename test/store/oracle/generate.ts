@@ -1,7 +1,7 @@
 import type { Random } from '../../../core/random/index.ts';
 import { END_S, START_S } from './points.ts';
 
-/** Writes SELECT statements over the points of points.ts, most of them sound; the same seed writes the same ones. */
+/** Generates seeded, mostly valid SELECT statements over the points of points.ts. */
 export function generateStatements(random: Random, count: number): string[] {
   const writer = new StatementWriter(random);
   return Array.from({ length: count }, () => writer.statement());
@@ -13,7 +13,7 @@ const TRANSFORMS = [
   ...['derivative', 'non_negative_derivative', 'difference', 'non_negative_difference', 'cumulative_sum', 'elapsed'],
 ];
 const MATH = ['abs', 'floor', 'ceil', 'round', 'sqrt', 'sin', 'cos', 'tan', 'atan'];
-/** Not of whole numbers: influxd has no answer that holds an infinity. */
+/** Not applied to integers, because influxd cannot return an infinity. */
 const LOGARITHMS = ['exp', 'ln', 'log2', 'log10'];
 
 class StatementWriter {
@@ -48,7 +48,7 @@ class StatementWriter {
   #overSubquery(): string {
     const isWindowed = this.#chance(0.6);
     const time = this.#timeRange();
-    // As Grafana writes it, the time stands in the subquery when only that has windows.
+    // Like Grafana, put the time range in the subquery when only the subquery has windows.
     const isInside = !isWindowed && this.#chance(0.9);
     const { text, tags } = this.#subquery(isInside || this.#chance(0.5) ? `WHERE ${time}` : '', 1, true);
     const field = this.#pick(['x', 'x', 'y']);
@@ -74,7 +74,7 @@ class StatementWriter {
     );
   }
 
-  /** Has columns x and mostly y, and says by which tags it is grouped. */
+  /** A subquery with column x and usually y, and the tags that it groups by. */
   #subquery(where: string, depth: number, mayFill: boolean): { text: string; tags: string } {
     const interval = this.#chance(0.5) ? `time(${this.#pick(['30s', '1m', '2m'])})` : '';
     const tags = this.#pick(['', 'host', 'region', 'host, region']);
@@ -98,7 +98,7 @@ class StatementWriter {
         ? ['usage AS x, n AS y', 'usage * 2 AS x, n', 'n AS x, host', 'n / 4 AS x', 'difference(n) AS x']
         : []),
     ]);
-    // A fill of the windows of several groups is among the exceptions.
+    // fill() over several groups is a known difference; see exceptions.ts.
     const fill = mayFill && interval !== '' && tags === '' ? this.#fill() : '';
     return { text: this.#join(`SELECT ${fields} FROM cpu`, where, by, fill), tags };
   }
@@ -159,7 +159,7 @@ class StatementWriter {
     }
   }
 
-  /** What influxd refuses, with its reason. */
+  /** Fields that influxd rejects with a reason. */
   #faulty(): string {
     return this.#pick([
       ...['mean(state)', 'mean(usage), usage', 'distinct(n), usage', 'max(usage), min(usage), host', 'top(usage, 0)'],
@@ -186,7 +186,7 @@ class StatementWriter {
 
   #call(): string {
     const name = this.#pick(AGGREGATES);
-    // Of several values that occur equally often influxd takes one by the way in which Go's sort moves them.
+    // Avoid ties in mode(): influxd's choice depends on Go's sort order.
     return `${name}(${name === 'mode' ? 'usage' : this.#pick(['usage', 'usage', 'n'])})`;
   }
 
@@ -249,7 +249,7 @@ class StatementWriter {
   #tail(): string {
     const parts: string[] = [];
     if (this.#chance(0.25)) parts.push(`ORDER BY time ${this.#pick(['ASC', 'DESC', 'DESC'])}`);
-    // An offset without its limit has no meaning, says the documentation, and gives odd answers.
+    // Per the documentation, an offset without its limit gives inconsistent results.
     const offset = (word: string): string => (this.#chance(0.3) ? ` ${word} ${this.#random.below(4)}` : '');
     if (this.#chance(0.3)) parts.push(`LIMIT ${5 + this.#random.below(10)}${offset('OFFSET')}`);
     if (this.#chance(0.1)) parts.push(`SLIMIT ${1 + this.#random.below(3)}${offset('SOFFSET')}`);

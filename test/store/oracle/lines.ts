@@ -1,7 +1,6 @@
 /**
- * Lines of line protocol, good and bad, each of which is written alone. Where the embedded store differs from influxd on
- * purpose, the line is not here: it takes a carriage return at the end of a line, refuses text behind a closing quote
- * (influxd makes the quote a part of the string), and keeps -0 as 0.
+ * Valid and invalid lines, each written alone. Deliberate differences from influxd are omitted: the embedded store accepts a
+ * trailing carriage return, rejects text after a closing quote (influxd includes the quote in the string), and stores -0 as 0.
  */
 export const LINES: readonly string[] = [
   'm v=1',

@@ -14,7 +14,7 @@ import { groupLines, hasDoubleBackslashInName, hasTextBehindQuote, readLines, wr
 const SEED = process.env['LATTICE_TEST_SEED'] ?? '1';
 const STATEMENT_COUNT = Number(process.env['LATTICE_ORACLE_STATEMENTS'] ?? 1_000);
 const LINE_COUNT = Number(process.env['LATTICE_ORACLE_LINES'] ?? 5_000);
-/** A wildcard stands for every name of a database, so many lines in one cost more than their sum. */
+/** A wildcard expands to every name in a database, so the cost grows faster than the line count. */
 const LINES_PER_DATABASE = 100;
 const TIMEOUT_MS = 120_000 + 60 * STATEMENT_COUNT + 20 * LINE_COUNT;
 
@@ -34,7 +34,7 @@ describeWithPeers(`influxd as the oracle, LATTICE_TEST_SEED=${SEED}`, ['influxd'
   });
   afterAll(() => Promise.all([influxd?.stop(), embedded?.stop()]));
 
-  /** Asks both, and says how many of the answers differ on purpose. */
+  /** Compares both servers' responses, and reports how many differ on purpose. */
   async function compare(db: string, statements: readonly string[]): Promise<void> {
     const [expected, actual] = await Promise.all([
       askAll(influxd.url, db, statements),
@@ -125,7 +125,7 @@ describeWithPeers(`influxd as the oracle, LATTICE_TEST_SEED=${SEED}`, ['influxd'
   });
 });
 
-/** Stamps that the server made are of the last minute. */
+/** Timestamps from the last minute were assigned by the server. */
 const RECENT_NS = 60_000_000_000;
 
 async function contentsOf(url: string, db: string): Promise<string> {

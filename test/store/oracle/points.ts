@@ -1,6 +1,6 @@
 import type { Random } from '../../../core/random/index.ts';
 
-/** Where the generated points start and end: within one week as influxd divides time. */
+/** The generated points lie within one of influxd's weekly shard groups. */
 export const START_S = 1_763_800_200;
 export const END_S = START_S + 1_800;
 
@@ -9,8 +9,8 @@ const STEP_S = 20;
 const NS_PER_S = 1_000_000_000n;
 
 /**
- * Two measurements that share names: `cpu` with every type of field, series that lack a tag, fields that points lack, and
- * stamps that several series share; `mem`, whose `usage` is a whole number and whose `host` is sparse.
+ * Two measurements that share names. `cpu` has every field type, missing tags and fields, and timestamps shared across series.
+ * `mem` has an integer `usage` and a sparse `host`.
  */
 export function generatePoints(random: Random): string {
   const lines: string[] = [];
@@ -25,7 +25,7 @@ export function generatePoints(random: Random): string {
         if (random.below(3) === 0) fields.push(`up=${random.below(2) === 0}`);
         if (random.below(4) === 0) fields.shift();
         if (fields.length === 0) continue;
-        // Some series are late by a fraction, the others fall on the same stamps.
+        // Some series are offset by a fraction of a second; the others share timestamps.
         const timeNs = BigInt(START_S + second) * NS_PER_S + (at === 1 ? 250_000_000n : 0n);
         lines.push(`cpu,${tags} ${fields.join(',')} ${timeNs}`);
       }

@@ -42,7 +42,7 @@ const CONDITIONS = [
   'SHOW MEASUREMENTS WITH MEASUREMENT =~ /(?i)c/ WHERE "host" = \'a\' LIMIT 100',
 ];
 
-/** Where the store differs on purpose; ../influxql/schema.test.ts has its answers. */
+/** Deliberate differences, which ../influxql/schema.test.ts covers. */
 const DIFFERENT = [
   // influxd estimates 0 for a database that does not exist.
   /(SERIES|MEASUREMENT) +CARDINALITY ON nope/,

@@ -1,4 +1,4 @@
-/** Points that bring out the corners of InfluxQL: two measurements, missing fields and tags, ties in time, all types. */
+/** Points for InfluxQL's corner cases: several measurements, missing fields and tags, equal timestamps, and all types. */
 export const ORACLE_LINES = `m,host=a,r=x v=1,w=10i,s="p",b=true 1000000000
 m,host=b,r=x v=2,w=20i 1000000000
 m,host=a,r=y v=3 2000000000

@@ -1,26 +1,26 @@
 import { ask, sendLines } from '../servers.ts';
 
-/** influxd takes a measurement with two backslashes in its name and does not find it again. */
+/** influxd accepts a measurement name with two backslashes, but cannot query it afterwards. */
 export function hasDoubleBackslashInName(line: string): boolean {
   return /^[^, ]*\\\\/.test(line);
 }
 
 /**
- * Whether text stands between a closing quote and the next field. influxd takes the line and cuts the ends off the whole,
- * so that `"on"x` becomes `on"`; the embedded store refuses it.
+ * Whether text follows a closing quote. influxd accepts the line and strips the first and last character, so that `"on"x` becomes
+ * `on"`. The embedded store rejects it.
  */
 export function hasTextBehindQuote(line: string): boolean {
   return /="(?:[^"\\]|\\.)*"[^, ]/.test(line);
 }
 
-/** Writes lines in one request and says which of them the server refused, as it quotes them. */
+/** Writes lines in one request and returns the rejected ones, as the server quotes them. */
 export async function writeLines(url: string, db: string, lines: readonly string[]) {
   const { status, text } = await sendLines(url, db, lines.join('\n'));
   const message = text === '' ? '' : (JSON.parse(text) as { error: string }).error;
   return { status, refused: [...message.matchAll(/unable to parse '(.*)': /g)].map(([, line]) => line) };
 }
 
-/** Stamps that the server made are of the last minutes. */
+/** Timestamps from the last ten minutes were assigned by the server. */
 const RECENT_NS = 600_000_000_000;
 
 interface Series {
@@ -29,7 +29,7 @@ interface Series {
   values: (string | number | boolean | null)[][];
 }
 
-/** What a database holds: each series as a text, with the types of its fields. */
+/** A database's contents as text: each series, and the field types. */
 export async function readLines(url: string, db: string): Promise<string[]> {
   const q = 'SHOW FIELD KEYS; SELECT * FROM /./ GROUP BY *';
   const { results } = JSON.parse((await ask(url, { q, db, epoch: 'ns' })).text) as { results: { series?: Series[] }[] };
@@ -50,7 +50,7 @@ export async function readLines(url: string, db: string): Promise<string[]> {
 
 const LINES_PER_REQUEST = 100;
 
-/** Lines in groups that go into one request each. An open quote swallows what follows, so it comes last in its group. */
+/** Splits lines into one group per request. An unclosed quote swallows later lines, so it goes last in its group. */
 export function groupLines(lines: readonly string[]): string[][] {
   const open = lines.filter(hasOpenQuote);
   const closed = lines.filter((line) => !hasOpenQuote(line));

@@ -9,12 +9,10 @@ import { RollupChecker } from '../../../store/rollups/index.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
 
-/*
- * Whatever is written, rewritten, deleted, rolled up and forgotten, and in which order: a question has the answer that the readings give, row by row.
- */
+/* After any sequence of writes, rewrites, deletions and rollups, queries must return what the raw readings give. */
 const MINUTE_MS = 60_000;
 const HOURS = 5;
-/** The start of an hour, near the border of two eras of the engine. */
+/** The start of an hour, near an era boundary of the engine. */
 const START_MS = 4_838_400_000 * 360 - 2 * 60 * MINUTE_MS;
 const PARTS = ['sum', 'count', 'min', 'max', 'last'];
 
@@ -54,7 +52,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant('newDefault' as const) }) },
 );
 
-/** Every run has this one, so that no choice of seed leaves the rollups out. */
+/** Included in every run, so that rollups are covered for any seed. */
 const ALL = { fromMinute: 0, minutes: HOURS * 60 };
 const ALL_ROLLED_UP: Step[] = [
   { do: 'measure', ...ALL, everyMs: 30_000, device: 1, value: 3 },
@@ -63,7 +61,7 @@ const ALL_ROLLED_UP: Step[] = [
   { do: 'check' },
 ];
 
-/** Readings go elsewhere from then on, and the rollups are of those before. */
+/** New readings go to another policy, while the rollups describe the old one. */
 const NEW_DEFAULT: Step[] = [
   ...ALL_ROLLED_UP,
   { do: 'newDefault' },

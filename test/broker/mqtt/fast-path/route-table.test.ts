@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { RouteTable } from '../../../../broker/mqtt/fast-path/route-table.ts';
 import type { CleanReceiver, MessageRouter } from '../../../../broker/mqtt/server/index.ts';
 
-/** A switchboard whose answers are counted. */
+/** A fake message router that records its lookups. */
 function fakeMessageRouter() {
   const asked: string[] = [];
   const messageRouter = {
@@ -67,7 +67,7 @@ describe('the routes', () => {
     }
     expect(present).toBeGreaterThan(0);
     expect(present).toBeLessThanOrEqual(65_536);
-    // One topic added again and again stands for many that share its hash.
+    // Adding one topic repeatedly simulates hash collisions.
     const added = Array.from({ length: 10 }, () => routes.add('same', bytesOf('same'), 2, 6));
     expect(added.filter((route) => route !== undefined).length).toBe(8);
   });

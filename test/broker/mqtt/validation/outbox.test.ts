@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { FlushScheduler, Outbox } from '../../../../broker/mqtt/validation/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 
-/** A socket that notes what is written to it; while it is stuck it passes nothing on. */
+/** A socket that records its writes, and holds them back while stuck. */
 class FakeSocket extends Writable {
   readonly writes: Buffer[] = [];
   #stuck: (() => void)[] | undefined;
@@ -24,7 +24,7 @@ class FakeSocket extends Writable {
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: () => void): void {
-    // As a socket does, it copies the bytes when it passes them on, and not before.
+    // Like a real socket, copy the bytes only when they are sent.
     const passOn = (): void => {
       this.writes.push(Buffer.from(chunk));
       done();

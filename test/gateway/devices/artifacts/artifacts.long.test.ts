@@ -114,7 +114,7 @@ it('lets a device read from any gateway, and change nothing', async () => {
     );
     expect(Buffer.concat(read.map((bytes) => Buffer.from(bytes))).equals(FIRMWARE)).toBe(true);
     expect((await fetch(`${url}/chunks/${chunks[0]}`)).status).toBe(401);
-    // Its password itself is for brokers alone.
+    // The plain device password is valid only at brokers.
     expect((await fetch(`${url}/chunks/${chunks[0]}`, { headers: as('cam-7', PASSWORD) })).status).toBe(401);
     expect((await fetch(url, { headers: DEVICE })).status).toBe(401);
     const change = { method: 'PUT', body: 'x', headers: { ...DEVICE, 'content-type': 'application/octet-stream' } };

@@ -24,7 +24,7 @@ it('goes on counting devices that the release has silenced, also after it was re
   const read = async () => (await readRollouts(group))[0]!;
   await saveProgress(group, await read(), { ...FIRST_PROGRESS, attempt: 2 });
 
-  // These are there when they are told, and never again.
+  // These devices are online when notified, and then go silent.
   const silenced = new Set(['home/pump-0', 'home/pump-4', 'home/pump-5']);
   const toldAt = new Map<string, number>();
   let changes = 0;

@@ -28,7 +28,7 @@ const PLAN: Plan = {
 const UPDATED: Outcome = { is: 'updated' };
 const WAITING: Outcome = { is: 'waiting' };
 const FAILED: Outcome = { is: 'failed', reason: 'It had no connection.' };
-/** Told at 0 ms, looked at then. */
+/** Progress after notifying a wave at 0 ms and checking it at `atMs`. */
 const told = (progress: Progress, outcomes: Outcome[], { away = [] as number[], atMs = 1_000 } = {}): Progress =>
   watched(PLAN, waveNotified(progress, away, 0), (place) => outcomes[place] ?? WAITING, atMs);
 const wave = (number: number): Progress => ({ ...FIRST_PROGRESS, wave: number });

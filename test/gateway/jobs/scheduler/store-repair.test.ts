@@ -8,7 +8,7 @@ import type { RepairSide } from '../../../../gateway/outputs/index.ts';
 const MINUTE_MS = 60_000;
 const columns = ['name', 'duration', 'shardGroupDuration', 'replicaN', 'default'];
 
-/** A store without points: what is compared is told by what it is asked. */
+/** An empty fake store that counts its queries, which show whether it is being compared. */
 function storeOf(name: string, clock: VirtualClock) {
   const state = { startedMs: clock.wallMs(), isUp: true, asked: 0 };
   const noteComplete = vi.fn(async () => {});
@@ -51,7 +51,7 @@ describe('the job that compares stores', () => {
   it('calls a store complete once all from before its start was compared', async () => {
     const { clock, a, b, run } = setUp();
     expect(await run()).toBe('all stores are in sync');
-    // What came just before its start may still be on its way to the other.
+    // Points written just before the store started may still be in flight to the other store.
     expect(a.noteComplete).not.toHaveBeenCalled();
     clock.advance(5 * MINUTE_MS);
     await run();

@@ -64,7 +64,7 @@ describeWithPeers('what VictoriaMetrics would drop or alter', ['victoria-metrics
       textsOmitted: 2,
     });
     await expect.poll(() => victoria.values('reading_v')).toEqual([1, 2, 3, 4, 5, 6, 7, 2 ** 53]);
-    // on, off, v, seq and the code of `est`; no text is there as a number.
+    // on, off, v, seq and the code of `est`. No text is stored as a number.
     await expect.poll(() => victoria.values('{device="mixed"}')).toEqual([0, 1, 1, 2, 3]);
     expect(store.volatility?.warnings()).toEqual([]);
   });

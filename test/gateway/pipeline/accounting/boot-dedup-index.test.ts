@@ -31,7 +31,7 @@ describe('BootDedupIndex', () => {
       if (seq % 4 !== 0) dedupIndex.take(seq);
       else {
         dedupIndex.declareDropped(seq, seq);
-        // A stand-by tells what it was told before.
+        // A standby echoes the state that it received earlier.
         dedupIndex.merge(other.fates('b'));
         other.merge(dedupIndex.fates('b'));
       }
@@ -53,7 +53,7 @@ describe('BootDedupIndex', () => {
       if (it.kind === 'take') dedupIndex.take(it.seq as number);
       else if (it.kind === 'overflow') dedupIndex.drop(it.seq as number);
       else if (it.kind === 'drop') dedupIndex.declareDropped(it.from as number, it.to as number);
-      // A gateway settles what it has taken.
+      // A gateway settles only readings that it has taken.
       else if (dedupIndex.has(it.seq as number)) dedupIndex.settle(it.seq as number, it.kind as 'stored' | 'rejected');
     };
     fc.assert(
@@ -78,16 +78,16 @@ describe('BootDedupIndex', () => {
   });
 });
 
-/** Numbers 1 to n of a life go through two gateways, one after the other, as a shard moves between them. */
+/** Sequence numbers 1 to n of one boot pass through two gateways in turn, as their shard moves. */
 describe('the accounting of a boot whose shard moves', () => {
   it('closes once both have stored what they took, whoever took what, and counts each number once', () => {
     const course = fc.record({
       n: fc.integer({ min: 1, max: 60 }),
-      /** What the first took, and of it what it stored before it died and what it told. */
+      /** How many readings the first gateway took, stored before it died, and reported as stored. */
       taken: fc.nat(60),
       stored: fc.nat(60),
       told: fc.nat(60),
-      /** From where on the second had kept all. */
+      /** The first sequence number that the second gateway had kept as a standby. */
       keptFrom: fc.integer({ min: 1, max: 60 }),
     });
     fc.assert(
@@ -102,14 +102,14 @@ describe('the accounting of a boot whose shard moves', () => {
           one.settle(seq, 'stored');
           if (seq === told) other.merge(one.fates('b'));
         }
-        // It dies; the other takes over what it had kept and has not been told of, and what comes from then on.
+        // The first dies. The second takes over the kept readings not reported as stored, and all later ones.
         for (let seq = keptFrom; seq <= given.n; seq++) if (!other.isSettled(seq)) other.take(seq);
         const open = other.count();
         expect(open.taken).toBe(open.stored + open.buffered);
         expect(open.missing).toBe(open.sent - open.taken);
         for (let seq = 1; seq <= given.n; seq++)
           if (other.has(seq) && !other.isSettled(seq)) other.settle(seq, 'stored');
-        // The first comes back, and stores what was still in its buffer.
+        // The first restarts and stores the rest of its buffer.
         for (let seq = stored + 1; seq <= taken; seq++) one.settle(seq, 'stored');
         other.merge(one.fates('b'));
         other.merge(one.fates('b'));

@@ -18,7 +18,7 @@ import { SeriesTable } from '../../../../gateway/series/index.ts';
 
 const SILENT = pino({ level: 'silent' });
 
-/** Keeps points by their identity, as a real one does. */
+/** A fake store that overwrites points with the same series and time, as a real one does. */
 export class PointStore implements TimeSeriesStore {
   readonly name = 'points';
   isUp = false;
@@ -36,12 +36,12 @@ export class PointStore implements TimeSeriesStore {
     if (!this.isUp) throw new LatticeError('STORE_UNREACHABLE', 'away');
   }
 
-  /** Readings, by device and number. */
+  /** The stored readings as `device/seq`. */
   get readings(): string[] {
     return this.#of(MEASUREMENTS.reading).map(({ tags, fields }) => `${tags['device']}/${fields['seq']}`);
   }
 
-  /** How many readings the gap records declare. */
+  /** Total number of readings declared in gap records. */
   get declared(): number {
     const counts = [...this.#of(MEASUREMENTS.gap), ...this.#of(MEASUREMENTS.linkGap)].map(
       ({ fields }) => fields['count'],
@@ -63,7 +63,7 @@ export class PointStore implements TimeSeriesStore {
   async close() {}
 }
 
-/** The way of a reading through a gateway, with a real buffer on a real disk, and no network. */
+/** A gateway's reading pipeline with a real buffer on disk and no network. */
 export async function startBuffered(directory: string, bounds: Bounds, store: PointStore, knowsTime = () => true) {
   const clock = systemClock;
   const { bytesMax, segmentBytes } = bounds;

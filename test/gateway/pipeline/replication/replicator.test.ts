@@ -26,9 +26,9 @@ class FakeStore implements TimeSeriesStore {
   readonly name: string;
   readonly written: bigint[] = [];
   failures = 0;
-  /** Writes wait for it. */
+  /** Writes block on this promise. */
   gate: Promise<void> = Promise.resolve();
-  /** Writes that have begun. */
+  /** Number of writes started. */
   begun = 0;
   reject: (point: Point) => string | undefined = () => undefined;
 
@@ -221,7 +221,7 @@ describe('a replicator with one store', () => {
     store.gate = new Promise((resolve) => (open = resolve));
     await fill(log, 1, 200);
     replicator.start();
-    // Of the backlog two are under way at once.
+    // Two backlog writes are in flight at once.
     await eventually(() => expect(store.begun).toBe(2));
     await fill(log, 201, 201);
     await eventually(() => expect(store.begun).toBe(3));
@@ -256,7 +256,7 @@ describe('a replicator with one store', () => {
     const openSecond = shut();
     openFirst();
     await eventually(() => expect(store.begun).toBeGreaterThan(2));
-    // Would go first, were the others left out.
+    // This live reading would go first if the backlog had been skipped.
     await fill(log, 201, 201);
     for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
     openSecond();
@@ -269,7 +269,7 @@ describe('a replicator with one store', () => {
 describe('backpressure', () => {
   const turn = (): Promise<void> => new Promise(setImmediate);
 
-  /** 1.2 MB wait behind a write to the first store, which does not end before `gate` resolves. */
+  /** Queues 1.2 MB behind a write to the first store, which blocks until `gate` resolves. */
   async function overloaded(stores: FakeStore[], consistency: Consistency) {
     const clock = new VirtualClock();
     const gate = Promise.withResolvers<void>();
@@ -334,7 +334,7 @@ describe('a replicator with several stores', () => {
     if (settles) await eventually(() => expect(settled).toHaveLength(20));
     else expect(settled).toEqual([]);
     expect(replicator.isStoreUp).toBe(settles);
-    // The log is needed until the last has it.
+    // The log is kept until every store has the readings.
     for (const target of Object.values(replicator.progress().targets).slice(0, away)) expect(target.floor).toBe(0);
     for (const store of stores) store.failures = 0;
     await eventually(() => expect(stores.map(({ written }) => written.length)).toEqual([20, 20, 20]));
@@ -387,7 +387,7 @@ describe('a replicator with several stores', () => {
     expect(onMissed.mock.calls).toEqual([[lost, missed]]);
     lost.failures = 0;
     await eventually(() => expect(replicator.status()[0]?.behind).toBe(0));
-    // What it was asked to take before may have come as well.
+    // Earlier write attempts may have succeeded too.
     expect(lost.written).toEqual(expect.arrayContaining(seqs(missed + 1, 50)));
     await replicator.stop();
   });

@@ -65,13 +65,13 @@ export class SiteStore {
     return this.engine.rollUp({ database: 'db', nowMs, isTimeDoubtful, isExpiringOnly: false });
   }
 
-  /** Whatever is beyond retention leaves the disk. */
+  /** Removes all data beyond retention from the disk. */
   async expire(): Promise<void> {
     await this.engine.compact();
     await this.engine.expire();
   }
 
-  /** By series key and time, the values of the fields. */
+  /** Field values by series key and time. */
   rows(policy: string, names: readonly string[]): Map<string, unknown[]> {
     const measurement = this.engine.database('db')?.policy(policy)?.measurement('reading');
     const fields = names.flatMap((name) => measurement?.fields.get(name) ?? []);
@@ -94,7 +94,7 @@ export class SiteStore {
 
 export const keyOf = (device: string): string => `reading,device=${device},site=home`;
 
-/** Quarters, whose sums are exact in any order. */
+/** Values are multiples of 0.25, so their sums are exact in any order. */
 export function course(device: string, fromMs: number, toMs: number, everyMs: number): Reading[] {
   return Array.from({ length: Math.ceil((toMs - fromMs) / everyMs) }, (_, at) => [
     device,

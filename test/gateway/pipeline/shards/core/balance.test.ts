@@ -56,7 +56,7 @@ describe('weights that follow the load', () => {
 
   it('converge even if a gateway is permanently too weak for an equal share', () => {
     const members = ['a', 'b', 'c'];
-    /** All of them go by the newest map, and get what they want at once. */
+    /** Every gateway uses the newest map and is immediately ready for all shards. */
     const reportsOf = (epoch = 0) => new Map(members.map((name) => [name, { epoch, ready: [...Array(64).keys()] }]));
     const movedPerHour = [0, 0, 0];
     let map: ShardMap | undefined;
