@@ -16,7 +16,7 @@ export interface Route {
 }
 
 export interface Api {
-  /** Of the first such process of `lattice up`. */
+  /** The port of the first such process under `lattice up`. */
   port: number;
   description: string;
   error: z.ZodType;
