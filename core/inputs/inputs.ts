@@ -37,7 +37,8 @@ export function createInputs(
     const { decode, refinementOf } = decodersFor(message.addedRules);
     const [observations, rule] = [decode(message, storedAs), refinementOf(message.topic)];
     if (rule === undefined) return observations;
-    return observations?.map((each) => (each.input === 'rule' ? each : refine(rule, each)));
+    const access = new Access(store, message, false);
+    return observations?.map((each) => (each.input === 'rule' ? each : refine(rule, each, access)));
   };
 }
 

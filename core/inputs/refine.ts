@@ -1,8 +1,10 @@
 import { convertUnit, type FieldRole, metricOf, type Observation } from '../protocol/index.ts';
 import type { InputRule, InputsConfig } from './config.ts';
+import type { Access } from './declarations.ts';
 import { leavesOf } from './fields.ts';
 import { compilePattern } from './pattern.ts';
 import { own, transform } from './rule.ts';
+import { unmatchedOptions } from './unmatched.ts';
 
 const table = <T>(): Record<string, T> => Object.create(null);
 
@@ -17,7 +19,7 @@ export function refinementFinder({ rules }: InputsConfig): (topic: string) => In
  * Applies a rule of the format `refine` to a decoder's result. Its options address the fields under the names, and in the units,
  * in which they would be stored; only `units` replaces the unit that the decoder assumed.
  */
-export function refine(rule: InputRule, observation: Observation): Observation {
+export function refine(rule: InputRule, observation: Observation, access: Access): Observation {
   const { values = {}, units = {}, roles = {}, textNames = [], labels = {} } = observation;
   const issues = [...(observation.issues ?? [])];
   const result = {
@@ -28,7 +30,8 @@ export function refine(rule: InputRule, observation: Observation): Observation {
   };
   const texts: string[] = [];
   const targets = Object.values(rule.rename);
-  for (const { source, value } of leavesOf(values)) {
+  const leaves = leavesOf(values);
+  for (const { source, value } of leaves) {
     const sent = own(units, source);
     const isConverted = sent !== undefined && typeof value === 'number' && own(rule.units, source) === undefined;
     const converted = isConverted ? convertUnit(source, value, sent) : undefined;
@@ -46,6 +49,8 @@ export function refine(rule: InputRule, observation: Observation): Observation {
     if (label !== undefined) result.labels[name] = label;
     if (textNames.includes(source)) texts.push(name);
   }
+  const names = leaves.map(({ source }) => source);
+  issues.push(...unmatchedOptions(rule, names, Object.keys(result.values).length > 0, access));
   // As a rule's result it gets no plan, which devices with the same fields and no rule would share.
   return { ...observation, ...result, textNames: texts, issues, input: 'rule' };
 }

@@ -151,6 +151,34 @@ describe('a rule that refines a decoder', () => {
     });
   });
 
+  it.each([
+    { pick: ['temprature', 'humidity'] },
+    { rename: { temprature: 'tank' } },
+    { scale: { temprature: 2 } },
+    { offset: { temprature: 2 } },
+    { units: { temprature: '°C' } },
+  ])('reports the mistyped name in %j', (options) => {
+    const { reading } = refined(options)('tele/plug/SENSOR', SENSOR)[0] ?? {};
+    expect(reading?.metrics['humidity']).toBe(40);
+    expect(reading?.issues).toEqual([
+      { field: 'temprature', reason: expect.stringMatching(/tele\/plug\/#.*no field.*has temperature, humidity$/) },
+    ]);
+  });
+
+  it('rejects a message that a mistyped pick would drop whole', () => {
+    const decode = refined({ pick: ['temprature'] });
+    expect(decode('tele/plug/SENSOR', SENSOR)[0]?.error?.message).toMatch(/^temprature is in the rule/);
+    expect(summary(decode('tele/plug/LWT', 'Online'))).toEqual([['plug', 'online']]);
+  });
+
+  it('says nothing of messages that lack a field which has matched before', () => {
+    const decode = refined({ pick: ['ANALOG', 'uptime', 'humidity'], rename: { humidity: 'air' } });
+    decode('tele/plug/SENSOR', { ...SENSOR, ANALOG: { A0: 1 } });
+    expect(summary(decode('tele/plug/STATE', { Heap: 20 }))).toEqual([['plug', undefined]]);
+    const { reading } = decode('tele/plug/STATE', { UptimeSec: 5 })[0] ?? {};
+    expect([reading?.metrics, reading?.issues]).toEqual([{ uptime: 5 }, undefined]);
+  });
+
   it('never lets two fields share a name', () => {
     const decode = refined({ rename: { 'ANALOG.A0': 'humidity' } });
     expect(decode('tele/plug/SENSOR', SENSOR)[0]?.reading?.metrics).toEqual({ temperature: 20, 'humidity~2': 40 });
