@@ -67,8 +67,8 @@ it('decodes every case across a crash and a failover', { timeout: 400_000 }, asy
   const passwords = new Map<string | undefined, string>();
   for (const { account } of CASES)
     if (!passwords.has(account[0])) passwords.set(account[0], await addAccount(first, account));
-  const publish = async ({ portBase: port }: TestMesh, [username]: string[], messages: Case['messages']) => {
-    const login = { username, password: passwords.get(username), reconnectPeriod: 0 };
+  const publish = async ({ portBase: port }: TestMesh, [username = '']: string[], messages: Case['messages']) => {
+    const login = { username, password: passwords.get(username) ?? '', reconnectPeriod: 0 };
     const client = await eventually(() => connectAsync({ host: '127.0.0.1', port, ...login }));
     for (const { topic, payload } of messages)
       await client.publishAsync(topic, payloadAt(payload, Date.now()), { qos: 1 });
