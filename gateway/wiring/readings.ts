@@ -119,10 +119,9 @@ export class Readings {
   #checkpoint = { atMs: 0, version: 0 };
 
   constructor(options: ReadingsOptions) {
-    const { config, deps, meshClock, knowsTime, recovered, stores, asked = 1, publish, devices } = options;
+    const { config, deps, meshClock, recovered, stores, asked = 1, publish, devices } = options;
     const { group } = config.store;
-    const { clock, random, log } = deps;
-    const { dedupIndex, tally, delivery } = recovered;
+    const { clock, log } = deps;
     const buffer = new RecordBuffer({
       log: options.buffer,
       clock,
@@ -162,7 +161,54 @@ export class Readings {
         this.watcher?.note(batch, index);
       },
     });
-    this.discovery = new Discovery({
+    this.discovery = this.#createDiscovery();
+    this.alerts = new Alerts({
+      gatewayId: config.id,
+      config: config.anomalies,
+      publish: (topic, payload) => publish(topic, payload, false),
+    });
+    this.#decoded = new DecodedPublisher({
+      clock,
+      deviceOf: (site, device) => devices.state?.devices.get(site, device),
+      // A live view catches up with the device's next reading.
+      publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
+    });
+    this.intake = this.#createIntake();
+    const owners = group && placedOwners(new Placement(group), asked, stores.length);
+    this.replicator = this.#createReplicator(owners, notices);
+    this.#progress = new ProgressSaver({
+      path: progressFileOf(config),
+      buffer,
+      log,
+      clock,
+      current: () => this.#currentProgress(),
+      isCheckpointAhead: recovered.isCheckpointAhead,
+    });
+    this.#maintenance = this.#createMaintenance();
+    this.retimer = createRetimer({
+      ...options,
+      buffer,
+      owners,
+      lacking: (below) => this.replicator.lacking(below),
+      replayLetters: (ids, amend) => this.replayLetters(ids, amend),
+      save: () => {
+        this.#progress.invalidate();
+        return this.#progress.save();
+      },
+    });
+    options.feedClient.onResponse = (origin, result) => this.retimer.noteResponse(origin, result);
+    this.feed = this.#createFeed();
+  }
+
+  #createDiscovery(): Discovery {
+    const options = this.#options;
+    const {
+      config,
+      deps: { clock },
+      publish,
+      devices,
+    } = options;
+    return new Discovery({
       clock,
       registry: this.registry,
       softwareVersion: VERSION,
@@ -178,18 +224,14 @@ export class Readings {
           ),
       },
     });
-    this.alerts = new Alerts({
-      gatewayId: config.id,
-      config: config.anomalies,
-      publish: (topic, payload) => publish(topic, payload, false),
-    });
-    this.#decoded = new DecodedPublisher({
-      clock,
-      deviceOf: (site, device) => devices.state?.devices.get(site, device),
-      // A live view catches up with the device's next reading.
-      publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
-    });
-    this.intake = new Intake(
+  }
+
+  #createIntake(): Intake {
+    const options = this.#options;
+    const { config, meshClock, knowsTime, recovered, devices } = options;
+    const { dedupIndex, tally } = recovered;
+    const { buffer } = this;
+    return new Intake(
       {
         observer: this.watch,
         table: this.table,
@@ -224,8 +266,19 @@ export class Readings {
       },
       recovered.takenPosition,
     );
-    const owners = group && placedOwners(new Placement(group), asked, stores.length);
-    this.replicator = new Replicator({
+  }
+
+  #createReplicator(owners: ReturnType<typeof placedOwners> | undefined, notices: DeadLetters): Replicator {
+    const {
+      config,
+      deps: { random, log },
+      meshClock,
+      recovered,
+      stores,
+      asked = 1,
+    } = this.#options;
+    const { buffer } = this;
+    return new Replicator({
       buffer,
       stores,
       clock: meshClock,
@@ -252,15 +305,19 @@ export class Readings {
         log.error({ code, store: store.name, records }, what);
       },
     });
-    this.#progress = new ProgressSaver({
-      path: progressFileOf(config),
-      buffer,
-      log,
-      clock,
-      current: () => this.#currentProgress(),
-      isCheckpointAhead: recovered.isCheckpointAhead,
-    });
-    this.#maintenance = new BufferMaintenance({
+  }
+
+  #createMaintenance(): BufferMaintenance {
+    const {
+      config,
+      deps: { log },
+      meshClock,
+      knowsTime,
+      recovered,
+    } = this.#options;
+    const { dedupIndex, tally, delivery } = recovered;
+    const { buffer } = this;
+    return new BufferMaintenance({
       config,
       log: buffer.log,
       buffer,
@@ -277,19 +334,19 @@ export class Readings {
         for (const partition of delivery.journals.partitions()) partition.extend(below, buffer.end);
       },
     });
-    this.retimer = createRetimer({
-      ...options,
-      buffer,
-      owners,
-      lacking: (below) => this.replicator.lacking(below),
-      replayLetters: (ids, amend) => this.replayLetters(ids, amend),
-      save: () => {
-        this.#progress.invalidate();
-        return this.#progress.save();
-      },
-    });
-    options.feedClient.onResponse = (origin, result) => this.retimer.noteResponse(origin, result);
-    this.feed = new FeedConsumer({
+  }
+
+  #createFeed(): FeedConsumer {
+    const options = this.#options;
+    const {
+      config,
+      deps: { log },
+      meshClock,
+      recovered: { delivery },
+      asked = 1,
+    } = options;
+    const { buffer } = this;
+    return new FeedConsumer({
       site: config.site,
       gateway: config.id,
       clock: meshClock,
