@@ -95,6 +95,7 @@ class RunningBroker implements Broker {
   readonly #deps: BrokerDeps;
   readonly #store: BrokerStore;
   readonly #counters = new Counters(HEALTH_WINDOWS);
+  readonly #messageRouter: MessageRouter;
   readonly #ingress: Ingress;
   readonly #server: MqttServer;
   readonly #roaming: Roaming;
@@ -128,6 +129,7 @@ class RunningBroker implements Broker {
     this.#store = store;
     store.queue.onCommit = (tookMs) => this.#counters.committed(tookMs);
     const messageRouter = new MessageRouter(store);
+    this.#messageRouter = messageRouter;
     this.#lossLog = new LossLog({ journal: store.log, clock, log });
     messageRouter.onDropped = (session, dropped) => this.#lossLog.dropped(session, dropped);
     const shares = new ShareRouter<Session>({
@@ -148,20 +150,7 @@ class RunningBroker implements Broker {
     });
     const { siteKey, links } = config;
     this.#pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
-    const port = new BrokerFederationPort({
-      brokerId: config.id,
-      incarnation,
-      renewIncarnation: () => {
-        // A peer has seen a newer journal than this one, so feed offsets would be reused too.
-        store.state.feed.epoch = undefined;
-        return renewIncarnation(config.dataDir, deps.random);
-      },
-      store,
-      messageRouter,
-      pacer: this.#pacer,
-      shares,
-      noteGap: (to, cause, count) => this.#linkGaps.note(to, cause, count),
-    });
+    const port = this.#createFederationPort(incarnation, shares);
     const federate = deps.federate ?? createFederation;
     this.#federation = federate({
       port,
@@ -175,22 +164,78 @@ class RunningBroker implements Broker {
     const dispatch = new ShareDispatch({ store, router: shares, counters: this.#counters, log });
     messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
     messageRouter.onDetached = (session, isPersistent) => dispatch.memberGone(session, isPersistent);
-    const volatile = {
-      onVolatile: (message: VolatileMessage, targets?: readonly ShareTarget[]) => port.emitVolatile(message, targets),
-      mustFollow: (topic: string) => this.#federation.mustFollow(topic),
-      isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
-    };
     const isConnected = (account: string): boolean => this.#server.isConnected(account);
     const { directory } = authenticator;
+    this.#directory = directory;
     const inputs = new InputRules({
       config,
       store,
       clock,
       permissionsOf: (user) => permissionsOf({ ...config, directory }, user),
     });
-    const observer = new DeviceWatch({ config, directory, clock, isConnected, routeOf: inputs.routeOf });
-    this.#watch = observer;
-    this.#feed = createFeed(config, {
+    this.#watch = new DeviceWatch({ config, directory, clock, isConnected, routeOf: inputs.routeOf });
+    this.#feed = this.#createFeed(inputs, shares);
+    const { ingress, hotPath } = this.#createPublishPaths(port, inputs, shares);
+    this.#ingress = ingress;
+    const { claimTimeoutMs, transferTimeoutMs } = config.sessions;
+    const incarnationNow = (): string => port.incarnation;
+    const moving = { incarnation: incarnationNow, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs };
+    const offline = new OfflineSessions({
+      config,
+      store,
+      ingress,
+      clock,
+      log,
+      isClockSynced: this.#feed.isClockSynced,
+    });
+    this.#offline = offline;
+    this.#roaming = new Roaming({ ...moving, offline, cluster: this.#federation });
+    this.#server = this.#createServer(authenticator, hotPath);
+    const bridgePort = new BrokerBridgePort({
+      brokerId: config.id,
+      siteKey,
+      packetBytesMax: config.limits.packetBytesMax,
+      store,
+      messageRouter,
+      ingress: this.#ingress,
+    });
+    this.#bridges = new Bridges({ configs: config.bridges, port: bridgePort, clock, random: deps.random, log });
+    this.#healthSources = this.#createHealthSources();
+    const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
+    this.#systemTopics = new SystemTopics(publishSystem);
+    this.#mosquittoTopics = new MosquittoTopics(publishSystem);
+    this.#balancer = this.#createBalancer({ drainMark, wasDraining }, publishSystem);
+    this.#metrics = this.#createMetrics(authenticator);
+  }
+
+  #createFederationPort(incarnation: string, shares: ShareRouter<Session>): BrokerFederationPort {
+    const config = this.#config;
+    const deps = this.#deps;
+    const store = this.#store;
+    const messageRouter = this.#messageRouter;
+    return new BrokerFederationPort({
+      brokerId: config.id,
+      incarnation,
+      renewIncarnation: () => {
+        // A peer has seen a newer journal than this one, so feed offsets would be reused too.
+        store.state.feed.epoch = undefined;
+        return renewIncarnation(config.dataDir, deps.random);
+      },
+      store,
+      messageRouter,
+      pacer: this.#pacer,
+      shares,
+      noteGap: (to, cause, count) => this.#linkGaps.note(to, cause, count),
+    });
+  }
+
+  #createFeed(inputs: InputRules, shares: ShareRouter<Session>): Feed {
+    const config = this.#config;
+    const deps = this.#deps;
+    const store = this.#store;
+    const messageRouter = this.#messageRouter;
+    const [directory, observer] = [this.#directory, this.#watch];
+    return createFeed(config, {
       ...deps,
       inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
       store,
@@ -204,7 +249,20 @@ class RunningBroker implements Broker {
         this.#ingress.noteRefusal(error);
       },
     });
-    const { recorder, relay, intake, monitor } = this.#feed;
+  }
+
+  /** The general path of a PUBLISH, and the fast path unless it is disabled. */
+  #createPublishPaths(
+    port: BrokerFederationPort,
+    inputs: InputRules,
+    shares: ShareRouter<Session>,
+  ): { ingress: Ingress; hotPath: FastPath | undefined } {
+    const config = this.#config;
+    const store = this.#store;
+    const messageRouter = this.#messageRouter;
+    const { clock, log } = this.#deps;
+    const observer = this.#watch;
+    const { recorder, relay } = this.#feed;
     const shared = {
       recorder,
       inputs,
@@ -213,7 +271,9 @@ class RunningBroker implements Broker {
       messageRouter,
       counters: this.#counters,
       clock,
-      ...volatile,
+      onVolatile: (message: VolatileMessage, targets?: readonly ShareTarget[]) => port.emitVolatile(message, targets),
+      mustFollow: (topic: string) => this.#federation.mustFollow(topic),
+      isWantedElsewhere: (topic: string) => this.#federation.isWanted(topic),
     };
     const ingress = new Ingress({
       ...shared,
@@ -225,7 +285,6 @@ class RunningBroker implements Broker {
       shares,
       onCommand: (identity, payload) => this.#balancer.command(identity, payload),
     });
-    this.#ingress = ingress;
     const isWanted = ({ retain, shares: targets, topic }: Pick<BatchMessage, 'retain' | 'shares' | 'topic'>): boolean =>
       retain || targets !== undefined || this.#federation.isWanted(topic);
     store.onPublished = (position, record) => {
@@ -244,31 +303,24 @@ class RunningBroker implements Broker {
       onRefused,
       holdMs: HOLD_MS,
     };
-    const hotPath = config.hotPath ? new FastPath({ ...shared, shares, ...own }) : undefined;
-    const { claimTimeoutMs, transferTimeoutMs } = config.sessions;
-    const incarnationNow = (): string => port.incarnation;
-    const moving = { incarnation: incarnationNow, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs };
-    const offline = new OfflineSessions({
-      config,
-      store,
-      ingress,
-      clock,
-      log,
-      isClockSynced: this.#feed.isClockSynced,
-    });
-    this.#offline = offline;
-    this.#roaming = new Roaming({ ...moving, offline, cluster: this.#federation });
-    this.#directory = authenticator.directory;
-    this.#server = new MqttServer({
+    return { ingress, hotPath: config.hotPath ? new FastPath({ ...shared, shares, ...own }) : undefined };
+  }
+
+  #createServer(authenticator: BrokerData['authenticator'], hotPath: FastPath | undefined): MqttServer {
+    const config = this.#config;
+    const store = this.#store;
+    const messageRouter = this.#messageRouter;
+    const { clock, log } = this.#deps;
+    return new MqttServer({
       authenticator,
       config,
       store,
       messageRouter,
-      ingress,
-      intake,
-      observer,
+      ingress: this.#ingress,
+      intake: this.#feed.intake,
+      observer: this.#watch,
       roaming: this.#roaming,
-      offline,
+      offline: this.#offline,
       serverReference: () => this.#balancer.serverReference(),
       counters: this.#counters,
       clock,
@@ -277,16 +329,15 @@ class RunningBroker implements Broker {
       isDraining: () => this.#balancer.isDraining,
       ...(hotPath && { openFastPath: (connection, stream) => hotPath.openFastPath(connection, stream) }),
     });
-    const bridgePort = new BrokerBridgePort({
-      brokerId: config.id,
-      siteKey,
-      packetBytesMax: config.limits.packetBytesMax,
-      store,
-      messageRouter,
-      ingress: this.#ingress,
-    });
-    this.#bridges = new Bridges({ configs: config.bridges, port: bridgePort, clock, random: deps.random, log });
-    this.#healthSources = {
+  }
+
+  #createHealthSources(): HealthSources {
+    const config = this.#config;
+    const store = this.#store;
+    const messageRouter = this.#messageRouter;
+    const { clock } = this.#deps;
+    const { monitor } = this.#feed;
+    return {
       brokerId: config.id,
       startedMs: clock.monotonicMs(),
       clock,
@@ -305,10 +356,17 @@ class RunningBroker implements Broker {
       urls: () => clientUrls({ ...this.addresses, advertise: config.listen.advertise, isTls: config.tls?.required }),
       limits: config.limits,
     };
-    const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
-    this.#systemTopics = new SystemTopics(publishSystem);
-    this.#mosquittoTopics = new MosquittoTopics(publishSystem);
-    this.#balancer = new Balancer({
+  }
+
+  #createBalancer(
+    { drainMark, wasDraining }: Pick<BrokerData, 'drainMark' | 'wasDraining'>,
+    publishSystem: (topic: string, payload: Buffer) => void,
+  ): Balancer {
+    const config = this.#config;
+    const deps = this.#deps;
+    const store = this.#store;
+    const { clock, log } = this.#deps;
+    return new Balancer({
       brokerId: config.id,
       site: config.site,
       clock,
@@ -322,20 +380,25 @@ class RunningBroker implements Broker {
       wasDraining,
       remember: (isDraining) => drainMark.set(isDraining),
     });
-    if (config.metrics !== undefined) {
-      // Scrapes have their own schedule, so they need a separate meter.
-      const sources = { ...this.#healthSources, loopBusy: loopBusyMeter() };
-      this.#metrics = new MetricsServer({
-        tls: config.tls,
-        log: deps.log,
-        config: config.metrics,
-        authenticator,
-        health: () => measureHealth(sources),
-        stamps: store.hlc,
-        retained: () => store.state.retained.entries(),
-        alive: () => ({ id: config.id, isDraining: this.#balancer.isDraining, journalFault: store.fault }),
-      });
-    }
+  }
+
+  #createMetrics(authenticator: BrokerData['authenticator']): MetricsServer | undefined {
+    const config = this.#config;
+    const deps = this.#deps;
+    const store = this.#store;
+    if (config.metrics === undefined) return undefined;
+    // Scrapes have their own schedule, so they need a separate meter.
+    const sources = { ...this.#healthSources, loopBusy: loopBusyMeter() };
+    return new MetricsServer({
+      tls: config.tls,
+      log: deps.log,
+      config: config.metrics,
+      authenticator,
+      health: () => measureHealth(sources),
+      stamps: store.hlc,
+      retained: () => store.state.retained.entries(),
+      alive: () => ({ id: config.id, isDraining: this.#balancer.isDraining, journalFault: store.fault }),
+    });
   }
 
   get addresses(): BrokerAddresses {
