@@ -39,8 +39,8 @@ export function assignNames(
   } catch {
     // A name that is not remembered could pass to another sensor, so new fields take the one that only they can have.
     const isNew = ({ id }: Field): boolean => id !== undefined && !before.some(([known]) => known === id);
-    for (const { id = '' } of fields.filter(isNew))
-      issues.push({ field: id, reason: 'has its full name, because no more names can be remembered' });
+    for (const { id = '', source, name = source } of fields.filter(isNew))
+      if (id !== name) issues.push({ field: id, reason: 'has its full name, because no more names can be remembered' });
     const explicit = fields.map((field) => (isNew(field) ? { value: field.value, source: field.id as string } : field));
     return nameFields(explicit, before, access.receivedMs, isStoredAs).names;
   }
@@ -64,6 +64,10 @@ function nameFields(
     claims.set(name, (claims.get(name) ?? 0) + 1);
     if (id !== undefined && !indexOfId.has(id)) indexOfId.set(id, at);
   }
+  // A field may have an id in some messages only, such as LoRaWAN uplinks with a normalized payload.
+  if (assignments.length > 0)
+    for (const [at, { source, id }] of fields.entries())
+      if (id === undefined && !indexOfId.has(source)) indexOfId.set(source, at);
   const names: string[] = [];
   const used = new Set<string>();
   const issues: FieldIssue[] = [];

@@ -121,8 +121,8 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
-  // A line names its own series, and `metric` is the user's word that the other levels do not matter.
-  const hasLevels = rule.metric === undefined && rule.format !== 'line-protocol' && /[+#]/.test(rule.topic);
+  // A line names its own series, and `metric` says that a `+` level does not matter.
+  const hasLevels = rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);
   const levels = hasLevels ? wildcardLevels(rule.topic, topic).filter((level) => level !== device) : undefined;
   const identified = stored.map((field) => identify(rule, field, levels?.join('.')));
   return reportOf({ device, time, isTimeRelative, issues }, identified);

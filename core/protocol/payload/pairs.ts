@@ -30,7 +30,7 @@ const ENCODED_SPACE = /(?<!\de|:\d\d(?:\.\d{1,9})?)\+/gi;
  */
 export function parsePairs(text: string): Record<string, unknown> | undefined {
   const sign = text.includes('=') ? '=' : ':';
-  const isForm = FORM.test(text) && !/[,;]\p{L}[^=&]*=/u.test(text);
+  const isForm = FORM.test(text) && !/[,;]\p{L}[^=&]{0,99}=/u.test(text);
   const pairs = isForm ? formPairs(text) : splitPairs(text, sign);
   const entries = pairs?.map(([key = '', value = '']): [string, unknown] => [key.trim(), valueFrom(value)]);
   if (entries === undefined || !entries.some(([, value]) => isMeasured(value))) return undefined;

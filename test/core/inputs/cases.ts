@@ -27,7 +27,7 @@ export interface Case {
     /** Stored exactly once. */
     once?: number[];
     /** Not stored. */
-    absent?: number[];
+    absent?: (number | string)[];
     /** No point in the last hour. */
     nothingNew?: true;
     /** A field that has an issue. */
@@ -69,7 +69,7 @@ export function checkCase({ id, account: [account], expect: wanted }: Case, outc
     wanted.device === undefined ? `${device}.`.startsWith(`${account}.`) : device === wanted.device;
   const points = outcome.points.filter(isOwn);
   const about = `${id} stored ${JSON.stringify(points)}`;
-  const fieldsWith = (value: number) =>
+  const fieldsWith = (value: number | string) =>
     points.flatMap(({ device, fields }) =>
       Object.keys(fields).flatMap((name) => (fields[name] === value ? `${device} ${name}` : [])),
     );

@@ -93,7 +93,7 @@ test('leaves alone what a rule reads or ignores, and a decoder that is off', () 
   expect(stored).toEqual([['r', { v: 1 }]]);
 });
 
-test('continues the field that 0.2.0 stored for an ESPHome sensor with a custom prefix', () => {
+test('continues the field and scale that 0.2.0 stored for an ESPHome sensor with a custom prefix', () => {
   const store = Object.assign(volatileStore(), {
     changedMs: (_: string, name: string) => (name === 'outside' ? 0 : undefined),
   });
@@ -103,11 +103,15 @@ test('continues the field that 0.2.0 stored for an ESPHome sensor with a custom 
       { topic, payload: Buffer.from(text), receivedMs: 1, account: '' },
       { site: 'home', timeZone: 'UTC', inputs },
     );
-  send(
-    'homeassistant/sensor/n/outside/config',
-    '{"stat_t":"p/sensor/outside/state","dev_cla":"temperature","unit_of_meas":"°F"}',
-  );
-  expect(summary(send('p/sensor/outside/state', '50'))).toEqual([['p', { outside: 10 }]]);
+  const readings = ['outside', 'cpu'].map((id) => {
+    const config = { stat_t: `p/sensor/${id}/state`, dev_cla: 'temperature', unit_of_meas: '°F' };
+    send(`homeassistant/sensor/n/${id}/config`, JSON.stringify(config));
+    return send(config.stat_t, '50')[0]?.reading;
+  });
+  expect(readings).toMatchObject([
+    { metrics: { outside: 50 }, units: { outside: '°F' } },
+    { metrics: { 'cpu.temperature': 10 } },
+  ]);
 });
 
 test('explains a discovery message', () => {

@@ -25,6 +25,18 @@ test('continues the series that 0.2.0 stored, whichever sensors report first', (
   expect(decode(SENSOR, { ZbReceived: { '0x1': { ActivePower: 3 } } }).metrics).toEqual({ ActivePower: 3 });
 });
 
+test("continues the series of a metering chip's temperature", () => {
+  const decode = site({ stored: ['BL09XX.temperature'] });
+  expect(decode(SENSOR, { BL09XX: { Temperature: 41 } }).metrics).toEqual({ 'BL09XX.temperature': 41 });
+});
+
+test('reports nothing about values that are named after their topics, however many', () => {
+  const decode = site({ rules: [{ topic: 'N/{device}/#' }] });
+  const readings = Array.from({ length: 520 }, (_, nth) => decode(`N/a/t${nth}`, { value: nth }));
+  expect(readings.at(-1)?.metrics).toEqual({ t519: 519 });
+  expect(readings.flatMap(({ issues = [] }) => issues)).toEqual([]);
+});
+
 test('continues the short name if 0.2.0 has used only that for days', () => {
   const changedMs = (_device: string, name: string) => (name === 'temperature' ? NOW_MS : NOW_MS - 2 * 86_400_000);
   const decode = site({ store: { ...volatileStore(), changedMs } });
@@ -129,6 +141,16 @@ test.each<[string, object, string[], [string, unknown][], string[]]>([
   [
     '`metric`',
     { topic: 'N/{device}/#', metric: 'm' },
+    [],
+    [
+      ['N/a/b', { value: 1 }],
+      ['N/a/c', { value: 1 }],
+    ],
+    ['m', 'c.m'],
+  ],
+  [
+    '`metric` and a level that does not matter',
+    { topic: 'N/{device}/+', metric: 'm' },
     [],
     [
       ['N/a/b', { value: 1 }],

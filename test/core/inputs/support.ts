@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { createInputs, inputsSchema } from '../../../core/inputs/index.ts';
+import { createInputs, type DeclarationStore, inputsSchema } from '../../../core/inputs/index.ts';
 import { type DeviceUpdate, decodeMessage, type InputMessage, valuesOf } from '../../../core/protocol/index.ts';
 
 export const NOW_MS = Date.UTC(2026, 0, 1);
@@ -7,8 +7,8 @@ export const NOW_MS = Date.UTC(2026, 0, 1);
 export type Decode = (topic: string, payload: unknown, message?: Partial<InputMessage>) => DeviceUpdate[];
 
 /** A gateway's decoder, which remembers declarations between calls. */
-export function decoder(config: z.input<typeof inputsSchema> = {}): Decode {
-  const inputs = createInputs(inputsSchema.parse(config));
+export function decoder(config: z.input<typeof inputsSchema> = {}, store?: DeclarationStore): Decode {
+  const inputs = createInputs(inputsSchema.parse(config), store);
   return (topic, body, message) => {
     const payload =
       body instanceof Uint8Array ? body : Buffer.from(typeof body === 'string' ? body : JSON.stringify(body));

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { volatileStore } from '../../../core/inputs/declarations.ts';
 import { createInputRouter, inputsSchema } from '../../../core/inputs/index.ts';
 import { valuesOf } from '../../../core/protocol/index.ts';
 import { decoder, NOW_MS, summary } from './support.ts';
@@ -48,6 +49,18 @@ describe('bridge/devices', () => {
     });
     expect(summary(decode('zigbee2mqtt/bridge/state', 'offline'))).toEqual([['new', 'offline']]);
     expect(summary(decode('zigbee2mqtt/old', { pressure: 990 }))).toEqual([['old', { pressure: 990 }]]);
+  });
+
+  test('rejects only the entry that the store cannot hold', () => {
+    const store = volatileStore();
+    const set = (scope: string, name: string, value: unknown): void => {
+      if (scope.endsWith('huge')) throw new RangeError('too large');
+      store.set(scope, name, value);
+    };
+    const decode = decoder({}, { ...store, set });
+    const updates = decode('zigbee2mqtt/bridge/devices', [listed('huge', KILOPASCAL), listed('a', KILOPASCAL)]);
+    expect(updates).toMatchObject([{ device: 'huge', error: { message: expect.stringContaining('too large') } }]);
+    expect(summary(decode('zigbee2mqtt/a', { pressure: 99 }))).toEqual([['a', { pressure: 990 }]]);
   });
 
   test('takes any exposes, and rejects what is not a list', () => {
@@ -119,5 +132,22 @@ describe('last_seen', () => {
     expect(send(1, { a: 1, last_seen: 5_000 })).toEqual([[...LIVE, { a: 1 }]]);
     expect(send(200, { a: 2, last_seen: NOW_MS + 80_000 })).toEqual([['history', 80, { a: 2 }]]);
     expect(send(260, { a: 3, last_seen: NOW_MS + 140_000 })).toEqual([[undefined, 140, { a: 3 }]]);
+  });
+
+  test('keeps the reports of a slow hub live beside a debounced device and after a restart, until its clock is set', () => {
+    const store = volatileStore();
+    let decode = decoder({}, store);
+    const timingOf = (device: string, atS: number, lagS: number) => {
+      const receivedMs = NOW_MS + atS * 1_000;
+      const state = { a: atS, last_seen: receivedMs - lagS * 1_000 };
+      return decode(`zigbee2mqtt/${device}`, state, { receivedMs }).map(({ reading }) => reading?.timing ?? 'live');
+    };
+    const rounds = [0, 20, 40].map((atS) => [...timingOf('plug', atS, 120), ...timingOf('debounced', atS + 10, 135)]);
+    expect(rounds.at(-1)).toEqual(['live', 'live']);
+    decode = decoder({}, store);
+    expect(timingOf('leak', 60, 120)).toEqual(['live']);
+    expect(timingOf('dead', 61, 7_200)).toEqual(['history']);
+    expect(timingOf('plug', 70, 0)).toEqual(['live']);
+    expect(timingOf('cached', 71, 120)).toEqual(['history']);
   });
 });

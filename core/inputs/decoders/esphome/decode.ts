@@ -36,7 +36,9 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   const quantity = unit && quantityOf(unit);
   const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared, unit?.[2]) : { source };
   const isText = (STATES.test(path) && /^(?:on|off|unknown)$/i.test(String(value))) || undefined;
-  return reportOf(report, [{ ...named, label: source, isText, ...converted(value, unit?.[0], quantity) }]);
+  // Under a custom prefix the stored name decides on conversion, so that a series of 0.2.0 keeps its scale.
+  const measured = converted(value, unit?.[0], unit?.[2] ? undefined : quantity);
+  return reportOf(report, [{ ...named, label: source, isText, ...measured }]);
 }
 
 function declareUnit({ key, declared }: RoutedMessage, json: unknown): void {
@@ -67,7 +69,8 @@ function sensorField(
   const source = name === id ? `sensor.${id}` : hasOwnPrefix ? id : `${id}.${name}`;
   // 0.2.0 kept the claims here.
   const owner = declared.latest(`owner/${name}`) ?? id;
-  return owner === id && (name === id || !SECONDARY.test(id)) ? { source, name, id: source } : { source };
+  if (owner === id && (name === id || !SECONDARY.test(id))) return { source, name, id: source };
+  return source === id ? { source, name: `${id}.${name}`, id } : { source };
 }
 
 function converted(raw: unknown, unit?: string, quantity?: string): Pick<Field, 'value' | 'unit'> {

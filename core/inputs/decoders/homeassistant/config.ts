@@ -76,7 +76,8 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
   return Object.entries(components).flatMap(([object, own]) => {
     const config = { ...shared, ...expanded(own) };
     const topic = topicOf(config['state_topic'], config);
-    if (topic === undefined || !PLATFORMS.includes(config['platform'] as string)) return [];
+    const isRemoved = isDevice && Object.keys(asObject(own)).length === 1;
+    if (isRemoved || topic === undefined || !PLATFORMS.includes(config['platform'] as string)) return [];
     // An availability topic of one entity says nothing about the device.
     const availability = availabilityOf(config, name).filter(
       ([other]) => other !== topic && !(node && object !== node && other.includes(`/${object}/`)),
@@ -121,8 +122,11 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
   }
   if (deviceClass === 'enum' || config['options'] !== undefined)
     return { ...reader, field: id, type: 'text', role: marked ?? 'state' };
-  const unit = asText(config['unit_of_measurement']);
-  const metric = /^°[CF]$/.test(unit ?? '') ? 'temperature' : (METRIC_OF_CLASS.get(deviceClass) ?? deviceClass);
+  const stated = asText(config['unit_of_measurement']);
+  // EMS-ESP gives every percentage the class `power_factor`, so the id must agree. `/100` is SenML's percent of a ratio.
+  const unit = stated === '%' && deviceClass === 'power_factor' && /factor|pf$/i.test(object) ? '/100' : stated;
+  const isTemperature = /^°[CF]$/.test(unit ?? '') && deviceClass !== 'temperature_delta';
+  const metric = isTemperature ? 'temperature' : (METRIC_OF_CLASS.get(deviceClass) ?? deviceClass);
   const isKnown = unit !== undefined && !UNCONVERTED.includes(unit) && convertUnit(metric, 1, unit) !== undefined;
   const isMain = platform === 'sensor' && !SECONDARY.test(object) && (!marked || /battery|signal/.test(metric));
   return {

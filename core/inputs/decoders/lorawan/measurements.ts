@@ -37,13 +37,15 @@ const STEMS = new Map([
   ['pressure', ['pres', 'baro']],
   ['lightIntensity', ['light', 'lu', 'lx']],
   ['battery', ['bat', 'volt', 'vdd']],
+  // In a calm, a speed in km/h would look like a copy.
+  ['speed', []],
 ]);
 const VALUE_KEYS = ['measurementValue', 'value'];
 const TYPE_KEYS = ['measurementId', 'name', 'variable', 'measurement', 'label', 'type'];
 const DESCRIPTION = /^(?:measurement[A-Z]\w*|unit|channel|sensor(?:Id|_id)?|id|type)$/;
 /** `off` is one of several values here. */
 const MODE = /(?:^|\.|(?:system|control|hvac|fan|operating|operation|work|working)_?)mode$/i;
-const HISTORY = /histor|log$/i;
+const HISTORY = /histor|(?<!ana)log$/i;
 /** An entry is older than this only if the device's clock is unset. */
 const AGE_MS_MAX = 10 * 366 * 86_400_000;
 const LIVE_MS = 3_600_000;
@@ -136,11 +138,15 @@ function merge(fields: Field[], normalized: Field, path: string): void {
   const key = path.slice(path.lastIndexOf('.') + 1);
   const stems = STEMS.get(key) ?? [key.slice(0, 3).toLowerCase()];
   const decoded = fields.filter(({ source }) => !source.startsWith('normalized.'));
-  const copy = decoded.find(
-    ({ source, value }) =>
-      parseValue(value) === normalized.value && stems.some((stem) => source.toLowerCase().includes(stem)),
-  );
   const namesake = decoded.find(({ source, name = source }) => name === normalized.name);
+  // Another probe may have the same value, so the likelier fields come first.
+  const ofGroup = decoded.filter(({ source }) => source.toLowerCase().includes(path.split('.')[0] as string));
+  const copy = [namesake ?? [], ofGroup, decoded]
+    .flat()
+    .find(
+      ({ source, value }) =>
+        parseValue(value) === normalized.value && stems.some((stem) => source.toLowerCase().includes(stem)),
+    );
   // A `battery` in volts is not the metric of that name.
   if (copy?.source === 'battery') Object.assign(copy, normalized);
   else if (copy !== undefined && metricOf(copy.name ?? copy.source) === undefined) copy.name = normalized.name;

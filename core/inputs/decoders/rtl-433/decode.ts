@@ -89,5 +89,6 @@ export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
 function mapField(field: Field): Field {
   const [, probe, scale] = /^(temperature(?:_\d+)?)_([CF])$/.exec(field.source) ?? [];
   const [name, unit] = probe === undefined ? (QUANTITIES.get(field.source) ?? []) : [probe, `°${scale}`];
-  return { ...field, name, unit };
+  // Other sources of one name are one sensor in different units, but a battery's voltage is not the measured one.
+  return { ...field, name, unit, id: name === 'voltage' ? field.source.replace('mV', 'V') : undefined };
 }

@@ -43,11 +43,13 @@ const UNIT_KEYS = [
   { key: 'PressureUnit', metric: 'pressure', fields: /Pressure/ },
   { key: 'SpeedUnit', metric: 'wind_speed', fields: /Speed/ },
 ];
-const OTHER_QUANTITY = /Delta|Diff|Offset|Colou?r|Fan|Unit|Error|\.(Id|Address|Type)$/;
+const OTHER_QUANTITY = /Delta|Diff|Offset|Hyst|Gra?d|Colou?r|Fan|Unit|Error|\.(Id|Address|Type)$/;
 const HEADER = new Set(['Time', 'Epoch', ...UNIT_KEYS.map(({ key }) => key)]);
 const OMITTED = new Set(['Id', 'Address', 'mac', 'TotalStartTime']);
 /** One of several sensors of a type, by index or address. These may report in separate messages. */
 const NUMBERED_SENSOR = /[-_](0x)?[\dA-Fa-f]+$|[\da-f]{6}$/;
+/** By pin or bus address. Tasmota drops this number if it finds only one sensor of the type at startup. */
+const WIRED_SENSOR = /-(0x)?[\dA-F]{1,2}$/i;
 
 const replacesNone = (): boolean => false;
 
@@ -66,11 +68,13 @@ export function sensorFields(json: JsonObject): Field[] {
     const isNumbered = NUMBERED_SENSOR.test(sensor);
     const serial = serialOf(readings);
     const add = (name: string, value: unknown, unit: string | undefined): void => {
-      const source = `${sensor}.${name}`;
+      // 0.2.0 stored a metering chip's temperature as `CHIP.temperature`.
+      const source = `${sensor}.${name.replace(/^device_/, '')}`;
       const short = isNumbered ? undefined : name;
+      const id = !isNumbered || WIRED_SENSOR.test(sensor) ? source : undefined;
       if (serial !== undefined)
-        fields.push({ source, name: short, value, unit, ...probeOf(serial, name, !isNumbered) });
-      else fields.push({ source, name: short, value, unit, id: short && source, replaces: replacesNone });
+        fields.push({ source, name: short, value, unit, ...probeOf(serial, source, name, !isNumbered) });
+      else fields.push({ source, name: short, value, unit, id, replaces: replacesNone });
     };
     for (const key in readings) {
       const value = readings[key];
@@ -95,9 +99,10 @@ function serialOf(readings: unknown): string | undefined {
   return typeof serial === 'string' ? asText(serial) : undefined;
 }
 
-/** Tasmota numbers 1-Wire probes by address at each start, and does not number the only one. */
-function probeOf(serial: string, name: string, isOnly: boolean): Pick<Field, 'id' | 'replaces'> {
-  const replaces = (id: string): boolean => isOnly && id.startsWith('Id-') && id.endsWith(`.${name}`);
+/** Tasmota numbers 1-Wire probes by address at each start, and does not number the only one. Old versions send no serial. */
+function probeOf(serial: string, source: string, name: string, isOnly: boolean): Pick<Field, 'id' | 'replaces'> {
+  const replaces = (id: string): boolean =>
+    id === source || (isOnly && id.startsWith('Id-') && id.endsWith(`.${name}`));
   return { id: `${fieldName(`Id-${serial}`)}.${name}`, replaces };
 }
 
@@ -109,7 +114,7 @@ function otherFields(json: JsonObject, sensor: string, key: string, tree: unknow
     const path = source.slice(sensor.length + 1);
     // Old firmware nests its probes: {"DS18x20":{"DS1":{"Address":…,"Temperature":…}}}.
     const isProbe = serial !== undefined && path === `${key}.Temperature`;
-    const field = isProbe ? { ...leaf, ...probeOf(serial, 'temperature', false) } : leaf;
+    const field = isProbe ? { ...leaf, ...probeOf(serial, source, 'temperature', false) } : leaf;
     const stated = typeof value === 'number' && !OTHER_QUANTITY.test(path) ? statedUnit(json, path) : undefined;
     if (stated === undefined) return field;
     const { metric, unit } = stated;

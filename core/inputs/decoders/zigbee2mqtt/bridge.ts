@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../errors/index.ts';
+import { LatticeError, messageOf } from '../../../errors/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import type { Declarations } from '../../declarations.ts';
 import { asObject, asText, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
@@ -46,11 +46,15 @@ export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
     if (device === undefined) return [];
     const { vendor: manufacturer, model, exposes } = asObject(definition);
     const description = metaOf({ manufacturer, model, software });
-    declared.of(device).set('properties', Object.fromEntries(propertiesOf(exposes)));
-    declared.of(device).set('description', description);
-    if (!members.has(device)) return [];
-    kept.set(device, members.get(device) as boolean);
-    return { device, ...description };
+    if (members.has(device)) kept.set(device, members.get(device) as boolean);
+    try {
+      declared.of(device).set('properties', Object.fromEntries(propertiesOf(exposes)));
+      declared.of(device).set('description', description);
+    } catch (error) {
+      // The other devices still get their units.
+      return { device, issues: [{ field: 'definition', reason: `cannot be stored: ${messageOf(error)}` }] };
+    }
+    return members.has(device) ? { device, ...description } : [];
   });
   // These were renamed or removed.
   for (const device of members.keys()) {

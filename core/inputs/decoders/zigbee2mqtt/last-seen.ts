@@ -14,7 +14,7 @@ import type { StateField } from './exposes.ts';
 const FRESH_MS = 10_000;
 /** `ISO_8601_local` has whole seconds, so two reports may have one `last_seen`. */
 const SAME_SECOND_MS = 1_000;
-/** Reports that are equally late for this long show that the hub's clock is slow. */
+/** A device's reports that are equally late for this long show that the hub's clock is slow, or that they are debounced. */
 const SLOW_CLOCK = { sinceMs: 30_000, jitterMs: 2_000 };
 
 type Values = [source: string, value: unknown][];
@@ -23,6 +23,8 @@ interface Previous {
   /** When this `last_seen` was first and last received. */
   firstMs: number;
   lastMs: number;
+  /** Since when the device's reports have been as late as this one. */
+  steadyMs: number;
   values: Values;
 }
 /** `oldMs` is the `last_seen` of a message that was not fresh. */
@@ -38,9 +40,13 @@ export function seenReports(message: RoutedMessage, report: Report, fields: Stat
     last && (last.lastMs < receivedMs || (last.lastMs === receivedMs && `${last.values}` !== `${values}`));
   const same = isLater && last.seenMs === seenMs ? last : undefined;
   const [oldMs, states] = declared.get<States>('states', receivedMs - 1) ?? [];
-  const isFresh = receivedMs - seenMs <= FRESH_MS;
-  recent.set(key, { seenMs, firstMs: same?.firstMs ?? receivedMs, lastMs: receivedMs, values });
+  const lagMs = receivedMs - seenMs;
+  const isFresh = lagMs <= FRESH_MS;
+  const isAsLate = last && Math.abs(last.firstMs - last.seenMs - lagMs) <= SLOW_CLOCK.jitterMs;
+  const steadyMs = same?.steadyMs ?? (isAsLate ? last.steadyMs : receivedMs);
+  recent.set(key, { seenMs, firstMs: same?.firstMs ?? receivedMs, lastMs: receivedMs, steadyMs, values });
   try {
+    if (isFresh || (!same && receivedMs - steadyMs >= SLOW_CLOCK.sinceMs)) noteLag(message, isFresh ? 0 : lagMs);
     declared.set('states', [isFresh ? null : seenMs, valuesOf(fields.filter(({ isMeasured }) => !isMeasured))]);
   } catch {
     // A full store must not cost the reading.
@@ -51,7 +57,9 @@ export function seenReports(message: RoutedMessage, report: Report, fields: Stat
   const history: Report = { ...report, time: seenMs, timing: 'history' };
   // Only after a restart is it unknown whether this is the last fresh report.
   if (!isStored && (isLater || oldMs !== null)) {
-    return reportOf(isClockSlow(message, seenMs) ? { ...report, time: seenMs } : history, fields);
+    // A report that is no later than usual keeps its timestamp but is live, so that alerts work or `status` reports the clock.
+    const isLive = lagMs <= (message.declared.get<number>('lag') ?? 0) + FRESH_MS;
+    return reportOf(isLive ? { ...report, time: seenMs } : history, fields);
   }
   const before = new Map(same?.values ?? states);
   const changed = fields.filter(
@@ -65,10 +73,7 @@ function valuesOf(fields: StateField[]): Values {
   return fields.map(({ source, value }) => [source, value]);
 }
 
-/** Such readings keep their timestamps, but count as live, so that alerts still work or `status` reports the clock. */
-function isClockSlow({ receivedMs, recent }: RoutedMessage, seenMs: number): boolean {
-  const [lagMs = 0, sinceMs = 0] = recent.get<number[]>('lag') ?? [];
-  if (Math.abs(receivedMs - seenMs - lagMs) <= SLOW_CLOCK.jitterMs) return receivedMs - sinceMs >= SLOW_CLOCK.sinceMs;
-  recent.set('lag', [receivedMs - seenMs, receivedMs]);
-  return false;
+/** Replicates how late the hub's reports are, so that a device that rarely reports is live too, also after a restart. */
+function noteLag({ declared }: RoutedMessage, lagMs: number): void {
+  if (Math.abs((declared.get<number>('lag') ?? 0) - lagMs) > SLOW_CLOCK.jitterMs) declared.set('lag', lagMs);
 }

@@ -39,6 +39,11 @@ it.each(['Error: no sensor', 'mode=eco', 'a==1', 'weather,room=a t=1', 'dGVtcD0y
   (payload) => expect(() => fieldsOf(payload)).toThrow('neither JSON nor a number'),
 );
 
+it('refuses a long list of words in linear time', () => {
+  // Far over the payload limit, so that a quadratic search would exceed the test's timeout.
+  expect(parsePairs(`a=${',a'.repeat(200_000)}`)).toBeUndefined();
+});
+
 it('reads back any numbers under any separator', () => {
   const numbers = fc.double({ min: -1e9, max: 1e9, noNaN: true }).map((value) => Number(value.toFixed(3)) + 0);
   const records = fc.dictionary(fc.stringMatching(/^[a-z]\w{0,8}$/), numbers, { minKeys: 1, noNullPrototype: true });
