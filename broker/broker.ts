@@ -16,13 +16,13 @@ import { Balancer, clientUrls, followHealths, loopBusyMeter } from './load-balan
 import { HEALTH_WINDOWS, type HealthSources, measureHealth } from './monitoring/health.ts';
 import { LinkGaps } from './monitoring/link-gaps.ts';
 import { LossLog } from './monitoring/loss-log.ts';
-import { MetricsServer } from './monitoring/metrics/index.ts';
+import { MetricsServer } from './monitoring/metrics/server.ts';
 import { MosquittoTopics } from './monitoring/mosquitto-topics.ts';
 import { SocketTraffic } from './monitoring/socket-traffic.ts';
 import { SystemTopics } from './monitoring/system-topics.ts';
-import { DeviceWatch } from './monitoring/tracing/index.ts';
+import { DeviceWatch } from './monitoring/tracing/device-watch.ts';
 import { announcerTest, permissionsOf } from './mqtt/auth/index.ts';
-import { FastPath } from './mqtt/fast-path/index.ts';
+import { FastPath } from './mqtt/fast-path/fast-path.ts';
 import {
   HOLD_MS,
   Ingress,

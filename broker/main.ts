@@ -5,7 +5,7 @@ import { systemRandom } from '../core/random/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { type Broker, createBroker } from './broker.ts';
 import { type BrokerConfig, brokerConfigSchema } from './config/config.ts';
-import { BrokerTime } from './wiring/time/index.ts';
+import { BrokerTime } from './wiring/time/broker-time.ts';
 
 /** Runs a broker in this process until it is stopped. Resolves with the exit code. */
 export async function runBroker(configFile: string): Promise<number> {

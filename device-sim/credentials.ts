@@ -9,7 +9,7 @@ export interface Credentials {
 }
 
 /** The scenario's shared account, or else the device's own login derived from the site key. */
-export function deviceCredentials(scenario: Scenario, device: string, hasDialect = false): Credentials {
+function deviceCredentials(scenario: Scenario, device: string, hasDialect = false): Credentials {
   // A derived login has no ACL for another firmware's topics.
   return common(scenario) ?? (hasDialect ? scenario.dialectLogin : undefined) ?? derived(scenario, 'device', device);
 }

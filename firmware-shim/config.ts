@@ -155,7 +155,7 @@ export const shimConfigSchema = z
   });
 export type ShimConfig = z.infer<typeof shimConfigSchema>;
 
-export function meshNameOf(host: string): string {
+function meshNameOf(host: string): string {
   const text = host.replace(/[^A-Za-z0-9._-]/g, '-').slice(0, 64);
   return isMeshName(text) ? text : 'shim';
 }

@@ -38,7 +38,7 @@ const savedSchema = z.object({
 });
 export type Settings = z.infer<typeof savedSchema>;
 
-export function applied(settings: Settings, desired: ShadowState): { settings: Settings; refused: Refusal[] } {
+function applied(settings: Settings, desired: ShadowState): { settings: Settings; refused: Refusal[] } {
   const refused: Refusal[] = [];
   const next: Record<string, unknown> = { ...settings };
   for (const [setting, value] of Object.entries(desired)) {

@@ -17,8 +17,8 @@ import {
 } from '../core/local-mesh/index.ts';
 import { isLoopback } from '../core/net/index.ts';
 import { checkSettings } from './config-check.ts';
-import { adoptEngines, withEngineOptions } from './engines/index.ts';
 import type { EngineOptions } from './engines/options.ts';
+import { adoptEngines, withEngineOptions } from './engines/settle.ts';
 import { createSite, joinSite } from './enrol.ts';
 import { type NodeState, ownRecord, readState, saveState } from './folder.ts';
 import { type NodeSetup, runningRoles, siteLayout } from './plan.ts';

@@ -13,8 +13,8 @@ import { openEngine } from './engine/index.ts';
 import { openGroup } from './group/index.ts';
 import { buildStoreApp } from './http/index.ts';
 import { RunningQueries } from './influxql/index.ts';
-import { serveLocally } from './local/index.ts';
-import { RollupChecker } from './rollups/index.ts';
+import { serveLocally } from './local/serve.ts';
+import { RollupChecker } from './rollups/checker.ts';
 import { Scrubber } from './scrubber.ts';
 
 export interface StoreService extends Service {

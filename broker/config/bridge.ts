@@ -38,7 +38,7 @@ const routeSchema = z
     'remote system topics and shared subscriptions cannot be bridged',
   );
 
-export const bridgeSchema = z
+const bridgeSchema = z
   .strictObject({
     id: z
       .string()

@@ -70,7 +70,7 @@ export interface LinkCounters {
   retainedHealed: number;
 }
 
-export const DROP_CAUSES = [
+const DROP_CAUSES = [
   /** Evicted from the journal before the destination received it. */
   'journal-bound',
   /** Older than `backlogAgeMsMax`. */

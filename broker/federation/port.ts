@@ -3,7 +3,7 @@ import type { DurableLog } from '../../core/wal/index.ts';
 import type { MessageProperties } from '../properties/index.ts';
 
 /** The share group member chosen for a message. */
-export interface ShareTarget {
+interface ShareTarget {
   /** `$share/{group}/{filter}`. */
   filter: string;
   broker: string;

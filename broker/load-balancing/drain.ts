@@ -10,7 +10,7 @@ export interface DrainOptions {
 }
 
 /** Time for clients that follow the broker list to finish in-flight work and move. */
-export const GRACE_MS = 5_000;
+const GRACE_MS = 5_000;
 /** Remaining clients are closed in about this many batches, to avoid overloading the other brokers. */
 const BATCHES = 50;
 const BATCH_MIN = 5;

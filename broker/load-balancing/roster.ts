@@ -22,7 +22,7 @@ export interface RosterOptions {
 }
 
 /** A broker expires after this long without new health. */
-export const HEALTH_AGE_MS_MAX = 3 * HEALTH_INTERVAL_MS;
+const HEALTH_AGE_MS_MAX = 3 * HEALTH_INTERVAL_MS;
 
 interface Seen {
   payload: Buffer;

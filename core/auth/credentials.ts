@@ -6,7 +6,7 @@ import { derivedPassword } from './passwords.ts';
 import { allSiteKeys, type PreviousSiteKey, previousSiteKeysSchema, type SiteKeyRing } from './site-keys.ts';
 
 /** Held by a store or the console instead of the site key. It cannot derive other passwords or sign account records. */
-export const credentialsSchema = z.strictObject({
+const credentialsSchema = z.strictObject({
   username: z.string().min(1).describe("The process's own login."),
   password: z.string().min(1).describe('Its password.'),
   accountKeys: z

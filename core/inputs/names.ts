@@ -11,7 +11,7 @@ import type { Field } from './fields.ts';
 type Assignment = [id: string, name: string, sinceMs?: number];
 
 /** The entry of a device's scope that holds its assignments. */
-export const NAMES = 'names';
+const NAMES = 'names';
 const ASSIGNMENTS_MAX = 2 * PAYLOAD_LIMITS.fieldsMax;
 /** 0.2.0 moved a sensor between its two names. One that has been idle for this much longer than the other is not its series. */
 const ABANDONED_MS = 86_400_000;

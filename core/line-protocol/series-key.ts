@@ -68,7 +68,7 @@ function measurementIfCanonical(text: string): string | undefined {
 }
 
 /** The canonical text of a series key: sorted tags and minimal escapes. */
-export function formatSeriesKey(key: SeriesKey): string {
+function formatSeriesKey(key: SeriesKey): string {
   let text = escapeMeasurement(key.measurement);
   for (const [name, value] of key.tags) text += `,${escapeName(name)}=${escapeName(value)}`;
   return text;

@@ -31,7 +31,7 @@ const urlSchema = (protocol: RegExp, example: string): z.ZodURL =>
   z.url({ protocol, hostname: /./, error: `must be a URL such as ${example}` }).max(2_000);
 
 /** Every rule also publishes to MQTT, which needs no destination. */
-export const alertDestinationSchema = z.discriminatedUnion('channel', [
+const alertDestinationSchema = z.discriminatedUnion('channel', [
   z.strictObject({
     channel: z.literal('webhook'),
     url: urlSchema(/^https?$/, 'https://example.com/hook'),
@@ -77,7 +77,7 @@ export const alertSilenceRequestSchema = z.strictObject({
 });
 export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
 
-export const alertSilenceSchema = z.object({
+const alertSilenceSchema = z.object({
   device: z.string(),
   /** Absent in silences created by 0.2.0. */
   sinceMs: z.number().optional(),
@@ -104,7 +104,7 @@ export const alertRuleSchema = z.object({
 });
 export type AlertRule = z.infer<typeof alertRuleSchema>;
 
-export const activeAlertSchema = z.object({
+const activeAlertSchema = z.object({
   rule: z.string(),
   /** A device or a node. */
   device: z.string(),
@@ -150,7 +150,7 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true 
 export type AlertNotification = z.infer<typeof alertNotificationSchema>;
 
 /** Counted for the whole site, once for each notification and destination. */
-export const alertDeliveriesSchema = z.object({
+const alertDeliveriesSchema = z.object({
   queued: z.number(),
   delivered: z.number(),
   /** Attempts that failed and were scheduled again. */

@@ -13,7 +13,7 @@ export const BROKERS_TOPIC = '$SYS/lattice/brokers';
 export const BROKERS_LISTED_MAX = 64;
 export const BROKER_URLS_MAX = 8;
 
-export const brokerEntrySchema = z.object({
+const brokerEntrySchema = z.object({
   id: z.string().refine(isMeshName, 'not a valid mesh name'),
   /** Client URLs; empty if the broker advertises none. */
   urls: z.array(brokerUrlSchema).max(BROKER_URLS_MAX),

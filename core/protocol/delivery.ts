@@ -3,7 +3,7 @@ import { z } from 'zod';
 const count = z.number();
 
 /** Readings, counted from the broker on: received = stored + queued + duplicates + rejected + dropped. */
-export const deliveryCountsSchema = z.object({
+const deliveryCountsSchema = z.object({
   /** A backfill message counts as one reading until a gateway has unpacked it. */
   received: count,
   stored: count,

@@ -46,7 +46,7 @@ const COUNTER =
   /(?:^|_)(?:energy(?:_(?:today|total|returned|import|export))?|(?:returned|total)_energy|rain|pulses?|counter)$|^counter_/;
 
 /** The role that a field has unless its device declares one. Undefined for a measurement. */
-export function defaultRole(name: string, value: unknown): FieldRole | undefined {
+function defaultRole(name: string, value: unknown): FieldRole | undefined {
   const words = name
     .replace(/[_.]\d+$/, '')
     .replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]/gu, '_')

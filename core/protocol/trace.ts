@@ -62,7 +62,7 @@ export const sightingSchema = z.object({
 });
 export type Sighting = z.infer<typeof sightingSchema>;
 
-export const tracedMessageSchema = sightingSchema.extend({
+const tracedMessageSchema = sightingSchema.extend({
   outcome: z
     .enum(['stored', 'waiting', 'stopped', 'ignored', 'unknown'])
     .describe('`ignored`: valid, but without a reading. `unknown`: its gateway could not trace it.'),

@@ -4,7 +4,7 @@
  */
 export type Span = [fromMs: number, toMs: number];
 
-export const SPANS_MAX = 128;
+const SPANS_MAX = 128;
 
 export function union(some: readonly Span[], others: readonly Span[], spansMax = SPANS_MAX): Span[] {
   const joined: Span[] = [];

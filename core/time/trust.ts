@@ -3,7 +3,7 @@ export const PLAUSIBLE_SINCE_MS = 1_767_225_600_000;
 /** Mesh time and a system clock disagree when they are further apart than this. */
 export const DISAGREEMENT_MS = 5_000;
 /** How long the time stays doubtful after a step. */
-export const RECENT_STEP_MS = 60_000;
+const RECENT_STEP_MS = 60_000;
 
 /**
  * Why the time may be wrong, the most serious reason first.

@@ -59,7 +59,7 @@ const eventsSchema = z.strictObject({
   ...common,
 });
 
-export const metricSchema = z.discriminatedUnion('kind', [
+const metricSchema = z.discriminatedUnion('kind', [
   diurnalSchema,
   coupledSchema,
   walkSchema,

@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
 import { hostService } from '../../core/process/index.ts';
 import { createFleet, type Fleet, type FleetDeps } from '../fleet.ts';
-import { createSharedFleet } from '../processes/index.ts';
+import { createSharedFleet } from '../processes/shared-fleet.ts';
 import type { Scenario } from '../scenario.ts';
 import { exceededBudgets, type Summary, summaryText } from '../summary/index.ts';
 import { serveMetrics } from './metrics-server.ts';

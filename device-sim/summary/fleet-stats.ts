@@ -1,7 +1,7 @@
 import type { ArrivalCheck } from './arrival-check.ts';
 import { type Counted, type CountsSnapshot, ReadingCounts, type ReadingSummary } from './reading-counts.ts';
 
-export interface PhaseSummary extends ReadingSummary {
+interface PhaseSummary extends ReadingSummary {
   name: string;
 }
 

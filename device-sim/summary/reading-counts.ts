@@ -17,7 +17,7 @@ export interface ReadingSummary {
   received?: ReceivedSummary;
 }
 
-export interface ReceivedSummary {
+interface ReceivedSummary {
   /** Excludes duplicates. */
   readings: number;
   /** Acknowledged, or written at QoS 0, and not received yet. */

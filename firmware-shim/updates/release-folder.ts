@@ -21,7 +21,7 @@ import { nodeSlotFs, type SlotFs } from './slot-fs.ts';
  *   b/program.part       a partial download
  */
 
-export const PROGRAM = 'program.mjs';
+const PROGRAM = 'program.mjs';
 const PART = 'program.part';
 const CHUNKS = 'chunks.json';
 const STATE = 'state.json';

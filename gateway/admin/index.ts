@@ -1,5 +1,5 @@
-export { adminAccount, changeAccount, listAccounts, listKeyUse } from './accounts.ts';
-export { type AdminConfig, adminConfigSchema } from './config.ts';
+export { changeAccount, listAccounts, listKeyUse } from './accounts.ts';
+export { adminConfigSchema } from './config.ts';
 export { describeSite } from './describe.ts';
 export { issueDeviceCertificate } from './device-certificates.ts';
 export { kindGrants } from './device-kinds.ts';
@@ -8,5 +8,5 @@ export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
-export { localSiteKeys, releaseFor, type SiteKeys } from './site-keys.ts';
-export { type SnapshotRecord, snapshotRecordSchema, snapshotSite } from './snapshot.ts';
+export { localSiteKeys, releaseFor } from './site-keys.ts';
+export { snapshotRecordSchema, snapshotSite } from './snapshot.ts';

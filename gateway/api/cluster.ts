@@ -17,7 +17,7 @@ export interface ShardsApi {
   setWeight(gateway: string, weight: number): Promise<void>;
 }
 
-export interface JobsApi {
+interface JobsApi {
   view(): Promise<JobsView>;
   /** Throws JOB_UNKNOWN, JOB_RUNNING, or JOBS_ELSEWHERE if this gateway is not the leader. */
   runNow(name: string): { startedAtMs: number };

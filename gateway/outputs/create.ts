@@ -1,8 +1,8 @@
 import { hasPolicies, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
-import { EmbeddedStoreClient } from './embedded-client/index.ts';
+import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import { GroupClient, memberClients } from './group-client.ts';
 import { InfluxBucket, InfluxStore } from './influx/index.ts';
-import { LineProtocolStore } from './line-protocol-client/index.ts';
+import { LineProtocolStore } from './line-protocol-client/store.ts';
 import type { RepairSide } from './repair/index.ts';
 import type { FencedStore, TimeSeriesStore } from './types.ts';
 import { VictoriaStore } from './victoria/index.ts';

@@ -1,7 +1,7 @@
 import { codeOf } from '../../core/errors/index.ts';
 import type { FencingToken, Point } from '../../core/protocol/index.ts';
 import type { StoreConfig, StoreDeps, StoreGroupConfig } from '../../core/store-client/index.ts';
-import { EmbeddedStoreClient } from './embedded-client/index.ts';
+import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import type {
   FencedStore,
   FencedWriteOptions,

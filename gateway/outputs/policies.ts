@@ -34,7 +34,7 @@ export async function settlePolicy(
   return true;
 }
 
-export function policiesIn(answer: readonly QuerySeries[]): Policy[] {
+function policiesIn(answer: readonly QuerySeries[]): Policy[] {
   return answer.flatMap(({ columns, values }) => {
     const at = (name: string): number => columns.indexOf(name);
     return values.map((row) => ({

@@ -6,7 +6,7 @@ import { repeat, type Timer } from '../../core/time/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { Scrubber, segmentBytesOf } from '../pipeline/buffer/index.ts';
-import { BufferLimits, type BufferLimitsOptions } from '../pipeline/overflow/index.ts';
+import { BufferLimits, type BufferLimitsOptions } from '../pipeline/overflow/buffer-limits.ts';
 
 const POLL_MS = 1_000;
 

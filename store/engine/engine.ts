@@ -12,7 +12,7 @@ import type { Damage } from './damage/index.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
-import { type Change, encodeChange, encodeWrite } from './journal/index.ts';
+import { type Change, encodeChange, encodeWrite } from './journal/record.ts';
 import type { JobResult } from './maintenance/index.ts';
 import { Roller } from './rollups/index.ts';
 import type { StoreState } from './state.ts';

@@ -1,6 +1,6 @@
 import type { PolicyRecord, SeriesRecord } from './catalogue/index.ts';
 import { toTimeNs } from './era.ts';
-import type { Change } from './journal/index.ts';
+import type { Change } from './journal/record.ts';
 import type { Points } from './points.ts';
 import type { StoreState } from './state.ts';
 

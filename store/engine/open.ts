@@ -10,7 +10,7 @@ import { checkStoreFormats, encryptStoreFiles } from './encrypt.ts';
 import { ColumnarEngine, type EngineParts } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
-import { decodeRecord, unknownRecordFormat } from './journal/index.ts';
+import { decodeRecord, unknownRecordFormat } from './journal/record.ts';
 import { chunkFileId, chunkPath, type JobRunner, JobThread, type Places, placesOf } from './maintenance/index.ts';
 import { migrateSqliteRows } from './migrate-sqlite.ts';
 import { openFile } from './points.ts';

@@ -9,7 +9,7 @@ const MS_PER_S = 1_000;
 const NS_PER_MS = 1_000_000;
 
 /** A measurement's rollup state for each level, held by the same-named measurement of that level's policy. */
-export function rollupsOf({ name, policy }: MeasurementRecord): RollupState[] {
+function rollupsOf({ name, policy }: MeasurementRecord): RollupState[] {
   return ROLLUP_LEVELS.flatMap((level) => policy.database.policies.get(level)?.measurements.get(name)?.rollup ?? []);
 }
 

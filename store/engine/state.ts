@@ -17,7 +17,7 @@ import {
   SeriesAdmission,
   type SeriesLimits,
 } from './ingest/index.ts';
-import type { Change } from './journal/index.ts';
+import type { Change } from './journal/record.ts';
 import { Points } from './points.ts';
 import { ALL_TIME } from './rollup-backlog.ts';
 import { watchAll } from './rollup-watch.ts';

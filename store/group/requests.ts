@@ -45,7 +45,7 @@ export const changeSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('deleteRange'), database: name, measurement: name, keys: z.array(name), ...range }),
 ]);
 
-export const policySchema = z.object({
+const policySchema = z.object({
   name,
   durationNs: ns,
   isDefault: z.boolean(),

@@ -6,7 +6,7 @@ import { authenticate } from './auth.ts';
 import { BodyBudget } from './body-budget.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { messageFor, sendError, statusOf } from './errors.ts';
-import { WriteFastPath } from './fast-path/index.ts';
+import { WriteFastPath } from './fast-path/write-fast-path.ts';
 import { maintenanceRoutes } from './maintenance.ts';
 import { metricsRoute } from './metrics.ts';
 import { normalizeContentType, parametersOf } from './parameters.ts';

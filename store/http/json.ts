@@ -183,7 +183,7 @@ const MINUTES_PER_HOUR = 60;
 let minute = { startNs: 0n, endNs: 0n, text: '' };
 
 /** Go's RFC3339Nano, which trims trailing zeros; in local time if a zone is given. */
-export function rfc3339(timeNs: bigint, timeZone?: string): string {
+function rfc3339(timeNs: bigint, timeZone?: string): string {
   const offsetNs = timeZone === undefined ? 0n : zoneOffsetNs(timeZone, timeNs);
   const localNs = timeNs + offsetNs;
   if (localNs < minute.startNs || localNs >= minute.endNs) {

@@ -130,7 +130,7 @@ export async function writeTo(
 }
 
 /** Uses influxd's wording, which clients match: `partial write` means that the valid points were stored. */
-export function answerTo({ stored, malformed, dropped, dropReason, fencedBy }: WriteOutcome): WriteAnswer {
+function answerTo({ stored, malformed, dropped, dropReason, fencedBy }: WriteOutcome): WriteAnswer {
   if (fencedBy !== undefined) {
     return { status: 409, message: `stale fencing token; the highest seen is ${fencedBy}`, code: 'FENCED' };
   }

@@ -1,7 +1,7 @@
 import type { RE2JS } from 're2js';
 /** Statements of InfluxQL as a typed tree. https://docs.influxdata.com/influxdb/v1/query_language/spec/ */
 export type CompareOp = '=' | '!=' | '<' | '<=' | '>' | '>=' | '=~' | '!~';
-export type ArithmeticOp = '+' | '-' | '*' | '/' | '%' | '&' | '|' | '^';
+type ArithmeticOp = '+' | '-' | '*' | '/' | '%' | '&' | '|' | '^';
 export type LogicOp = 'AND' | 'OR';
 export type BinaryOp = CompareOp | ArithmeticOp | LogicOp;
 
@@ -72,7 +72,7 @@ export type Dimension =
   /** An invalid GROUP BY term, reported when the statement runs. */
   | { type: 'invalid'; reason: string };
 
-export interface TimeDimension {
+interface TimeDimension {
   type: 'time';
   intervalNs: bigint;
   /** `now` aligns the windows to the query time. */

@@ -28,7 +28,7 @@ export interface QueryContext {
 }
 
 /** Receives a long result's rows while the statement is still running. */
-export interface StatementOutput {
+interface StatementOutput {
   /** Called on each attempt. Throws on a retry after rows have been sent. */
   begin(): void;
   /** Resolves when the client is ready for more. */

@@ -64,7 +64,7 @@ function balanced(op: LogicOp, terms: readonly Expr[]): Expr {
   return { type: 'binary', op, left: balanced(op, terms.slice(0, half)), right: balanced(op, terms.slice(half)) };
 }
 
-export function parseRegex(cursor: Cursor): Expr {
+function parseRegex(cursor: Cursor): Expr {
   const regex = cursor.regex();
   return regex === undefined ? cursor.fail('regex') : { type: 'regex', regex };
 }

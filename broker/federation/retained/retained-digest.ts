@@ -40,7 +40,3 @@ export class RetainedDigest extends BucketSums {
 export function bucketOf(topic: string): number {
   return hash53(topic)[0] % BUCKETS;
 }
-
-export function groupOf(bucket: number): number {
-  return Math.floor(bucket / FANOUT);
-}

@@ -6,7 +6,7 @@ const name = z.string().min(1).max(64);
 const token = z.string().min(1).max(128);
 
 /** A larger gap between two sequences means that one is corrupt: it would take an advertisement every millisecond for 49 days. */
-export const SEQUENCE_JUMP_MAX = 2 ** 32;
+const SEQUENCE_JUMP_MAX = 2 ** 32;
 
 /**
  * A link-state advertisement, flooded to all brokers and identified by (node, sequence, boot). `boot` is random per process;
@@ -60,6 +60,6 @@ export function sameLinks(one: Advertisement, other: Advertisement): boolean {
   return one.isLeaf === other.isLeaf && sameNames(one.neighbours, other.neighbours);
 }
 
-export function sameNames(one: readonly string[], other: readonly string[]): boolean {
+function sameNames(one: readonly string[], other: readonly string[]): boolean {
   return one.length === other.length && one.every((name, at) => name === other[at]);
 }

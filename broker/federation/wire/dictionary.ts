@@ -14,7 +14,7 @@ import { linkProtocolError } from './protocol.ts';
  */
 export const ALIASES_MAX = 65_536;
 /** Total UTF-8 bytes per dictionary. */
-export const DICTIONARY_BYTES_MAX = 4 * 1024 * 1024;
+const DICTIONARY_BYTES_MAX = 4 * 1024 * 1024;
 
 const PLAIN = 0;
 const DEFINES = 1;

@@ -10,7 +10,7 @@ import type { Retained } from '../../persistence/state/index.ts';
 import { fillMetrics, type StampMetrics } from './metrics.ts';
 import { retainedRoute } from './retained.ts';
 
-export interface MetricsConfig {
+interface MetricsConfig {
   host: string;
   /** 0 picks a free port. */
   port: number;

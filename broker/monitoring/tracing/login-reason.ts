@@ -1,7 +1,7 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
 import type { LatticeError } from '../../../core/errors/index.ts';
 
-export const UNKNOWN_ACCOUNT =
+const UNKNOWN_ACCOUNT =
   'Unknown account, or wrong password for a device that was never added; `lattice device add` creates the account.';
 export const OTHER_USERNAME = 'A client with this client id sent an unknown username.';
 

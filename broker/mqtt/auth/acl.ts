@@ -39,7 +39,7 @@ export function isReserved(topic: string): boolean {
 }
 
 /** One ACL filter. Every connection has several, so they avoid per-instance closures. */
-export class Entry {
+class Entry {
   readonly filter: string;
   /** The filter up to its first wildcard; undefined without one. */
   readonly #prefix: string | undefined;

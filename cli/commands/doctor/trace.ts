@@ -22,8 +22,8 @@ import { connectToBroker } from '../../clients/mqtt.ts';
 import { queryStore } from '../../clients/store-query.ts';
 
 /** The hops of a reading, in order. */
-export const HOPS = ['broker', 'rights', 'link', 'gateway', 'store', 'dashboard query'] as const;
-export type Hop = (typeof HOPS)[number];
+const HOPS = ['broker', 'rights', 'link', 'gateway', 'store', 'dashboard query'] as const;
+type Hop = (typeof HOPS)[number];
 
 export interface ProbeResult {
   broker: string;

@@ -19,7 +19,7 @@ import {
 } from '../../../gateway/outputs/index.ts';
 
 /** A retention policy of the embedded store. */
-export interface SourcePolicy {
+interface SourcePolicy {
   name: string;
   isDefault: boolean;
   keepMs: number;

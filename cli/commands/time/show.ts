@@ -59,7 +59,7 @@ async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, isWatch
 }
 
 /** The reasons why mesh time is unreliable, each without a final period. */
-export function timeFaults(asked: readonly ClockSample[]): string[] {
+function timeFaults(asked: readonly ClockSample[]): string[] {
   const answered = asked.filter(({ failure }) => failure === undefined);
   return [
     ...asked.flatMap(({ id, failure }) => (failure === undefined ? [] : [`${id} is unreachable`])),

@@ -15,8 +15,8 @@ import {
 } from '../../../core/local-mesh/index.ts';
 import { meshDelivery } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
-import { adoptEngines, withEngineOptions } from '../../../server/engines/index.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
+import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';

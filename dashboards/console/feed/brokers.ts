@@ -15,7 +15,7 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const KEEPALIVE_S = 15;
 const SUBSCRIBE_RETRY_MS = 5_000;
 
-export interface BrokerFeedEvents {
+interface BrokerFeedEvents {
   connection(id: string, up: boolean): void;
   /** The broker that holds the subscription, or null. */
   listeningTo(id: string | null): void;

@@ -7,7 +7,7 @@ import type { StoreReader } from './store.ts';
 const POLL_MS = 2_000;
 const STATUS_TIMEOUT_MS = 1_500;
 
-export interface PollerEvents {
+interface PollerEvents {
   /** `status` is undefined if the gateway sent no valid one. */
   gateway(id: string, status: GatewayStatus | undefined): void;
   store(up: boolean, roundTripMs: number | null): void;

@@ -19,7 +19,7 @@ import { TopicLog, type TopicMessage, type TopicRow } from './topic-log.ts';
 
 type Viewer = Parameters<typeof viewerClientId>[0];
 
-export const WATCHES_MAX = 16;
+const WATCHES_MAX = 16;
 const WATCHES_PER_USER_MAX = 4;
 const IDLE_MS = 10_000;
 /** A watch that exceeds either budget disconnects for the rest of the window. */

@@ -2,7 +2,7 @@ import type { DeadLetter } from '../../../core/protocol/index.ts';
 import type { DeadLetterRow } from './types.ts';
 
 /** Older rows are dropped but stay in the total. */
-export const DEAD_LETTERS_MAX = 100;
+const DEAD_LETTERS_MAX = 100;
 const PREVIEW_LENGTH_MAX = 160;
 
 export class DeadLetterList {

@@ -191,7 +191,7 @@ export interface DeviceRow {
   spark: { metric: string; values: number[] } | null;
 }
 
-export type DeviceShow = 'all' | DeviceState;
+type DeviceShow = 'all' | DeviceState;
 
 export const DEVICE_SORTS = ['id', 'name', 'location', 'state', 'lastSeen', 'interval'] as const;
 export type DeviceSort = (typeof DEVICE_SORTS)[number];

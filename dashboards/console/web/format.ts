@@ -93,11 +93,6 @@ export function withUnit(metric: string, value: number | boolean | string | null
   return `${text} ${symbol}`.trimEnd();
 }
 
-/** 24-hour time, as on the charts. */
-export function timeOfDay(wallMs: number): string {
-  return new Date(wallMs).toLocaleTimeString('en-GB');
-}
-
 export function dateAndTime(wallMs: number): string {
   return new Date(wallMs).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
 }

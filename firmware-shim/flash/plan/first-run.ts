@@ -2,7 +2,7 @@ import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import { isKeyfileSafe } from './wifi.ts';
 
-export function shellQuoted(text: string): string {
+function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
 

@@ -2,7 +2,7 @@ import { getOrCreate } from '../../../core/collections/index.ts';
 import { matches, type Rule } from './rule.ts';
 
 /** The rules of one pattern about one metric. No value strictly between `low` and `high` breaches any of them. */
-export interface MetricRules {
+interface MetricRules {
   metric: string;
   low: number;
   high: number;

@@ -4,9 +4,9 @@
  */
 
 const MINUTE_MS = 60_000;
-export const FINE_MS = MINUTE_MS;
+const FINE_MS = MINUTE_MS;
 export const COARSE_MS = 10 * MINUTE_MS;
-export const FINE_KEPT_MS = 60 * MINUTE_MS;
+const FINE_KEPT_MS = 60 * MINUTE_MS;
 export const COARSE_KEPT_MS = 24 * 60 * MINUTE_MS;
 
 export interface Window {

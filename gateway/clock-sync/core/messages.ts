@@ -79,7 +79,6 @@ const adjustSchema = z.object({
 
 export const clockMessageSchema = z.discriminatedUnion('type', [askSchema, reportSchema, adjustSchema]);
 export type ClockMessage = z.infer<typeof clockMessageSchema>;
-export type Ask = z.infer<typeof askSchema>;
 export type Report = z.infer<typeof reportSchema>;
 export type Adjust = z.infer<typeof adjustSchema>;
 

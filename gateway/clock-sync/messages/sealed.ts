@@ -10,7 +10,7 @@ import { type ClockMessage, clockMessageSchema } from '../core/index.ts';
 const MAGIC = Buffer.from('LCM');
 const TAG_BYTES = 16;
 const HEAD_BYTES = MAGIC.length + TAG_BYTES;
-export const SEALED_BYTES_MAX = 16 * 1024;
+const SEALED_BYTES_MAX = 16 * 1024;
 
 const envelopeSchema = z.strictObject({
   site: z.string().max(64),

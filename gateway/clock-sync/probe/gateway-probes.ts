@@ -6,7 +6,7 @@ import type { CarriedProbesOptions } from './carried-probes.ts';
 import { addCounters } from './counters.ts';
 import { MqttProbes } from './mqtt-probes.ts';
 import { ProbePaths } from './probe-paths.ts';
-import { ProbeSocket } from './socket/index.ts';
+import { ProbeSocket } from './socket/probe-socket.ts';
 import { TransportProbes } from './transport-probes.ts';
 import type { ProbeCounters, ProbePeer, Refusal } from './types.ts';
 

@@ -3,7 +3,7 @@ export type { ProbeLimits } from './limits.ts';
 export { MqttProbes } from './mqtt-probes.ts';
 export { randomToken } from './packet.ts';
 export { ProbePaths } from './probe-paths.ts';
-export { ProbeSocket, type ProbeSocketOptions } from './socket/index.ts';
+export { ProbeSocket, type ProbeSocketOptions } from './socket/probe-socket.ts';
 export { TransportProbes } from './transport-probes.ts';
 export {
   type Exchange,

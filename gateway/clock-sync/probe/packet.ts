@@ -74,7 +74,7 @@ export interface Reply extends Head {
   isLate: boolean;
 }
 
-export type PacketFault = 'length' | 'magic' | 'version' | 'kind' | 'flags' | 'identity' | 'stamp' | 'tag';
+type PacketFault = 'length' | 'magic' | 'version' | 'kind' | 'flags' | 'identity' | 'stamp' | 'tag';
 
 /** A fault includes the claimed sender if decoding got that far. */
 export type Decoded = { packet: Probe | Reply } | { fault: PacketFault; sender?: GatewayIdentity };

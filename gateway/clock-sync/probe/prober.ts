@@ -24,7 +24,7 @@ interface Outstanding {
   t1Ms: number;
 }
 
-export interface Stamps {
+interface Stamps {
   t1Ms: number;
   t2Ms: number;
   t3Ms: number;

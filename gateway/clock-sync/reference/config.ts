@@ -28,7 +28,7 @@ export const ntpReferenceSchema = z.strictObject({
     .describe('Assumed drift of the monotonic clock: 15 if the system disciplines it, 100 for a bare crystal.'),
 });
 
-export const systemReferenceSchema = z.strictObject({
+const systemReferenceSchema = z.strictObject({
   kind: z.literal('system').describe('Take UTC from the synchronized system clock.'),
   pollMs: z.int().min(4_000).max(1_024_000).default(16_000).describe("Poll interval for the clock's sync status."),
 });

@@ -5,7 +5,7 @@ import { canonicalJson } from './canonical-json.ts';
 
 /** Lower-case hexadecimal, because base64 has several encodings of the same bytes. */
 const hashSchema = z.string().regex(/^[0-9a-f]{64}$/);
-export const publicKeySchema = z.string().regex(/^[0-9a-f]{64}$/);
+const publicKeySchema = z.string().regex(/^[0-9a-f]{64}$/);
 
 const detailsSchema = z.record(z.string(), z.json());
 

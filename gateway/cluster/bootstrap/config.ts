@@ -41,7 +41,7 @@ const tlsSchema = z.strictObject({
 });
 
 /** Consensus through built-in Raft among the site's gateways. */
-export const raftDriverSchema = z.strictObject({
+const raftDriverSchema = z.strictObject({
   driver: z.literal('raft').describe('Built-in Raft among the gateways.'),
   listen: listenSchema.describe('RPC listener for other gateways.'),
   tls: tlsSchema

@@ -5,7 +5,7 @@ import type { ReplicaId } from './core/index.ts';
 import type { SyncMessage, SyncRefusal } from './sync/index.ts';
 
 /** Carries sync messages between replicas. */
-export interface SyncLink {
+interface SyncLink {
   /** Never blocks. Unsendable messages are dropped, and the peer requests them again. */
   send(to: string, message: SyncMessage): void;
 }

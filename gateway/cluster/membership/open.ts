@@ -7,7 +7,7 @@ import { Membership } from './service.ts';
 import type { Connections } from './types.ts';
 
 /** The part of the consensus layer that membership needs. */
-export interface Agreed {
+interface Agreed {
   readonly transport: Connections;
   /** Where the others reach this gateway. */
   readonly listen: { host: string; port: number };

@@ -1,5 +1,5 @@
 export { addressSchema, formatAddress, isAddress, parseAddress } from './address.ts';
-export type { GatewayCertificates } from './tcp/gateway-tls.ts';
+
 export { TcpTransport, type TcpTransportOptions } from './tcp/tcp-transport.ts';
 export {
   ARTIFACT_CHANNELS,

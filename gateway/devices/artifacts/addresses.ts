@@ -95,7 +95,3 @@ export function reachableUrls(
   const hosts = reachableHosts(hostOf(listening), interfaces);
   return (hosts.length > 0 ? hosts : ['127.0.0.1']).map((host) => withHost(new URL(listening).origin, host));
 }
-
-export function reachableUrl(listening: string, configured: string | undefined): string {
-  return reachableUrls(listening, configured)[0] as string;
-}

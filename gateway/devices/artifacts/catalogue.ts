@@ -13,7 +13,7 @@ import { RELEASES_PREFIX, unchanged } from '../desired-config/index.ts';
 
 const VERSION_DIGITS = 10;
 /** Per site. Every gateway keeps each artifact's chunk hashes in memory. */
-export const ARTIFACTS_MAX = 100;
+const ARTIFACTS_MAX = 100;
 
 const prefixOf = (site: string): string => `${RELEASES_PREFIX}artifacts/${site}/`;
 /** Zero-padded, so that keys sort by version. */

@@ -13,7 +13,7 @@ import { PeerQueues } from './peer-queues.ts';
 
 const CHANNEL = ARTIFACT_CHANNELS.chunks;
 /** Chunks per request. */
-export const ASKED_MAX = 512;
+const ASKED_MAX = 512;
 const ASK_TIMEOUT_MS = 10_000;
 const SEND_TIMEOUT_MS = 30_000;
 /** A connection allows four concurrent streams, which other services need too. */

@@ -12,7 +12,7 @@ import {
 } from '../../cluster/transactions/index.ts';
 
 /** A multi-site change that is prepared but not yet applied at some site. */
-export interface PendingChange {
+interface PendingChange {
   id: string;
   participants: string[];
   /** The sites at which it is prepared. */

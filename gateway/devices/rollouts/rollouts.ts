@@ -39,7 +39,7 @@ export interface RolloutRequest {
   patienceMs: number;
 }
 
-export interface WaveView {
+interface WaveView {
   devices: number;
   updated: number;
   failed: number;

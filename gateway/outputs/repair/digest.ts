@@ -16,14 +16,14 @@ export interface RepairPlace {
 export type Stretch = readonly [fromMs: number, toMs: number];
 
 /** Per field, for one device and window: the count, the sum, and the largest magnitude. */
-export type Digest = readonly { count: number; sum: number; scale: number }[];
+type Digest = readonly { count: number; sum: number; scale: number }[];
 
 /** By `cellKey`. */
 export type Digests = ReadonlyMap<string, Digest>;
 
 const GROUP = 'device';
 
-export const cellKey = (windowMs: number, device: string): string => `${windowMs}/${device}`;
+const cellKey = (windowMs: number, device: string): string => `${windowMs}/${device}`;
 
 export function cellOf(key: string): { windowMs: number; device: string } {
   const slash = key.indexOf('/');

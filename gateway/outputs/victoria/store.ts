@@ -1,7 +1,7 @@
 import { type Point, ReadingPoint } from '../../../core/protocol/index.ts';
 import type { StoreConfig, StoreDeps } from '../../../core/store-client/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
-import { LineProtocolStore } from '../line-protocol-client/index.ts';
+import { LineProtocolStore } from '../line-protocol-client/store.ts';
 import type { RejectedPoint, Rewrites, WriteResult } from '../types.ts';
 import { Admission, collision } from './admission.ts';
 import { Monitor } from './monitor.ts';

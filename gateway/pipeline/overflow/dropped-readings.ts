@@ -13,7 +13,7 @@ export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' |
   seq: number;
 }
 
-export interface DeviceBoot {
+interface DeviceBoot {
   site: string;
   device: string;
   boot: string;

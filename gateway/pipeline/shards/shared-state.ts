@@ -58,7 +58,7 @@ export function mapIn({ value }: Pick<KeyValue, 'value'>): ShardMap {
   }
 }
 
-export function weightIn(text: string): number | undefined {
+function weightIn(text: string): number | undefined {
   const weight = Number(text);
   return text.trim() !== '' && weight >= 0 && weight <= SHARD_WEIGHT_MAX ? weight : undefined;
 }

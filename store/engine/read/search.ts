@@ -1,7 +1,7 @@
 import type { Run } from '../columns.ts';
 
 /** The first row in [from, to) with a timestamp >= `timeNs`, or `to`. */
-export function lowerBound(timesNs: Float64Array, from: number, to: number, timeNs: number): number {
+function lowerBound(timesNs: Float64Array, from: number, to: number, timeNs: number): number {
   let low = from;
   let high = to;
   while (low < high) {

@@ -46,7 +46,7 @@ function strip(expr: Expr, split: TimeSplit, nowNs: bigint, timeZone: string | u
   return reduce(expr);
 }
 
-export function isTime(expr: Expr): boolean {
+function isTime(expr: Expr): boolean {
   return expr.type === 'ref' && expr.name.toLowerCase() === 'time';
 }
 

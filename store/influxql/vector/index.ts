@@ -2,4 +2,4 @@ export { foldSeries, type Passed } from './fold-series.ts';
 export { foldsFor, type VectorResult } from './folds.ts';
 export { type Grid, isExact } from './grid.ts';
 export { type FoldRange, partsOf } from './parts.ts';
-export { type VectorCall, VectorFold, type VectorWindow } from './vector-fold.ts';
+export type { VectorCall, VectorWindow } from './vector-fold.ts';

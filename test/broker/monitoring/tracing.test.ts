@@ -1,6 +1,6 @@
 import net from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { DeviceWatch } from '../../../broker/monitoring/tracing/index.ts';
+import { DeviceWatch } from '../../../broker/monitoring/tracing/device-watch.ts';
 import { loginNamesIn } from '../../../broker/mqtt/validation/index.ts';
 import { AccountDirectory } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';

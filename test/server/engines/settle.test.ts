@@ -17,8 +17,8 @@ import {
   saveEndpoints,
   siteEngines,
 } from '../../../core/local-mesh/index.ts';
-import { adoptEngines, withEngineOptions } from '../../../server/engines/index.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
+import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
 import { freePort } from '../../support/free-port.ts';
 
 type Reply = [status: number, body?: string, headers?: Record<string, string>];

@@ -4,7 +4,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { executeStatement, parseQuery, RunningQueries, type Statement } from '../../../store/influxql/index.ts';
-import { RollupChecker } from '../../../store/rollups/index.ts';
+import { RollupChecker } from '../../../store/rollups/checker.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
 

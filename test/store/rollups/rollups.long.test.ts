@@ -5,7 +5,7 @@ import { afterEach, expect, test } from 'vitest';
 import { VirtualClock } from '../../../core/time/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { executeStatement, parseQuery, RunningQueries } from '../../../store/influxql/index.ts';
-import { RollupChecker } from '../../../store/rollups/index.ts';
+import { RollupChecker } from '../../../store/rollups/checker.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
 

@@ -28,8 +28,8 @@ export interface TimeAnswer extends TimeQuestion {
   serverId: string;
 }
 
-export const QUESTION_BYTES_MAX = 128;
-export const ANSWER_BYTES_MAX = 512;
+const QUESTION_BYTES_MAX = 128;
+const ANSWER_BYTES_MAX = 512;
 export const QUESTION_ID = /^[0-9a-f]{16}$/;
 export const TIME_KINDS = ['none', 'relative', 'absolute'] as const satisfies TimeKind[];
 const id = z.string().regex(QUESTION_ID);

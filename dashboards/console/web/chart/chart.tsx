@@ -6,7 +6,7 @@ import { Store, useStore } from '../store.ts';
 import { type Point, withGaps } from './gaps.ts';
 import { COLORS, plotOptions } from './options.ts';
 
-export interface Line {
+interface Line {
   label: string;
   /** In time order. */
   points: readonly Point[];

@@ -2,5 +2,5 @@ export { CodeBlock, CopyButton } from './copy.tsx';
 export { Dialog, FormDialog } from './dialog.tsx';
 export { Field, Segmented, SelectField, TextField } from './field.tsx';
 export { Badge, Card, Empty, ErrorMessage, Facts, Loaded, Page, type Tone } from './layout.tsx';
-export { type Column, Pager, type Sort, Table } from './table.tsx';
+export { Pager, Table } from './table.tsx';
 export { Ago, Spark, Time, Value } from './value.tsx';

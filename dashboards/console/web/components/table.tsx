@@ -11,7 +11,7 @@ export interface Column<Row> {
   class?: string;
 }
 
-export interface Sort {
+interface Sort {
   key: string;
   isDescending: boolean;
 }

@@ -5,7 +5,7 @@ import { z } from 'zod';
  * votes and acknowledged entries, so it must not rejoin under its old id. To detect this, each disk gets a random id on first
  * use, and the group replicates which member has which disk.
  */
-export const bootRequestSchema = z.strictObject({ kind: z.literal('boot-question'), disk: z.string().min(1).max(64) });
+const bootRequestSchema = z.strictObject({ kind: z.literal('boot-question'), disk: z.string().min(1).max(64) });
 
 const memberSchema = z.object({
   id: z.int().min(1),
@@ -14,7 +14,7 @@ const memberSchema = z.object({
   role: z.enum(['voter', 'learner']),
 });
 
-export const bootResponseSchema = z.strictObject({
+const bootResponseSchema = z.strictObject({
   kind: z.literal('boot-answer'),
   /** Whether the responder is already an active member. */
   hasBegun: z.boolean(),
@@ -27,7 +27,7 @@ export const bootResponseSchema = z.strictObject({
 });
 
 /** Notifies the receiver that its member id was removed from the group. Ids are never reused. */
-export const bootRemovedSchema = z.strictObject({ kind: z.literal('boot-removed'), memberId: z.int().min(1) });
+const bootRemovedSchema = z.strictObject({ kind: z.literal('boot-removed'), memberId: z.int().min(1) });
 
 export const bootFrameSchema = z.discriminatedUnion('kind', [bootRequestSchema, bootResponseSchema, bootRemovedSchema]);
 export type BootResponse = z.infer<typeof bootResponseSchema>;

@@ -9,9 +9,9 @@ import { NONE, type NodeId, type Storage } from './types.ts';
  * clock for an election timeout after the last quorum check. That needs no messages, but a clock jump or process pause can cause
  * stale reads. So can a leadership transfer, whose votes are granted during the old leader's lease.
  */
-export type ReadOnlyOption = 'ReadOnlySafe' | 'ReadOnlyLeaseBased';
+type ReadOnlyOption = 'ReadOnlySafe' | 'ReadOnlyLeaseBased';
 
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
+type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 export interface RaftConfig {
   /** This member's id: 1 or more, and never reused. */

@@ -20,15 +20,15 @@ import {
 
 export type EntryFormatter = (data: Uint8Array) => string;
 
-export function describeHardState({ term, vote, commit }: HardState): string {
+function describeHardState({ term, vote, commit }: HardState): string {
   return `Term:${term}${vote === NONE ? '' : ` Vote:${vote}`} Commit:${commit}`;
 }
 
-export function describeSoftState({ lead, role }: SoftState): string {
+function describeSoftState({ lead, role }: SoftState): string {
   return `Lead:${lead} State:${role}`;
 }
 
-export function describeConfState(state: ConfState): string {
+function describeConfState(state: ConfState): string {
   const ids = (list: readonly NodeId[]): string => `[${list.join(' ')}]`;
   return (
     `Voters:${ids(state.voters)} VotersOutgoing:${ids(state.votersOutgoing)} ` +
@@ -36,7 +36,7 @@ export function describeConfState(state: ConfState): string {
   );
 }
 
-export function describeSnapshot({ metadata }: Snapshot): string {
+function describeSnapshot({ metadata }: Snapshot): string {
   return `Index:${metadata.index} Term:${metadata.term} ConfState:${describeConfState(metadata.confState)}`;
 }
 

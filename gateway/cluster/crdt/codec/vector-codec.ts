@@ -1,12 +1,12 @@
 import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 import { byReplica, type ReplicaId, type VersionVector } from '../core/version-vector.ts';
 
-export const REPLICAS_MAX = 4_096;
+const REPLICAS_MAX = 4_096;
 const REPLICA_BYTES_MAX = 192;
 /** `site/gateway~incarnation`. */
 const REPLICA = /^[A-Za-z0-9._-]{1,64}\/[A-Za-z0-9._-]{1,64}~[A-Za-z0-9]{1,32}$/;
 
-export function isReplicaId(text: string): boolean {
+function isReplicaId(text: string): boolean {
   return REPLICA.test(text);
 }
 

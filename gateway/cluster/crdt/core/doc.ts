@@ -60,7 +60,7 @@ export class Doc {
   }
 }
 
-export function hashOfDoc(collection: string, key: string): number {
+function hashOfDoc(collection: string, key: string): number {
   return fnv1a(key) ^ fnv1a(collection);
 }
 

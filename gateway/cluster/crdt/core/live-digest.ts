@@ -4,7 +4,7 @@ import type { Entry } from './entry.ts';
 
 /** Groups of buckets, and buckets in a group. */
 export const DIGEST_FANOUT = BucketSums.FANOUT;
-export const DIGEST_BUCKETS = DIGEST_FANOUT * DIGEST_FANOUT;
+const DIGEST_BUCKETS = DIGEST_FANOUT * DIGEST_FANOUT;
 /** A sum has two 32-bit lanes. */
 export const SUM_BYTES = 8;
 

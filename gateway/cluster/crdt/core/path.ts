@@ -11,7 +11,7 @@
  * The rest of the name is the path within the document, for nested maps, with segments separated by U+001F.
  */
 
-export const LEAF_KINDS = ['=', '~', '+', '#', '%'] as const;
+const LEAF_KINDS = ['=', '~', '+', '#', '%'] as const;
 export type LeafKind = (typeof LEAF_KINDS)[number];
 
 export const SEPARATOR = '\u001f';
@@ -19,7 +19,7 @@ export const SEPARATOR = '\u001f';
 /** Maximum UTF-8 size of a collection, document or leaf name. */
 export const NAME_BYTES_MAX = 512;
 
-export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
+type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 export type StateValue = Json | Uint8Array;
 
 export interface Place {

@@ -40,7 +40,7 @@ export type SyncMessage =
       news: readonly DeltaEntry[];
     });
 
-export interface RepairStep {
+interface RepairStep {
   /**
    * `missed`: the receiver may hold values whose tombstones the sender has pruned. `diverged`: both have the same version but
    * different content; missing entries are then added and nothing is dropped.
@@ -52,7 +52,7 @@ export interface RepairStep {
 export type RepairMessage = Extract<SyncMessage, RepairStep>;
 
 /** Reasons for rejecting a whole message. */
-export const SYNC_REFUSALS = [
+const SYNC_REFUSALS = [
   /** From a replica that is neither a known member nor registered. */
   'unknownReplica',
   /** A timestamp too far ahead of the local clock. */

@@ -1,7 +1,7 @@
 import type { Claim, Update } from './claim.ts';
 
 /** A message travels as a datagram or over the connection between two gateways. */
-export const PATHS = ['udp', 'tcp'] as const;
+const PATHS = ['udp', 'tcp'] as const;
 export type Path = (typeof PATHS)[number];
 
 interface Common {

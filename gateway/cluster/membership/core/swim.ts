@@ -26,7 +26,7 @@ const GOSSIP_TO_THE_DEAD_MS = 10_000;
 /** A leaving member notifies at most this many peers. */
 const LEAVE_NOTICES_MAX = 16;
 
-export interface SwimMemberStatus extends Claim {
+interface SwimMemberStatus extends Claim {
   sinceMs: number;
   heardMs: number | undefined;
 }

@@ -11,7 +11,7 @@ export type Content =
 
 const KINDS = ['message', 'port', 'here'] as const satisfies readonly Content['kind'][];
 const PORT_MAX = 65_535;
-export const ADDRESS_BYTES_MAX = 262;
+const ADDRESS_BYTES_MAX = 262;
 const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]+):\d{1,5}$/;
 
 export function encodeContent(content: Content): Buffer {

@@ -25,7 +25,7 @@ const BYTES_MIN = MAGIC.length + 1 + 2 + 1 + SESSION_BYTES + COUNTER_BYTES + 1 +
 export const PACKET_BYTES_MAX = 1_200;
 const COUNTER_END = 2 ** (8 * COUNTER_BYTES);
 
-export interface Packet {
+interface Packet {
   from: string;
   /** Empty means any receiver. */
   to: string;
@@ -36,7 +36,7 @@ export interface Packet {
   body: Buffer;
 }
 
-export type PacketFault = 'length' | 'magic' | 'version' | 'name' | 'tag';
+type PacketFault = 'length' | 'magic' | 'version' | 'name' | 'tag';
 
 /** A fault includes the claimed sender if parsing got that far. */
 export type Opened = { packet: Packet } | { fault: PacketFault; from?: string };

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../../core/time/index.ts';
 
-export const REFUSAL_REASONS = [
+const REFUSAL_REASONS = [
   /** An invalid packet or message; the detail says why. */
   'malformed',
   'oversized',

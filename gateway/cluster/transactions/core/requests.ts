@@ -25,7 +25,7 @@ export interface Ask {
 }
 
 export const isAbsent = (key: string): Compare => ({ key, target: 'version', op: '=', value: 0 });
-export const isPresent = (key: string): Compare => ({ key, target: 'version', op: '>', value: 0 });
+const isPresent = (key: string): Compare => ({ key, target: 'version', op: '>', value: 0 });
 export const getOf = (key: string): Operation => ({ op: 'get', range: { key } });
 const deleteOf = (key: string): Operation => ({ op: 'delete', range: { key } });
 

@@ -52,7 +52,7 @@ export type Effect =
   | { kind: 'timer'; timer: TimerName; delayMs: number }
   | { kind: 'finish'; result: Finished };
 
-export type TimerName = 'prepare' | 'finish';
+type TimerName = 'prepare' | 'finish';
 
 export type Event =
   | { kind: 'reply'; request: number; result: TransactionResult }

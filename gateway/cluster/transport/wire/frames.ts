@@ -20,7 +20,7 @@ export type Frame<Body extends Uint8Array = Buffer> =
   | { kind: 'streamDone'; stream: number }
   | { kind: 'streamFailed'; stream: number; reason: string };
 
-export type FrameKind = Frame['kind'];
+type FrameKind = Frame['kind'];
 
 const KINDS = [
   'message',
@@ -36,7 +36,7 @@ const KINDS = [
 ] as const satisfies readonly FrameKind[];
 const NUMBER_OF_KIND = new Map<FrameKind, number>(KINDS.map((kind, number) => [kind, number]));
 
-export const CHANNEL_BYTES_MAX = 128;
+const CHANNEL_BYTES_MAX = 128;
 export const REASON_BYTES_MAX = 512;
 /** Maximum chunk size. A sender keeps at most STREAM_WINDOW_BYTES unread at the receiver. */
 export const CHUNK_BYTES_MAX = 256 * 1024;

@@ -33,10 +33,10 @@ export interface Balance {
 
 export const NEW_BALANCE: Balance = { factor: 1, busyChecks: 0, calmChecks: 0, backoff: 1, isTrying: false };
 
-export type LoadState = 'busy' | 'calm' | 'between';
+type LoadState = 'busy' | 'calm' | 'between';
 
 /** `meanPerS`: the mean reading rate of all gateways. */
-export function loadState(load: LoadReport, meanPerS: number): LoadState {
+function loadState(load: LoadReport, meanPerS: number): LoadState {
   const bufferShare = load.bufferBytes / load.bufferBytesMax;
   const rateShare = load.readingsPerS < RATE_SHARE.least || meanPerS <= 0 ? 0 : load.readingsPerS / meanPerS;
   // A high rate that the gateway keeps up with is no reason to move shards.

@@ -35,7 +35,7 @@ export function nextMap(before: ShardMap | undefined, view: SiteView, term: numb
   return isRight ? undefined : { epoch, term, members, weights, shards };
 }
 
-export function effectiveWeights(weights: ShardMap['weights']): Map<string, number> {
+function effectiveWeights(weights: ShardMap['weights']): Map<string, number> {
   return new Map(Object.entries(weights).map(([gateway, { set, factor }]) => [gateway, set * factor]));
 }
 

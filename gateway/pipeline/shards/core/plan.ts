@@ -35,7 +35,7 @@ function firstEntry([owner, standBy]: readonly string[]): ShardEntry {
   return { owner: owner as string, ...(standBy === undefined ? {} : { standBy }) };
 }
 
-export function isSame(one: ShardEntry, other: ShardEntry): boolean {
+function isSame(one: ShardEntry, other: ShardEntry): boolean {
   return (
     one.owner === other.owner &&
     one.standBy === other.standBy &&

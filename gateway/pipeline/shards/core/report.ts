@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../../core/bytes/index.ts';
 
-export const loadReportSchema = z.object({
+const loadReportSchema = z.object({
   readingsPerS: z.number().min(0),
   bufferBytes: z.number().min(0),
   bufferBytesMax: z.number().positive(),
@@ -11,7 +11,7 @@ export const loadReportSchema = z.object({
 export type LoadReport = z.infer<typeof loadReportSchema>;
 
 /** A gateway's report to the leader. */
-export const shardReportSchema = z.object({
+const shardReportSchema = z.object({
   /** The epoch of the gateway's current map. */
   epoch: z.int().nonnegative(),
   /** The shards for which the gateway is `next` and has subscribed. */

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { brokerConfigSchema } from '../../../../broker/config/config.ts';
-import { BrokerTime } from '../../../../broker/wiring/time/index.ts';
+import { BrokerTime } from '../../../../broker/wiring/time/broker-time.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { UdpResponder } from '../../../../gateway/clock-sync/devices/index.ts';

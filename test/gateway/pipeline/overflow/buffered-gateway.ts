@@ -12,7 +12,7 @@ import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { ProgressSaver, recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
-import { BufferLimits } from '../../../../gateway/pipeline/overflow/index.ts';
+import { BufferLimits } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
 import { RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';
 import { SeriesTable } from '../../../../gateway/series/index.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RollupChecker } from '../../../../store/rollups/index.ts';
+import { RollupChecker } from '../../../../store/rollups/checker.ts';
 import { chunkFiles, spoilFirstChunk } from '../../damage-support.ts';
 import { course, DAY, expectedRollups, HOUR, keyOf, MINUTE, type Reading, SiteStore, START_MS } from './site-store.ts';
 

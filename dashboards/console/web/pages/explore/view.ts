@@ -2,7 +2,7 @@ import type { TimeRange } from '../../chart/index.ts';
 
 export const DEVICES_MAX = 8;
 export const METRICS_MAX = 6;
-export const SPAN_MS_MIN = 10_000;
+const SPAN_MS_MIN = 10_000;
 /** The limit of /api/history. */
 const TIME_MS_MAX = 9e12;
 const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;

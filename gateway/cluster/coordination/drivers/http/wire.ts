@@ -22,7 +22,7 @@ export const HEARTBEAT_MS = 5_000;
 
 const whole = z.int().min(0);
 
-export const keyValueSchema: z.ZodType<KeyValue> = z.object({
+const keyValueSchema: z.ZodType<KeyValue> = z.object({
   key: z.string(),
   value: z.string(),
   createRevision: whole,

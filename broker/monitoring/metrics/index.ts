@@ -1,1 +1,0 @@
-export { MetricsServer } from './server.ts';

@@ -1,1 +1,0 @@
-export { DeviceWatch } from './device-watch.ts';

@@ -1,1 +1,0 @@
-export { FastPath } from './fast-path.ts';

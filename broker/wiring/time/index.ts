@@ -1,1 +1,0 @@
-export { BrokerTime } from './broker-time.ts';

@@ -1,1 +1,0 @@
-export { createSharedFleet } from './shared-fleet.ts';

@@ -1,1 +1,0 @@
-export { ProbeSocket, type ProbeSocketOptions } from './probe-socket.ts';

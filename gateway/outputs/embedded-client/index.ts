@@ -1,1 +1,0 @@
-export { EmbeddedStoreClient } from './store.ts';

@@ -1,1 +1,0 @@
-export { LineProtocolStore } from './store.ts';

@@ -1,1 +1,0 @@
-export { BufferLimits, type BufferLimitsOptions } from './buffer-limits.ts';

@@ -1,1 +1,0 @@
-export { adoptEngines, withEngineOptions } from './settle.ts';

@@ -1,1 +1,0 @@
-export { type Change, decodeRecord, encodeChange, encodeWrite, unknownRecordFormat } from './record.ts';

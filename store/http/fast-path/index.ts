@@ -1,1 +1,0 @@
-export { WriteFastPath } from './write-fast-path.ts';

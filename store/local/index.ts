@@ -1,1 +1,0 @@
-export { serveLocally } from './serve.ts';

@@ -1,1 +1,0 @@
-export { RollupChecker } from './checker.ts';
