@@ -8,7 +8,7 @@ import { EXIT, errorLine, exitCodeOf } from './core/errors/index.ts';
 guardTerminal();
 const program = createProgram(import.meta.filename);
 
-// Whoever reads has enough, as in `lattice --help | head`. A command that has something to finish listens too.
+// Exit quietly on EPIPE, as in `lattice --help | head`. A command that must finish its work adds its own listener.
 process.stdout.on('error', () => {
   if (process.stdout.listenerCount('error') === 1) process.exit();
 });

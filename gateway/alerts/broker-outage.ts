@@ -6,7 +6,7 @@ import { isSilenced, matches, type Report, type Rule } from './core/index.ts';
 /** After the outage, devices get their rule's duration to report again, but no longer than this. */
 const GRACE_MS_MAX = 900_000;
 
-/** While every broker is down, every device is silent. Whoever is told of the brokers need not be told of the devices too. */
+/** While every broker is down, every device is silent. A destination that is notified of the brokers needs no alert for each device. */
 export class BrokerOutage {
   readonly #keys: SiteKeyRing;
   #last: { atMs: number; reportedBy: Rule[] } | undefined;
