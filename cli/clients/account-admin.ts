@@ -120,7 +120,6 @@ function configuredAccounts(dataDir: string, { brokers, nodes }: Endpoints, secr
   return schema.safeParse(readSettings(dataDir)['broker']).data?.accounts ?? accountsOf(secrets);
 }
 
-/** The union of the ACLs. Throws USAGE for an invalid filter, or too many. */
 export function validGrants(...all: Parameters<typeof mergeGrants>): Grants {
   const grants = mergeGrants(...all);
   const issue = grantsSchema.safeParse(grants).error?.issues[0];

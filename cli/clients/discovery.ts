@@ -61,7 +61,6 @@ export async function discover(urls: readonly string[], account: Credentials): P
   }
 }
 
-/** Writes only the context files that have changed. */
 export async function saveSite(
   dataDir: string,
   { url, description }: Discovered,

@@ -42,7 +42,6 @@ const HOW: Record<'influx' | 'bucket' | 'victoriametrics', Partial<Record<StoreT
   },
 };
 
-/** How to do a task on an external store with the engine's own tools. */
 export function engineAdvice(store: StoreEndpoint, task: StoreTask): string {
   const engine = store.bucket === undefined ? store.driver : 'bucket';
   return `${(engine && engine !== 'line-protocol' && HOW[engine][task]) || 'Use its own tools'}.`;

@@ -57,7 +57,6 @@ export interface MeshNow {
   by: string;
 }
 
-/** Converts our monotonic time to mesh time; undefined if no reachable gateway is synchronized. */
 export function meshNow(asked: readonly ClockSample[], nowMs: number): MeshNow | undefined {
   const master = masterOf(asked);
   const known = asked.flatMap((clock) => {

@@ -7,7 +7,6 @@ const READ_TIMEOUT_MS = 5_000;
 /** Accepting a loss rewrites the damaged file, which may be large. */
 const ACCEPT_TIMEOUT_MS = 3_600_000;
 
-/** The data losses from damaged files that the embedded stores of all nodes report. */
 export async function storeDamage(endpoints: Endpoints): Promise<string[]> {
   return (await eachStore(endpoints, READ_TIMEOUT_MS, (http) => readStoreDamage(http))).flat();
 }

@@ -26,7 +26,6 @@ interface Options {
   json: boolean;
 }
 
-/** Concurrent chunk uploads. */
 const UPLOADS_MAX = 4;
 
 /** Signs a file and uploads it. Throws USAGE, UNREACHABLE, ARTIFACT_OUTDATED, ARTIFACT_STORE_FULL and others. */
@@ -154,7 +153,6 @@ async function nextVersion(endpoints: Endpoints, name: string): Promise<number> 
   return 1 + Math.max(0, ...listed.filter((one) => one.name === name).map(({ version }) => version));
 }
 
-/** Sends the chunks that gateways lack. */
 async function upload(
   endpoints: Endpoints,
   contents: FileHandle,

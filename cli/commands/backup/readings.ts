@@ -64,7 +64,6 @@ function shardViews(statuses: Views) {
   );
 }
 
-/** Every database of the embedded store, with its retention policies. */
 export async function* exportStore(endpoints: Endpoints, store: StoreRemote): AsyncGenerator<BackupRecord> {
   const rows = async (statement: string) => (await queryStore(endpoints, statement))[0]?.values ?? [];
   for (const database of (await rows('SHOW DATABASES')).map(([name]) => String(name))) {

@@ -73,7 +73,6 @@ export async function rebuildFolder(
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
 }
 
-/** Consumes the store's records, and passes the others on. */
 async function* restoreStore(dataDir: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
   const { clock } = DEPS;
   const engine = await openEngine({

@@ -4,7 +4,6 @@ import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { alertRuleKey } from '../../../gateway/alerts/index.ts';
 import type { BackupRecord } from './archive.ts';
 
-/** Counts the contents of a backup as its records pass, and shows the progress on a terminal. */
 export class Summary {
   site = '';
   createdAt = '';

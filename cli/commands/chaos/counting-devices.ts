@@ -69,7 +69,6 @@ export class CountingDevices {
     };
   }
 
-  /** Compares the store with the readings sent so far. */
   async compare(): Promise<Discrepancies & { stored: number }> {
     const query = `SELECT "v" FROM "reading" WHERE "device" =~ /^${this.prefix}-/`;
     const rows = (await queryStore(this.#mesh.endpoints, query)).flatMap(({ values }) => values);

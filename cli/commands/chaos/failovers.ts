@@ -4,7 +4,6 @@ import type { LocalMesh } from './operations.ts';
 
 const POLL_INTERVAL_MS = 500;
 
-/** Reports each new leader, and each change in the number of shards that the gateways own. */
 export function watchFailovers({ endpoints }: LocalMesh, onEvent: (text: string) => void): Timer {
   let term = 0;
   let ownership = '';

@@ -67,7 +67,6 @@ export async function readmitGateway(mesh: LocalMesh, name: string): Promise<voi
   }
 }
 
-/** `lattice status --json`, with its exit code. */
 export async function statusOf(mesh: LocalMesh): Promise<MeshStatus & { code: number | null }> {
   const { code, stdout, stderr } = await runCommand(mesh, 'status', '--json');
   if (stdout === '') throw new Error(stderr);

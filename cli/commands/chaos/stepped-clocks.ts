@@ -19,7 +19,6 @@ Date.now = () => now() + offsetMs;`;
 
 /** Gives each process of a throwaway mesh a system clock of its own. The machine's clock is never changed. */
 export class SteppedClocks {
-  /** For the environment of the processes. */
   readonly env: Record<string, string>;
   readonly #file: string;
 

@@ -96,7 +96,6 @@ export class ThrowawayMesh implements LocalMesh {
     killProcess(await this.untilServing(name), loseFolder ? join(this.dataDir, name) : undefined);
   }
 
-  /** Flips a bit in one of the process's files, and kills it. Resolves with a description. */
   async damage(name: string, random: Random): Promise<string> {
     const pid = await this.untilServing(name);
     process.kill(pid, 'SIGSTOP');

@@ -8,14 +8,12 @@ export interface AclOptions extends AccountOptions, Partial<Grants> {
   clear: boolean;
 }
 
-/** One indented line for each filter, each preceded by a line break. */
 export function grantLines({ publish, subscribe, deny }: Grants): string {
   return Object.entries({ Publish: publish, Subscribe: subscribe, Deny: deny })
     .flatMap(([label, filters]) => filters.map((filter) => `\n  ${label.padEnd(12)}${filter}`))
     .join('');
 }
 
-/** Shows or changes the ACL of an existing user or device. */
 export async function changeAcl(
   admin: AccountAdmin,
   username: string,

@@ -68,7 +68,6 @@ function paramsIn(text = '{}'): Record<string, unknown> {
   throw new LatticeError('USAGE', `Arguments must be a JSON object such as '{"lines":20}', not ${text}.`);
 }
 
-/** Prints strings and string arrays without quotes, and other values as JSON. */
 function textOf(result: unknown): string {
   if (typeof result === 'string') return result;
   if (Array.isArray(result) && result.every((line) => typeof line === 'string')) return result.join('\n');
