@@ -17,7 +17,6 @@ export interface ClockNotesOptions {
   probes: Pick<GatewayProbes, 'refusals'>;
 }
 
-/** Logs mesh time events and rejected messages. */
 export class ClockNotes {
   readonly #options: ClockNotesOptions;
   /** Time of the last log line, by sender and reason. */
@@ -63,7 +62,6 @@ export class ClockNotes {
     }
   }
 
-  /** Polls the rejections that the probe thread has recorded. */
   #logRefusedProbes(): void {
     const { clock, probes } = this.#options;
     const sinceMs = clock.monotonicMs() - 2 * REFUSALS_POLL_MS;
@@ -72,7 +70,6 @@ export class ClockNotes {
     }
   }
 
-  /** Logs at most once a minute per sender and reason. */
   #logRefusal(from: string, reason: string, details: object): void {
     const { log, clock } = this.#options;
     const key = `${from} ${reason}`;

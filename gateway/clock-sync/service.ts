@@ -29,7 +29,6 @@ export interface ClockServiceOptions {
   siteKey: string;
   previousSiteKeys?: readonly PreviousSiteKey[] | undefined;
   dataDir: string;
-  /** The MQTT path to other gateways. */
   topics: TimeTopics;
   clock: Clock;
   random: Random;
@@ -129,7 +128,6 @@ export class ClockService {
     this.#arm(clock.monotonicMs());
   }
 
-  /** Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -146,7 +144,6 @@ export class ClockService {
     ]);
   }
 
-  /** The UDP probe port, once started. */
   get probePort(): number | undefined {
     return this.#probes.port;
   }
@@ -170,7 +167,6 @@ export class ClockService {
     return { ...node.at(monotonicMs), kind: node.clock.kind };
   }
 
-  /** Whether mesh time is established yet. */
   get isKnown(): boolean {
     return this.#node !== undefined && this.#node.clock.kind !== 'none';
   }
@@ -341,7 +337,6 @@ export class ClockService {
   }
 }
 
-/** Drops the undefined fields. */
 function defined<T extends object>(fields: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
   const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(entries) as { [Key in keyof T]?: Exclude<T[Key], undefined> };

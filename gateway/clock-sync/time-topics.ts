@@ -30,7 +30,6 @@ export class GatewayTopics implements TimeTopics {
     return () => listeners.delete(listener);
   }
 
-  /** Returns whether the topic has listeners. */
   deliver(topic: string, payload: Uint8Array): boolean {
     const listeners = this.#listeners.get(topic);
     for (const listener of listeners ?? []) listener(payload);

@@ -94,7 +94,6 @@ export class Master {
   /** Why the system clocks did not confirm mesh time in the last round. */
   doubt: Adjust['doubt'];
   #outvotedRounds = 0;
-  /** Epoch of the mesh time that this master distributes; undefined until it has one. */
   epoch: string | undefined;
   round = 0;
   #setInRound = Number.NEGATIVE_INFINITY;
@@ -137,7 +136,6 @@ export class Master {
     }
   }
 
-  /** Discards all measurements of the members. */
   forgetClocks(): void {
     const names = [...this.#views.keys()];
     this.#views.clear();
@@ -168,11 +166,10 @@ export class Master {
     return measured.map((member) => this.#correction(member, nowMs));
   }
 
-  /** Steps mesh time. */
   set({ shownMs, uncertaintyMs, kind, cause }: Step, nowMs: number): void {
     this.stepCount += 1;
     this.#stepCause = cause;
-    // A member that has not stepped yet is not to be compared with the new time.
+    // A new epoch, so that members that have not stepped yet are not compared with the new time.
     this.epoch = `${this.#options.name} ${this.#options.boot} ${this.term} ${this.stepCount}`;
     this.#outvotedRounds = 0;
     this.#setInRound = this.round;
@@ -401,7 +398,6 @@ export class Master {
     return { to: view.name, adjust };
   }
 
-  /** The quality of mesh time now, with uncertainty grown since the last update. */
   #quality(nowMs: number): Quality {
     const { atMs, quality } = this.#basis ?? { atMs: nowMs, quality: this.#relativeQuality() };
     const ageMs = nowMs - atMs;
@@ -414,7 +410,7 @@ export class Master {
     return { kind: 'relative', uncertaintyMs: 0, growthPpm, wanderPpmPerS: RATE_WANDER_PPM_PER_S };
   }
 
-  /** With a margin, so that every member that follows mesh time is far enough to step too. */
+  /** Includes a margin, so that every member that follows mesh time is far enough off to step too. */
   #isFar({ line, uncertaintyMs }: Estimate, meshMs: number): boolean {
     return Math.abs(line.shownMs - meshMs) > SLEWED_MS_MAX + uncertaintyMs + this.#options.gammaMs;
   }

@@ -20,7 +20,6 @@ const round = z.int().min(0);
 /** Identifies the origin of a mesh time. Times from different epochs are not comparable. */
 const epoch = z.string().min(1).max(200);
 
-/** The master requests a member's report. */
 const askSchema = z.object({ type: z.literal('ask'), term, round });
 
 /** A member's mesh clock as a function of its monotonic clock: see SlewedClock.stretch. */
@@ -86,7 +85,6 @@ export function encodeClockMessage(message: ClockMessage): Buffer {
   return Buffer.from(JSON.stringify(message));
 }
 
-/** Undefined for invalid input. */
 export function decodeClockMessage(bytes: Uint8Array): ClockMessage | undefined {
   return tryParseJson(bytes, clockMessageSchema);
 }

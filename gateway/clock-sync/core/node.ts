@@ -75,7 +75,6 @@ export class ClockNode {
     this.#saveDueMs = start.monotonicMs + SAVE_INTERVAL_MS;
   }
 
-  /** When the next tick is due. */
   get nextDueMs(): number {
     return this.#dueMs;
   }
@@ -120,7 +119,6 @@ export class ClockNode {
     return this.#master?.referenceNow(nowMs);
   }
 
-  /** Epoch of the mesh time that this node follows, if any. */
   get epoch(): string | undefined {
     return this.#epoch;
   }

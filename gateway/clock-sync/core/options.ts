@@ -18,7 +18,6 @@ export interface ClockNodeOptions {
   probesPerRound: number;
   probeSpacingMs: number;
   average: AverageName;
-  /** Maximum spread between clocks that count as agreeing. */
   gammaMs: number;
   /** Members whose clocks define the `median`. */
   trusted: readonly string[];
@@ -69,7 +68,7 @@ export const RATE_KNOWN_PPM = 5;
 /** A member is sent its measured rate once the uncertainty is within this, or after RATE_SLOTS_MIN slots of measurement. */
 export const RATE_UNKNOWN_PPM = 50;
 export const RATE_SLOTS_MIN = 16;
-/** A clock that is further from its master or its reference is stepped: to slew a second takes half an hour. */
+/** A clock further than this from its master or reference is stepped: slewing one second takes half an hour. */
 export const SLEWED_MS_MAX = 1_000;
 /** The system clocks must outvote mesh time in this many consecutive rounds. */
 export const OUTVOTED_ROUNDS = 3;

@@ -17,7 +17,6 @@ export type MeshAt = (monotonicMs: number) => MeshTime & { kind: TimeKind };
 
 export interface DeviceTimeCounts {
   answered: number;
-  /** Requests with an invalid format or fields. */
   malformed: number;
   /** Datagrams whose authentication tag does not match the claimed device. */
   forged: number;

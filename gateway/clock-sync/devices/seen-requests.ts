@@ -7,7 +7,6 @@ const REQUESTS_MAX = 8_192;
 export class SeenRequests {
   readonly #seen = new Set<string>();
 
-  /** Records the request and returns whether it is new. */
   admit(device: string, id: string): boolean {
     const name = `${device}/${id}`;
     if (this.#seen.has(name)) return false;

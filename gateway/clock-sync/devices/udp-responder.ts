@@ -38,7 +38,6 @@ export class UdpResponder {
     this.#previous = (options.previousSiteKeys ?? []).map((key) => ({ ...key, keys: new DeviceKeys(key.siteKey) }));
   }
 
-  /** The bound port, once started. */
   get port(): number | undefined {
     return this.#socket?.address().port;
   }
@@ -60,7 +59,6 @@ export class UdpResponder {
     this.#socket = socket;
   }
 
-  /** Idempotent. */
   async stop(): Promise<void> {
     const socket = this.#socket;
     this.#socket = undefined;

@@ -102,12 +102,11 @@ export class Association {
     return this.#isEnded;
   }
 
-  /** The last eight polls, the latest in the lowest bit: 1 where it gave a sample. */
+  /** The last eight polls, the latest in the lowest bit: 1 where the poll gave a sample. */
   get reach(): number {
     return this.#reach;
   }
 
-  /** Whether the initial burst is still in progress. */
   get isInBurst(): boolean {
     return this.#burstLeft > 0;
   }
@@ -127,7 +126,6 @@ export class Association {
     return this.#lastRefusal;
   }
 
-  /** Counts by reason. */
   get rejected(): Readonly<Partial<Record<Rejection, number>>> {
     return this.#rejected;
   }

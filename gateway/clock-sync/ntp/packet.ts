@@ -28,7 +28,6 @@ export interface NtpPacket {
   /** Round trip to the primary clock. */
   rootDelayMs: number;
   rootDispersionMs: number;
-  /** See refidText. */
   refid: number;
   /** When the clock was last set. This and the next three are 64-bit NTP timestamps: see stampToMs. */
   reference: bigint;

@@ -35,7 +35,6 @@ export interface ResponderCounters extends Record<PacketFault, number> {
   answeredUnsynchronised: number;
   /** Packets not in client mode, such as other servers' responses. */
   wrongMode: number;
-  /** Requests answered with a RATE kiss-o'-death. */
   kissedRate: number;
   /** Requests dropped because the client had already received a RATE kiss. */
   droppedRate: number;

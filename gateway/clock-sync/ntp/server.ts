@@ -44,7 +44,6 @@ export class NtpServer {
     });
   }
 
-  /** The bound address. Throws if the server is not started. */
   get address(): { host: string; port: number } {
     if (this.#socket === undefined) throw new LatticeError('INTERNAL', 'The NTP server has not been started.');
     const { address, port } = this.#socket.address();
@@ -85,7 +84,6 @@ export class NtpServer {
     });
   }
 
-  /** Idempotent. */
   async stop(): Promise<void> {
     const socket = this.#socket;
     this.#socket = undefined;

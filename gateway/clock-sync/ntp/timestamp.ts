@@ -13,7 +13,6 @@ const FRACTIONS_PER_MS = 2 ** 32 / 1_000;
 const SHORTS_PER_MS = 2 ** 16 / 1_000;
 const SHORT_MAX = 2 ** 32 - 1;
 
-/** The timestamp for "unknown". */
 export const NO_STAMP = 0n;
 
 /**

@@ -42,7 +42,6 @@ export abstract class CarriedProbes implements ProbeSource {
     });
   }
 
-  /** Idempotent. */
   start(): void {
     this.#unsubscribe ??= this.#carrier.onPacket((packet) => {
       const receivedMs = this.#clock.monotonicMs();
@@ -50,7 +49,6 @@ export abstract class CarriedProbes implements ProbeSource {
     });
   }
 
-  /** Idempotent. */
   stop(): void {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;

@@ -39,7 +39,6 @@ export interface ProbeDriverOptions extends ProbeEndOptions {
   onUnanswered: UnansweredListener;
 }
 
-/** A received packet. */
 export interface Arrival {
   bytes: Buffer;
   /** For logs and status output. */

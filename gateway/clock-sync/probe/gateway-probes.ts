@@ -10,7 +10,6 @@ import { ProbeSocket } from './socket/probe-socket.ts';
 import { TransportProbes } from './transport-probes.ts';
 import type { ProbeCounters, ProbePeer, Refusal } from './types.ts';
 
-/** The paths available to probes. */
 export interface ProbeTransports {
   /** UDP address on which to answer peers' probes. */
   listen: { host: string; port: number };
@@ -59,7 +58,6 @@ export class GatewayProbes {
     await this.#socket.stop();
   }
 
-  /** The UDP port, once started. */
   get port(): number | undefined {
     return this.#socket.port;
   }

@@ -1,7 +1,6 @@
 import type { Unsubscribe } from '../../cluster/transport/index.ts';
 import type { ExchangeListener, ProbeSource, UnansweredListener } from './types.ts';
 
-/** Listeners for probe results. */
 export class ProbeListeners implements Pick<ProbeSource, 'onExchange' | 'onUnanswered'> {
   readonly #exchange = new Set<ExchangeListener>();
   readonly #unanswered = new Set<UnansweredListener>();

@@ -6,7 +6,6 @@ import { CarriedProbes, type CarriedProbesOptions } from './carried-probes.ts';
 export interface MqttProbesOptions extends CarriedProbesOptions {
   /** Publishes at QoS 0, so nothing is resent late. Returns false if not sent, e.g. while disconnected. */
   publish: (topic: string, payload: Uint8Array) => boolean;
-  /** Subscribes to the topic. */
   onMessage: (topic: string, listener: (payload: Uint8Array) => void) => Unsubscribe;
 }
 

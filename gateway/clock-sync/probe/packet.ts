@@ -87,7 +87,6 @@ export function probeKey(siteKey: string): KeyObject {
   return createSecretKey(new Uint8Array(hkdfSync('sha256', siteKey, '', 'lattice/clock-probe/v1', 32)));
 }
 
-/** 8 random bytes in hex, for a nonce or a boot id. */
 export function randomToken(): string {
   return randomBytes(TOKEN_BYTES).toString('hex');
 }

@@ -34,7 +34,6 @@ export class Refusals {
     return { ...this.#counts };
   }
 
-  /** The newest first. */
   last(): Refusal[] {
     return [...this.#last.values()].reverse();
   }

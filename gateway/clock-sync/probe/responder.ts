@@ -23,7 +23,6 @@ export class Responder {
     this.#limits = limits;
   }
 
-  /** Sets the gateways of our site whose probes are answered. */
   setPeers(names: ReadonlySet<string>): void {
     this.#peers = names;
     for (const name of this.#allowances.keys()) if (!names.has(name)) this.#allowances.delete(name);

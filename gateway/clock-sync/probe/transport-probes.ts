@@ -8,7 +8,6 @@ export interface TransportProbesOptions extends CarriedProbesOptions {
   transport: Pick<Transport, 'send' | 'onFrame'>;
 }
 
-/** Probes over the connections between gateways. */
 export class TransportProbes extends CarriedProbes {
   constructor(options: TransportProbesOptions) {
     const { transport } = options;

@@ -46,7 +46,6 @@ export const REFUSAL_REASONS = [
   'unknownPeer',
   /** Addressed to another gateway. */
   'misdirected',
-  /** The peer exceeded its rate limit. */
   'tooMany',
 ] as const;
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];
@@ -88,7 +87,6 @@ export interface Unanswered {
 
 /** Measures peers' clocks over one path and answers their probes. */
 export interface ProbeSource {
-  /** Replaces the peer list. */
   setPeers(peers: readonly ProbePeer[]): void;
   /** Sends `count` probes, spacingMs apart. The rest of an earlier burst to the same peer is cancelled and counted as notSent. */
   probe(peer: string, count: number, spacingMs: number): void;

@@ -1,6 +1,5 @@
 import type { ReferenceSample, Unsubscribe } from './types.ts';
 
-/** The sample listeners and the latest sample. */
 export class SampleListeners {
   readonly #listeners = new Set<(sample: ReferenceSample) => void>();
   #last: ReferenceSample | undefined;

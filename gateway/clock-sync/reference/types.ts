@@ -1,6 +1,5 @@
 import type { ErrorCode } from '../../../core/errors/index.ts';
 
-/** A UTC reading from an external reference. */
 export interface ReferenceSample {
   atMonotonicMs: number;
   /** Unix time at atMonotonicMs. */
@@ -54,7 +53,7 @@ export interface ServerState {
   /** IP address and port, once known. */
   address?: string;
   status: ServerStatus;
-  /** The last eight polls, the latest in the lowest bit: 1 where it gave a sample. */
+  /** The last eight polls, the latest in the lowest bit: 1 where the poll gave a sample. */
   reach: number;
   stratum?: number;
   refid?: string;
@@ -67,7 +66,6 @@ export interface ServerState {
   kissCode?: string;
   /** Why the server is unusable: a rejection reason or a system error message. */
   trouble?: string;
-  /** Current poll interval. */
   pollMs: number;
   rejected: Record<string, number>;
 }

@@ -2,7 +2,6 @@ import type { Association, NtpEstimate } from '../ntp/index.ts';
 import { type Intersection, intersectionOf } from './intersection.ts';
 import type { ReferenceFault, ServerState, ServerStatus } from './types.ts';
 
-/** The parts of an NTP server's state that source selection needs. */
 export interface JudgedServer {
   /** host:port as configured; unique. */
   name: string;
@@ -11,11 +10,9 @@ export interface JudgedServer {
   poller: { address: string | undefined; trouble: string | undefined };
 }
 
-/** The result of source selection at one moment. */
 export interface Verdict {
   estimates: Map<JudgedServer, NtpEstimate>;
   agreement: Intersection;
-  /** Whether the combined time is usable. */
   isFollowed: boolean;
   fault: ReferenceFault | undefined;
 }

@@ -14,7 +14,6 @@ export async function verifyAuditLogFile(path: string, trust: Trust): Promise<Ve
   }
 }
 
-/** Verifies an exported audit log from a byte stream. */
 export async function verifyAuditLogBytes(chunks: AsyncIterable<Uint8Array>, trust: Trust): Promise<Verdict> {
   const verifier = new AuditVerifier(trust);
   // Decode strictly: replacement characters could hide a modified byte.

@@ -26,7 +26,6 @@ export async function entryAt(group: Pick<Coordinator, 'get'>, sequence: number)
   return Number.isSafeInteger(sequence) && sequence > 0 ? entryIn(await group.get(entryKey(sequence))) : undefined;
 }
 
-/** Verifies the audit log in a KV store. */
 export async function verifyAuditLogOf(group: Pick<Coordinator, 'range'>, trust: Trust): Promise<Verdict> {
   const verifier = new AuditVerifier(trust);
   for await (const line of auditLogLines(group)) if (!verifier.addLine(line)) break;

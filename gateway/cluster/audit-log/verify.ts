@@ -163,7 +163,6 @@ export function verifyAuditLog(entries: Iterable<unknown>, trust: Trust): Verdic
   return verifier.verdict();
 }
 
-/** A LEDGER_INVALID error that names the first invalid entry. */
 export function auditLogError({ count, bad }: Extract<Verdict, { ok: false }>): LatticeError {
   return new LatticeError(
     'LEDGER_INVALID',

@@ -40,7 +40,6 @@ const tlsSchema = z.strictObject({
     .describe("The SHA-256 of each gateway's public key in base64, by gateway id. Other keys are refused."),
 });
 
-/** Consensus through built-in Raft among the site's gateways. */
 const raftDriverSchema = z.strictObject({
   driver: z.literal('raft').describe('Built-in Raft among the gateways.'),
   listen: listenSchema.describe('RPC listener for other gateways.'),

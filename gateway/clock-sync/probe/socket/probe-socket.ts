@@ -57,7 +57,6 @@ export class ProbeSocket implements ProbeSource {
     return { port: this.#port };
   }
 
-  /** Idempotent. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#restartTimer?.cancel();
@@ -88,7 +87,6 @@ export class ProbeSocket implements ProbeSource {
     return this.#reported.refusals;
   }
 
-  /** The bound port, once started. */
   get port(): number | undefined {
     return this.#port;
   }
@@ -97,7 +95,6 @@ export class ProbeSocket implements ProbeSource {
     return this.#restarts;
   }
 
-  /** False while there is no thread. */
   #post(message: ToWorker): boolean {
     this.#worker?.postMessage(message);
     return this.#worker !== undefined;
