@@ -1,7 +1,6 @@
 import { count } from '../../core/command/output.ts';
 import type { ReadingAccount } from '../../core/protocol/index.ts';
 
-/** Whether every reading that was sent is accounted for. */
 export function isClosed(account: ReadingAccount): boolean {
   return account.missing === 0 && account.lost === 0;
 }

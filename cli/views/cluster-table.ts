@@ -67,7 +67,6 @@ function roomLine(members: readonly Member[], leader: string | undefined): strin
   return [`${count(there)} of ${count(voters.length)} voters online: ${room}.`];
 }
 
-/** One line for each gateway that is not participating in consensus, with the reason. */
 export function consensusWarnings(
   gateways: readonly { id: string; agreement?: ConsensusStatus | undefined }[],
 ): string[] {

@@ -12,7 +12,6 @@ export interface DeviceCredentials {
   kind?: Convention | undefined;
 }
 
-/** The output of `device add` and `device rotate`. */
 export function describeCredentials(
   endpoints: Endpoints,
   headline: string,

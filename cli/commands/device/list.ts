@@ -121,7 +121,6 @@ function notFound(name: string): LatticeError {
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 
-/** Registered, locked-out and live devices, sorted by name. */
 export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device[]> {
   const { site, gateways } = endpoints;
   const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway)));

@@ -51,7 +51,6 @@ function consensusFaults(statuses: readonly GatewayStatus[]): string[] {
   return faults;
 }
 
-/** Reports shards without a standby, unless the mesh has only one gateway. */
 function shardFaults(map: ShardsView | undefined): string[] {
   const alone = map?.shards.filter(({ standBy }) => standBy === undefined) ?? [];
   if (map === undefined || alone.length === 0 || map.members.length < 2) return [];

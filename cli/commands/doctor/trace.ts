@@ -21,7 +21,6 @@ import type { MeshShards } from '../../clients/mesh-shards.ts';
 import { connectToBroker } from '../../clients/mqtt.ts';
 import { queryStore } from '../../clients/store-query.ts';
 
-/** The hops of a reading, in order. */
 const HOPS = ['broker', 'rights', 'link', 'gateway', 'store', 'dashboard query'] as const;
 type Hop = (typeof HOPS)[number];
 
@@ -114,7 +113,6 @@ function ownersBy({ gateways }: Endpoints, map: MeshShards | undefined): (shard:
       : preferences[shard]?.indexOf(gateway) === bestRanks.get(gateway);
 }
 
-/** Finds a device name that hashes to one of the gateway's shards. */
 function probeDevice(
   site: string,
   broker: string,

@@ -53,7 +53,6 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
   }
 }
 
-/** Sends commands to one broker over MQTT. */
 class BrokerRemote {
   readonly #client: MqttClient;
   readonly #clock: Clock;

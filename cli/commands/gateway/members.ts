@@ -31,7 +31,7 @@ export async function listMembers(options: SiteOptions): Promise<number> {
   return best.leader === undefined ? EXIT.failed : EXIT.ok;
 }
 
-/** The statuses of the reachable gateways. Throws UNREACHABLE if there are none. */
+/** Throws UNREACHABLE if no gateway responds. */
 async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
   const answers = await Promise.allSettled(
     target.gateways.map((gateway) =>

@@ -40,7 +40,6 @@ type Result = { json: unknown; text: string };
 
 const TIMEOUT_MS = 10_000;
 
-/** Runs a command with the accounts of the site's store, and prints its result. */
 export async function withAccounts(
   options: StoreOptions,
   { endpoints, audited }: { endpoints: Endpoints; audited: Audited },

@@ -6,7 +6,6 @@ import { fetchFaultOf, LatticeError } from '../../../core/errors/index.ts';
 /** Longer than the 30 s for which Grafana waits for a data source. */
 const TIMEOUT_MS = 45_000;
 
-/** Grafana's HTTP API. https://grafana.com/docs/grafana/latest/developers/http_api/ */
 export class GrafanaApi {
   readonly url: string;
   readonly #token: string;

@@ -15,7 +15,6 @@ export interface StoreOptions {
   storeUsername?: string | undefined;
 }
 
-/** How Grafana connects to the store. */
 export interface StoreAccess {
   url: string;
   /** PEM. Grafana then trusts no other CA for this data source. */

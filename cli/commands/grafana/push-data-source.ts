@@ -58,7 +58,6 @@ interface Push {
   options: StoreOptions & { name?: string | undefined };
 }
 
-/** Creates or updates the data source, and has Grafana test it. */
 export async function pushDataSource(push: Push): Promise<PushedDataSource> {
   const { grafana, endpoints, accounts, options } = push;
   const standard = DATA_SOURCES[languageOf(endpoints)];

@@ -3,7 +3,6 @@ import { meshOptions, run } from '../../../core/command/options.ts';
 
 const FORMATS = ['json', 'value', 'line-protocol', 'senml', 'refine'];
 
-/** Collects repeated FIELD=VALUE options. */
 const pairs =
   (isNumeric: boolean) =>
   (text: string, earlier: object = {}): object => {

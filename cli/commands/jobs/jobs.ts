@@ -58,7 +58,6 @@ export function jobsTable({ leader, jobs }: JobsView): string {
   );
 }
 
-/** The jobs that do not apply to the site's external store. */
 function engineJobs({ store }: Endpoints): ('rollups' | 'retention')[] {
   return hasPolicies({ driver: store.driver ?? 'embedded', bucket: store.bucket }) ? [] : ['rollups', 'retention'];
 }

@@ -70,7 +70,6 @@ Examples:
     .action(run(async (options, name) => (await import('./contexts.ts')).switchContext(name, options)));
 }
 
-/** Whether a command addresses a running site, and so follows the context. */
 export function followsContext(command: Command): boolean {
   let top = command;
   while (top.parent?.parent) top = top.parent;

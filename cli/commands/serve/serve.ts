@@ -24,7 +24,6 @@ const JOIN_WAIT_MS = 30_000;
 const JOIN_POLL_MS = 500;
 const STOP_TIMEOUT_MS = 20_000;
 
-/** Runs a node until it is signalled, is removed from its site, or a part fails. */
 export async function serve(options: ServeOptions): Promise<number> {
   const dataDir = resolve(options.data);
   const existed = existsSync(dataDir);

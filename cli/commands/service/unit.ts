@@ -11,7 +11,7 @@ export interface UnitOptions {
   readOnlyPaths: readonly string[];
 }
 
-/** The text of the systemd unit; see systemd.exec(5). Throws USAGE. */
+/** See systemd.exec(5). Throws USAGE. */
 export function unitText({ user, command, dataDir, keyFile, readOnlyPaths }: UnitOptions): string {
   const unsafe = [...command, ...readOnlyPaths, dataDir, keyFile ?? ''].find((word) =>
     /[\p{Cc}"'\\$]|^\/.*:/u.test(word),

@@ -45,7 +45,6 @@ export async function shadowSettle(
   return EXIT.ok;
 }
 
-/** Prints the shadow after each change, until Ctrl-C. */
 export async function shadowWatch(options: ShadowOptions, device: string): Promise<number> {
   const { site } = loadEndpoints(resolve(options.data));
   const client = await connectClient(options);

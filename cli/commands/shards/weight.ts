@@ -3,7 +3,7 @@ import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { callAudited } from '../../clients/audit-log.ts';
 import { printJson, type SiteOptions } from '../../clients/site.ts';
 
-/** Sets a gateway's share of the shards. Throws COORDINATION_REJECTED for an unknown gateway, and UNREACHABLE. */
+/** Throws COORDINATION_REJECTED for an unknown gateway, and UNREACHABLE. */
 export async function setShardWeight(
   options: Omit<SiteOptions, 'gateway'> & { name: string; weight: number },
 ): Promise<number> {

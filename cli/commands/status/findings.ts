@@ -4,7 +4,6 @@ import type { MeshStatus } from './status.ts';
 
 type Parts = Pick<MeshStatus, 'brokers' | 'gateways' | 'storeProblems'>;
 
-/** The faults that brokers, gateways and stores report. */
 export function problemsOf({ brokers, gateways, storeProblems = [] }: Parts): string[] {
   const ofParts = [...brokers, ...gateways].flatMap(({ id, problems = [] }) =>
     problems.map(({ code, reason }) => `${id} is unhealthy (${code}): ${reason}`),

@@ -92,7 +92,6 @@ export async function status(options: { data: string; json: boolean }): Promise<
   return mesh.closed ? EXIT.ok : EXIT.failed;
 }
 
-/** The state of every part, compared with the store. */
 export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const endpoints = loadEndpoints(dataDir);
   const parts = await meshStatus(endpoints, systemClock);
@@ -227,7 +226,7 @@ async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promis
   }
 }
 
-/** Whether the default retention policy expires readings; 0s means unlimited. */
+/** A duration of 0s means unlimited. */
 function hasRetention(policies: readonly Series[]): boolean {
   return policies.some(({ columns, values }) =>
     values.some((row) => row[columns.indexOf('default')] === true && row[columns.indexOf('duration')] !== '0s'),
@@ -355,7 +354,6 @@ function outdatedMaps({ gateways }: MeshStatus): string[] {
     );
 }
 
-/** Reports whether the devices of offline gateways have failed over. */
 function takenOver({ gateways, gatewaysDown, unownedShards }: MeshStatus): string[] {
   if (gatewaysDown.length === 0 || !movesShards(gateways)) return [];
   const names = gatewaysDown.map(({ id }) => id).join(', ');

@@ -33,9 +33,7 @@ export async function formatOf(file: TextFile): Promise<ImportFormat> {
   return isTable && !isExport ? 'csv' : 'line-protocol';
 }
 
-/** Converts the timestamps of line protocol to nanoseconds. */
 export class TimestampScaler {
-  /** Points without a timestamp. */
   untimed = 0;
   readonly #report: FileReport;
   readonly #precision: Precision | undefined;

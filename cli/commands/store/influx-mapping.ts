@@ -46,7 +46,6 @@ interface Route {
 
 /** Copies InfluxDB series into readings. Two series never share a device's field, unless the user drops the tag that differs. */
 export class InfluxMapping {
-  /** Set when series were skipped because of SERIES_MAX. */
   isFull = false;
   readonly #options: MappingOptions;
   readonly #report: FileReport;
@@ -156,7 +155,6 @@ export class InfluxMapping {
     });
   }
 
-  /** The usual target, changed as the options say. */
   #targetOf(series: InfluxSeries, context: string[]): Omit<Route, 'from' | 'parts' | 'isText'> | undefined {
     const { device: onlyDevice, deviceColumn, metricColumn, keepNames } = this.#options;
     const usual = mapSeries(series, { deviceTags: deviceColumn?.split(','), metricTag: metricColumn });
@@ -201,7 +199,6 @@ export class InfluxMapping {
   }
 }
 
-/** Whether a line is in another layout than the gateways write. */
 export function hasForeignLines(text: string): boolean {
   return FOREIGN_LINE.test(text);
 }

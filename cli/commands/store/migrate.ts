@@ -67,7 +67,6 @@ function storeFolders(dataDir: string): string[] {
 class Migration {
   /** By "raw", or the name of a rollup level or of another retention policy. */
   readonly policies: Record<string, Counts> = {};
-  /** Notes on the data that was not migrated. */
   readonly notes = new Set<string>();
   textsOmitted = 0;
   readonly #target: MigrationTarget;

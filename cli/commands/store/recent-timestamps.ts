@@ -57,7 +57,6 @@ function isBeyond({ run, length }: Seen, timeNs: bigint): boolean {
   return timeNs > last ? last >= first : timeNs < last && last <= first;
 }
 
-/** False if the timestamp does not continue the run. */
 function extend(seen: Seen, timeNs: bigint): boolean {
   if (BigInt.asIntN(64, timeNs) !== timeNs || (seen.length > 0 && !isBeyond(seen, timeNs))) return false;
   if (seen.length === seen.run.length) {

@@ -18,7 +18,7 @@ const UNAUTHORIZED = 401;
 
 type Account = Pick<StoreConfig, 'username' | 'password' | 'token'>;
 
-/** An HTTP client for a store, with the operator's credentials. It has no timeout, since merging a year of readings takes long. */
+/** Has no timeout, since merging a year of readings takes long. */
 export class StoreRemote {
   readonly database: string;
   readonly id: string;
@@ -40,7 +40,6 @@ export class StoreRemote {
     return JSON.parse(await text(await this.open(method, path, parameters)));
   }
 
-  /** Streams the response body. */
   async open(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<IncomingMessage> {
     const answer = await streamRequest({ url: this.url, ...this.account }, { method, path, parameters });
     if ((answer.statusCode as number) < BAD_REQUEST) return answer;

@@ -102,7 +102,6 @@ async function onlineMaintenance(stores: Stores, path: string): Promise<Maintena
   };
 }
 
-/** Runs a maintenance request on each store and sums the results. */
 async function maintenance(
   stores: readonly StoreRemote[],
   path: string,

@@ -11,7 +11,6 @@ export interface SubOptions extends ConnectionOptions {
   json: boolean;
 }
 
-/** Prints one line per message, until Ctrl-C or `count` is reached. */
 export async function sub(options: SubOptions): Promise<number> {
   const client = await connectClient(options);
   const ended = new AbortController();

@@ -12,7 +12,6 @@ export interface TopOptions {
   json: boolean;
 }
 
-/** Refreshes `status` periodically, with the rate since the previous refresh. */
 export async function top(options: TopOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
   const ended = new AbortController();

@@ -11,7 +11,6 @@ export class Selection {
     this.#count = count;
   }
 
-  /** The traced messages, except valid ones without a reading. */
   get counted(): TracedMessage[] {
     return [...this.#messages.values()].filter(({ outcome }) => outcome !== 'ignored');
   }

@@ -41,7 +41,6 @@ export function isUnknown({ account, logins, lastSeenMs }: TraceView): boolean {
   return account === 'none' && logins.length === 0 && lastSeenMs === undefined;
 }
 
-/** Describes the device's account, last login and last reading. */
 export function stateText(device: string, view: TraceView): string {
   const { account, logins, lastSeenMs, nowMs, unreachable } = view;
   const lines: string[] = [];

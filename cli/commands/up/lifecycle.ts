@@ -23,7 +23,7 @@ export async function inDataFolder<T>(dataDir: string, work: () => Promise<T>, e
   }
 }
 
-/** Creates and locks the data folder. Throws DATA_LOCKED, DATA_UNUSABLE. */
+/** Throws DATA_LOCKED, DATA_UNUSABLE. */
 async function takeDirectory(dataDir: string): Promise<() => Promise<void>> {
   try {
     await makePrivateDirectory(dataDir);

@@ -56,7 +56,6 @@ export interface MeshRunOptions
   onWarning: (text: string) => void;
 }
 
-/** A supervised mesh on this machine. */
 export class MeshRun {
   readonly #options: MeshRunOptions;
   readonly #layout: MeshLayout;

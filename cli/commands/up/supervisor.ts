@@ -24,7 +24,6 @@ export interface SupervisorOptions {
   onReady: (name: string) => void;
 }
 
-/** Starts the processes of one mesh, and stops them in reverse dependency order. */
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #processes = new Map<string, { kind: Kind; supervised: Supervised }>();
@@ -38,7 +37,7 @@ export class Supervisor {
     return this.#processes.get(name)?.supervised.pid ?? 0;
   }
 
-  /** Writes the process's configuration file and starts it. Resolves with its ready message. */
+  /** Resolves with the process's ready message. */
   async startConfigured(process: ProcessConfig): Promise<Record<string, unknown>> {
     const file = await writeConfig(this.#options.dataDir, process);
     return this.start(process.name, process.kind, ['--config', file]);

@@ -105,7 +105,6 @@ async function setPassword(
     : { json: user, text };
 }
 
-/** Prints the `passwordHash` for a hand-written configuration. */
 export async function userHash(): Promise<number> {
   process.stdout.write(`${await hashPassword(validPassword(await readPassword()))}\n`);
   return EXIT.ok;
