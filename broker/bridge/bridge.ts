@@ -201,7 +201,6 @@ export class Bridge {
     }
   }
 
-  /** Logs only when the state or reason changes. */
   #note(state: BridgeState['state'], error: unknown): void {
     const reason = messageOf(error);
     const isNews = state !== this.#state || reason !== this.#reason;

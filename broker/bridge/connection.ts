@@ -74,7 +74,6 @@ export class BridgeConnection {
     client.connect();
   }
 
-  /** Waits for outstanding messages, then sends DISCONNECT. */
   async disconnect(): Promise<void> {
     if (this.#client.connected) await this.#client.endAsync();
   }

@@ -6,7 +6,6 @@ const UNACCEPTABLE_VERSION = [1, 0x84];
 const BAD_CREDENTIALS = [4, 5, 0x86, 0x87];
 const BAD_CLIENT_ID = [2, 0x85];
 
-/** BRIDGE_REFUSED if the remote broker rejected the CONNECT, otherwise BRIDGE_DOWN. */
 export function connectFault(error: Error, { url, protocolVersion, username }: BridgeConfig): LatticeError {
   const code = 'code' in error ? error.code : undefined;
   const refused = (what: string): LatticeError =>

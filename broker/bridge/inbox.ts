@@ -26,7 +26,6 @@ export interface InboxOptions {
   wallMs: () => number;
 }
 
-/** Imports messages from the remote broker, dropping echoes and loops. */
 export class Inbox {
   readonly #options: InboxOptions;
   readonly #replays = new ReplayWindow();

@@ -20,7 +20,6 @@ export interface Channel {
   readonly inflightMax: number;
   /** The remote broker's limit on payload plus topic. */
   readonly bytesMax: number;
-  /** Whether messages list the brokers that they have passed. */
   readonly carriesPath: boolean;
   /** Undefined if the remote broker will not echo the message. */
   echoesOf(retain: boolean): EchoMemory | undefined;
@@ -62,7 +61,6 @@ export class Outbox implements SessionConsumer {
   #channel: Channel | undefined;
   #isHeld = false;
   #isSending = false;
-  /** Unacknowledged messages on this connection. */
   #outstanding = 0;
   #toResend: Delivery[] = [];
   #backlog: { left: number; onSent: () => void } | undefined;

@@ -18,17 +18,14 @@ export class Routes {
     this.remoteSubscriptions = subscriptionsOf(this.#in, 'remotePrefix');
   }
 
-  /** Undefined if no outbound route matches. */
   toRemote(topic: string): string | undefined {
     return mapped(this.#out, topic, 'localPrefix', 'remotePrefix');
   }
 
-  /** Undefined if no inbound route matches. */
   toLocal(topic: string): string | undefined {
     return mapped(this.#in, topic, 'remotePrefix', 'localPrefix');
   }
 
-  /** Whether the bridge's remote subscriptions match the topic. */
   comesIn(remoteTopic: string): boolean {
     return this.#in.some((route) => filterMatches(route.remotePrefix + route.filter, remoteTopic));
   }

@@ -46,7 +46,6 @@ export class ClockEras {
     this.#timer = repeat(clock, NTP_CHECK_MS, () => this.#closeIfConfirmed());
   }
 
-  /** The era tag for a message received now. */
   get tag(): number {
     return this.#current.tag;
   }

@@ -89,7 +89,6 @@ export class CatchUp {
     if (answer !== undefined) this.#answered(from, answer.id);
   }
 
-  /** `node` has acknowledged more of this broker's stream. */
   onAdvanced(node: string): void {
     for (const { from, id, position } of this.#pending.get(node)?.values() ?? []) {
       if (!this.#options.hasReached(node, position)) continue;
@@ -99,7 +98,6 @@ export class CatchUp {
     }
   }
 
-  /** Stops waiting for brokers that became unreachable. */
   onLeft(nodes: readonly string[]): void {
     for (const id of [...this.#requests.keys()]) for (const node of nodes) this.#answered(node, id);
   }

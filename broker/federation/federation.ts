@@ -261,7 +261,6 @@ class LinkedFederation implements LinkFederation {
     return this.#links.size < LEAVES_MAX ? undefined : `${port.brokerId} has reached its limit of ${LEAVES_MAX} links.`;
   }
 
-  /** Removes disconnected leaves to free link slots. */
   #forgetLeaves(): void {
     const configured = new Set(this.#configured);
     for (const [id, link] of this.#links) {

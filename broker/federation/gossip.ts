@@ -13,7 +13,6 @@ export interface GossipOptions {
   interest: InterestTable;
   follower: InterestFollower;
   neighbours: () => Iterable<Neighbour>;
-  /** This broker's subscription filters. */
   ownSnapshot: () => InterestFrame[];
   /** A peer holds an advertisement from an earlier incarnation of this broker. `count` is the running total. */
   onOutbid: (count: number) => void;
@@ -23,7 +22,6 @@ export interface GossipOptions {
   onLearned: () => void;
 }
 
-/** Floods and receives link-state advertisements and subscription filters. */
 export class Gossip {
   readonly #options: GossipOptions;
 
@@ -83,7 +81,6 @@ export class Gossip {
     return node === this.#options.port.brokerId ? this.#options.ownSnapshot() : this.#options.interest.snapshot(node);
   }
 
-  /** Floods a new advertisement if anything changed. */
   advertise(change: AdvertisementChange): void {
     const advertisement = this.#options.database.advertise(change);
     if (advertisement !== undefined) this.flood({ type: 'advertisement', ...advertisement });

@@ -34,7 +34,6 @@ export class InterestAnnouncer {
   readonly #options: InterestAnnouncerOptions;
   readonly #cover = new FilterCover();
   readonly #own: OwnInterest;
-  /** The interest version that each broker has applied. */
   readonly #applied = new Map<string, number>();
   readonly #waiters = new Set<Waiter>();
   #timer: Timer | undefined;
@@ -90,7 +89,6 @@ export class InterestAnnouncer {
     });
   }
 
-  /** The number of interest versions that `node` has not acknowledged. */
   lagOf(node: string): number {
     return this.#own.version - (this.#applied.get(node) ?? 0);
   }

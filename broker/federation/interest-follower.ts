@@ -10,7 +10,6 @@ export interface InterestFollowerOptions {
   database: LinkStateDatabase;
   clock: Clock;
   log: Logger;
-  /** The next hop to `node`. */
   neighbourTo: (node: string) => Neighbour | undefined;
   /** Reports to `node` which version of its filters is applied here. */
   reportApplied: (node: string, boot: string, version: number) => void;
@@ -24,7 +23,6 @@ interface Pull {
   atMs: number;
 }
 
-/** Tracks other brokers' subscription filters: applies flooded changes and requests a snapshot after a gap. */
 export class InterestFollower {
   readonly #options: InterestFollowerOptions;
   /** One request per broker at a time, because snapshots can be large. */

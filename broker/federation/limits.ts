@@ -1,6 +1,5 @@
 /** The defaults are for production; tests shorten the times. */
 export interface LinkLimits {
-  /** Ping interval. */
   keepAliveMs: number;
   /** The link is closed after this much silence. Under 3 keep-alive periods, including timer granularity. */
   silenceMsMax: number;
@@ -25,7 +24,6 @@ export interface LinkLimits {
   queueBytesMax: number;
   /** Queued QoS 0 bytes for the links. At the limit, new messages are dropped and counted. */
   volatileBytesMax: number;
-  /** Journal bytes per batch. */
   batchBytes: number;
   /** Unacknowledged messages older than this are dropped and counted for a destination that was down this long. */
   backlogAgeMsMax: number;

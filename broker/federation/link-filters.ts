@@ -22,23 +22,19 @@ export class LinkFilters {
     this.#in = new TopicGate(imports);
   }
 
-  /** Sets the remote end's filters. */
   setPeerFilters({ exports, imports }: FilterLists): void {
     this.#peersOut = new TopicGate(exports);
     this.#peersIn = new TopicGate(imports);
   }
 
-  /** True if neither end has filters. */
   get isOpen(): boolean {
     return this.#out.isOpen && this.#in.isOpen && this.#peersOut.isOpen && this.#peersIn.isOpen;
   }
 
-  /** Whether both ends allow the topic outbound. */
   allowsOutbound(topic: string): boolean {
     return this.#out.allows(topic) && this.#peersIn.allows(topic);
   }
 
-  /** Whether both ends allow the topic inbound. */
   allowsInbound(topic: string): boolean {
     return this.#in.allows(topic) && this.#peersOut.allows(topic);
   }

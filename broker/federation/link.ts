@@ -90,7 +90,6 @@ export class Link {
     };
   }
 
-  /** Why a new connection from this peer must be refused, if it must. */
   objection({ node, incarnation }: LinkIdentity): string | undefined {
     if (this.#neighbour === undefined || this.#incarnation === incarnation) return undefined;
     return `${node} is already linked with another incarnation (${this.#incarnation}); broker ids must be unique.`;
@@ -202,7 +201,6 @@ export class Link {
     this.#options.node.detach(neighbour);
   }
 
-  /** Logs only when the state or reason changes. */
   #enter(state: LinkState['state'], error?: LatticeError): void {
     const reason = error === undefined ? '' : `${error.code}: ${error.message}`;
     if (state === this.#state && reason === this.#reason) return;

@@ -48,7 +48,6 @@ export interface NeighbourOptions {
   compression: { compresses: boolean; accepts: readonly string[] };
   events: NeighbourEvents;
   send: (frame: Buffer) => void;
-  /** Bytes buffered in the socket. */
   writableBytes: () => number;
   /** Closes the connection; called at most once. */
   fail: (error: LatticeError) => void;
@@ -149,7 +148,6 @@ export class Neighbour {
     this.#send(encodeDatagram(datagram));
   }
 
-  /** Queues encoded retained-comparison frames. */
   bulk(frames: readonly Buffer[]): void {
     for (const frame of frames) {
       if (this.#bulkBytes + frame.length > BULK_BYTES_MAX) break;

@@ -6,7 +6,6 @@ export interface OwnIncarnationOptions {
   port: FederationPort;
   clock: Clock;
   log: Logger;
-  /** Floods this broker's current advertisement. */
   floodOwn: () => void;
   onRenewed: (incarnation: string) => void;
 }
@@ -60,7 +59,6 @@ export class OwnIncarnation {
     this.#outbidTimer?.cancel();
   }
 
-  /** Waits for a renewal in progress. */
   async settled(): Promise<void> {
     await this.#renewal;
   }

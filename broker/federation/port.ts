@@ -67,7 +67,6 @@ export interface FederationPort {
    * May be empty.
    */
   unwanted(): { from: number; until: number };
-  /** Called for each locally published, non-retained QoS 0 message. */
   onVolatile(callback: (message: FederatedMessage) => void): () => void;
 
   /** Called for each journalled local QoS 0 message: retained ones, and later ones on the same topic. */
@@ -81,14 +80,12 @@ export interface FederationPort {
    * every later batch.
    */
   accept(messages: readonly FederatedMessage[], source: BatchSource): Promise<void>;
-  /** Routes unjournalled messages to local clients. */
   acceptVolatile(messages: readonly FederatedMessage[], origin: string): void;
   /** The position up to which this origin's journal was accepted; 0 at first. Durable. */
   acceptedUntil(origin: string, incarnation: string): number;
 
   /** Includes tombstones. */
   retained(): Iterable<RetainedEntry>;
-  /** Called when a retained entry is removed, added or replaced. */
   onRetained(callback: (removed: RetainedEntry | undefined, added: RetainedEntry | undefined) => void): () => void;
   /** Stores and delivers each entry whose timestamp is newer and plausible. Resolves with their number, once durable. */
   mergeRetained(entries: readonly RetainedEntry[]): Promise<number>;

@@ -10,7 +10,6 @@ export interface StreamCountersOptions {
   nextHop: (node: string) => string | undefined;
 }
 
-/** Counts sent, resent and dropped local messages per link. */
 export class StreamCounters {
   readonly #options: StreamCountersOptions;
   /** Messages dropped while there was no route, by destination and cause. */
@@ -49,12 +48,10 @@ export class StreamCounters {
     this.#countDropped(node, 'volatile', 1);
   }
 
-  /** Messages dropped while there was no route to `node`. */
   lostOf(node: string): Partial<Record<DropCause, number>> {
     return { ...this.#lost.get(node) };
   }
 
-  /** Counts against the next-hop link, or against the stream if there is no route. */
   #countDropped(node: string, cause: DropCause, count: number): void {
     this.#options.port.noteGap(node, cause, count);
     const counters = this.#countersTo(node);

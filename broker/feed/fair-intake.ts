@@ -147,7 +147,6 @@ export class IntakeShare {
     return 0;
   }
 
-  /** The cost that the connection may add now. */
   available(): number {
     const { freeRoom: room, clock } = this.#intake;
     // Usage that fitted in the window incurs no debt.

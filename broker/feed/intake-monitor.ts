@@ -18,7 +18,6 @@ const BACKLOG_AGE_MS_MAX = 10_000;
 const THROTTLED_LISTED_MAX = 10;
 const NAME_CHARS_MAX = 128;
 
-/** Reports the feed's backlog and the throttled clients in the broker's health and log. */
 export class IntakeMonitor {
   readonly #options: IntakeMonitorOptions;
   #timer: Timer | undefined;

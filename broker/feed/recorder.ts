@@ -108,7 +108,6 @@ export class FeedRecorder {
     return receipt;
   }
 
-  /** Journals the QoS 0 PUBLISH packet at [start, end). */
   recordPacket(bytes: Buffer, start: number, end: number, shard: number, context: ReceiptContext): void {
     if (this.#writer.count === BATCH_MESSAGES_MAX || this.#writer.end + end - start > BATCH_BYTES_MAX) this.#flush();
     this.#writer.add(bytes, start, end, shard, context);

@@ -41,7 +41,6 @@ const LIST_INTERVAL_MS = 1_000;
  */
 const WEIGHTS_INTERVAL_MS = 15_000;
 
-/** Publishes the list of available brokers and handles drain commands. */
 export class Balancer {
   readonly #options: BalancerOptions;
   readonly #drain: Drain;

@@ -5,7 +5,6 @@ import type { Clock, Timer } from '../../core/time/index.ts';
 export interface DrainOptions {
   clock: Clock;
   random: Random;
-  /** The connected clients that a drain disconnects. */
   drainableClients: () => { close(): void }[];
 }
 
@@ -37,14 +36,12 @@ export class Drain {
     return this.#timer !== undefined;
   }
 
-  /** False if already draining. */
   begin(): boolean {
     if (this.isDraining) return false;
     this.#timer = this.#options.clock.setTimer(GRACE_MS, () => this.#closeBatch(this.#batchSize()));
     return true;
   }
 
-  /** False if not draining. */
   undo(): boolean {
     if (this.#timer === undefined) return false;
     this.#timer.cancel();

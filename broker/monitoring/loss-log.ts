@@ -6,7 +6,6 @@ import type { Session } from '../persistence/state/index.ts';
 const DROP_LOG_INTERVAL_MS = 5_000;
 const GAPS_LOGGED_MAX = 20;
 
-/** Logs journal corruption and queue overflows. */
 export class LossLog {
   readonly #journal: Pick<DurableLog, 'gaps'>;
   readonly #clock: Clock;

@@ -57,7 +57,6 @@ export class FilterCover {
     });
   }
 
-  /** Changes to the cover since the last call. */
   takeChanges(): FilterChanges {
     const changes = { add: [...this.#added], remove: [...this.#removed] };
     this.#added.clear();

@@ -33,7 +33,6 @@ export interface InterestVersion {
   hash: string;
 }
 
-/** Splits a change into frames with at most 256 KiB of filters each. */
 export function interestFrames(
   head: InterestVersion & { node: string; base: number },
   change: { add: Iterable<string>; remove: Iterable<string> },

@@ -50,12 +50,10 @@ export class InterestTable {
     this.#bootOf = bootOf;
   }
 
-  /** Versions rejected for a hash mismatch. */
   get damaged(): number {
     return this.#damaged;
   }
 
-  /** Versions rejected for too many filters. */
   get refused(): number {
     return this.#refused;
   }
@@ -89,7 +87,6 @@ export class InterestTable {
     return { boot: interest.boot, version: interest.version, hash: interest.hash.hex };
   }
 
-  /** Empty for an unknown broker. */
   snapshot(node: string): InterestFrame[] {
     const version = this.version(node);
     if (version === undefined) return [];

@@ -38,7 +38,6 @@ export function beginComparison(digest: RetainedDigest): Buffer {
   return encodeFrame('digest', Buffer.concat([Buffer.of(ROOT), digest.groups()]));
 }
 
-/** Whether a digest is the first frame of a comparison. */
 export function isBeginning(body: Buffer): boolean {
   return body[0] === ROOT;
 }
@@ -187,7 +186,6 @@ function entriesFrames(messages: Iterable<RetainedMessage>, isWanted: (message: 
   for (const message of messages) {
     const { topic, stampMs, stampBroker, qos, payload, properties } = message;
     if (isPrivate(topic) || !isWanted(message)) continue;
-    // A large payload gets a frame of its own.
     if (writer.at > 0 && writer.at + payload.length + encodedBytes(properties) > FRAME_FLUSH_BYTES) flush();
     writer.text(topic);
     writer.finite(stampMs);

@@ -67,7 +67,6 @@ export function messagesAt(port: FederationPort, position: number, record: Uint8
   return messages.filter(({ topic }) => !topic.startsWith('$'));
 }
 
-/** Approximate size, for the send window. */
 export function bytesOf(messages: readonly DataMessage[]): number {
   let bytes = 0;
   for (const { topic, payload, properties } of messages)

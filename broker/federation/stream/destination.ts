@@ -4,7 +4,6 @@ export interface DestinationOptions {
   node: string;
   cursor: LogCursor;
   nowMs: number;
-  /** Called when `acked` advances. */
   onAdvanced: (node: string) => void;
 }
 
@@ -86,13 +85,11 @@ export class Destination {
     this.next = until;
   }
 
-  /** Skips unwanted records below `until`. */
   pass(until: number): void {
     this.next = until;
     if (this.#flights.length === 0) this.#advance(until);
   }
 
-  /** Records a position query. */
   asked(nowMs: number): void {
     this.askedMs = nowMs;
     this.#askedAt = this.sentUntil;
@@ -124,7 +121,6 @@ export class Destination {
     return true;
   }
 
-  /** Handles a reported position lower than an earlier one. */
   lower(acceptedUntil: number): void {
     this.#confirmed = Math.min(this.#confirmed, acceptedUntil);
   }

@@ -13,14 +13,12 @@ export class FollowedTopics {
     this.#haveAll = haveAll;
   }
 
-  /** Records a journalled QoS 0 message. */
   note(topic: string, position: number): void {
     this.#positions.delete(topic);
     if (this.#positions.size >= TOPICS_MAX) this.#forgetOldest();
     this.#positions.set(topic, position);
   }
 
-  /** Whether the topic's next message must be journalled. */
   has(topic: string): boolean {
     if (this.#positions.size === 0) return false;
     const position = this.#positions.get(topic);

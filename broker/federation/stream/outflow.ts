@@ -180,7 +180,6 @@ export class Outflow {
     return this.#options.routes().reachable.every((node) => this.hasReached(node, position));
   }
 
-  /** Whether `node` has acknowledged everything below `position`. */
   hasReached(node: string, position: number): boolean {
     const destination = this.#destinations.get(node);
     return destination?.isLive === true && destination.acked >= position;

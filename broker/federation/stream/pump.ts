@@ -8,7 +8,6 @@ export interface PumpOptions {
   onFailed: (error: unknown) => void;
 }
 
-/** Pause after a journal read error. */
 const RETRY_MS = 1_000;
 
 /** The send loop. When idle, it sleeps until the journal grows or wake() is called. */

@@ -87,7 +87,6 @@ export class VolatileOutflow {
     }
   }
 
-  /** Discards the queue of a link that went down. */
   drop(hop: string): void {
     const queue = this.#queues.get(hop);
     if (queue === undefined) return;
@@ -143,7 +142,6 @@ export class VolatileOutflow {
   }
 }
 
-/** Splits a message that has more destinations than one frame allows. */
 function partsOf({ message, nodes, shares }: Waiting): Waiting[] {
   if (nodes.length + shares.length <= DESTINATIONS_MAX) return [{ message, nodes, shares }];
   const parts: Waiting[] = [];

@@ -52,12 +52,10 @@ export class LinkStateDatabase {
     return this.#own;
   }
 
-  /** Advertisements refused at NODES_MAX. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** Advertisements whose sequence jumped by more than SEQUENCE_JUMP_MAX. */
   get implausible(): number {
     return this.#implausible;
   }
@@ -91,7 +89,6 @@ export class LinkStateDatabase {
     return isSame ? undefined : this.#setOwn(next, this.#own.sequence + 1);
   }
 
-  /** This broker's advertisement with the next sequence, to be flooded. */
   refresh(): Advertisement {
     return this.#setOwn(this.#own, this.#own.sequence + 1);
   }

@@ -16,7 +16,6 @@ export interface LinkIdentity {
   nonce: string;
   /** A leaf forwards no transit traffic. */
   isLeaf: boolean;
-  /** See acceptedCodecs(). */
   accepts: readonly string[];
 }
 

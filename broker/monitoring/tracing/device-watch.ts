@@ -32,7 +32,6 @@ export interface DeviceWatchOptions {
 const LOGINS_MAX = 20_000;
 const NOTHING = { hiddenTopics: [], logins: [], rejections: [], unattributed: [], isFull: false, filtered: [] };
 
-/** Records this broker's rejections and trace entries. */
 export class DeviceWatch implements DeviceObserver {
   readonly #options: DeviceWatchOptions;
   readonly #matcher: DeviceMatcher;
@@ -166,7 +165,6 @@ export class DeviceWatch implements DeviceObserver {
     this.#stop(refusal, (trace) => this.#concerns(trace, refusal, account));
   }
 
-  /** Adds a refusal to the matching traces. */
   #stop(refusal: Occurrence, concerns: (trace: Trace<Sighting>) => boolean): void {
     const { node, atMs, code, reason, stage, address, account, topic } = refusal;
     for (const trace of this.#traces.open.filter(concerns)) {

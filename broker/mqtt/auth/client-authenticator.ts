@@ -17,7 +17,6 @@ const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   AUTH_FAILED: 4,
 };
 
-/** Defaults to 5, not authorized. */
 export function connackCodeOf(error: LatticeError): 2 | 3 | 4 | 5 {
   return CONNACK_CODES[error.code] ?? 5;
 }

@@ -30,7 +30,6 @@ export function restrictStoredSessions(state: BrokerState, policy: Policy): void
   for (const session of state.sessions.values()) session.permissions = state.permissionsOf(session);
 }
 
-/** The session's shared subscriptions that its ACL forbids. */
 export function forbiddenShares({ subscriptions, permissions }: Session): string[] {
   return [...subscriptions.keys()].filter(
     (filter) => filter.startsWith('$share/') && permissions?.maySubscribe(filter) === false,

@@ -58,7 +58,6 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     return this.connection.mqtt5 === undefined ? 0 : this.#fastPath.clock.wallMs();
   }
 
-  /** Whether the current chunk added to the journal. */
   get hasJournalled(): boolean {
     return this.#receiptContext !== undefined;
   }

@@ -281,7 +281,6 @@ export class FastPath {
     this.#resumeReading();
   }
 
-  /** Resumes paused publishers if the disk has caught up. */
   #resumeReading(): void {
     if (this.#waiting.size === 0) return;
     if (this.#options.store.queue.pendingBytes > PENDING_BYTES_MAX / 2) return;

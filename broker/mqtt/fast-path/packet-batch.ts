@@ -44,7 +44,6 @@ export class PacketBatch {
     return this.count < BATCH_MESSAGES_MAX && this.end + packetBytes <= BATCH_BYTES_MAX;
   }
 
-  /** Copies the packet at [start, end), with its packet id at `idAt`. */
   add(handler: FastPathConnection, route: Route, bytes: Uint8Array, start: number, end: number, idAt: number): void {
     const { count } = this;
     this.starts[count] = this.end;

@@ -64,7 +64,6 @@ export function replaceRouting(hooks: AedesHooks): void {
   };
 }
 
-/** Handles Aedes's connect, disconnect and error events. */
 export function listenToClients(hooks: AedesHooks): void {
   const { aedes, connections, presence, subscriptions, log } = hooks;
   aedes.on('client', (client) => presence.attach(client as unknown as AedesClient));

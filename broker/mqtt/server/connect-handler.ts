@@ -35,7 +35,6 @@ export interface Credentials {
   password: Buffer | undefined;
 }
 
-/** Authenticates a CONNECT and opens its session. */
 export class ConnectHandler {
   readonly #options: ConnectHandlerOptions;
   readonly #clientAuthenticator: ClientAuthenticator;

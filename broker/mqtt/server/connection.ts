@@ -30,9 +30,7 @@ export interface Connection {
   expiryS: number | undefined;
   /** Whether CONNECT found a session, here or on another broker. */
   isResumed: boolean;
-  /** Why CONNECT was refused. */
   refusal: LatticeError | undefined;
-  /** Whether the broker generated the client id. */
   isIdGenerated: boolean;
   hasStoredWill: boolean;
   /** Other brokers that hold a session for the client. */

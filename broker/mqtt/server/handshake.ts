@@ -64,7 +64,6 @@ export class Handshake {
     startSender(connection);
   }
 
-  /** Copies CONNECT's options to the connection. */
   #read(connection: Connection, packet: IConnectPacket): Connection {
     const { clientId, protocolVersion = 4, clean = true, properties = {}, keepalive, will } = packet;
     const { config, offline } = this.#options;

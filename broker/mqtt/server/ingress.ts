@@ -60,7 +60,6 @@ export interface BridgedMessage {
 interface OwnOptions {
   qos?: Qos;
   retain?: boolean;
-  /** Called if the journal write fails. */
   onRefused?: () => void;
 }
 
@@ -135,7 +134,6 @@ export class Ingress {
     store.commit({ kind: 'willGone', clientId: connection.client.id, connection: connection.number }).catch(() => {});
   }
 
-  /** Returns the error if the request is refused. */
   #requestFeed(connection: Connection, packet: IncomingPacket): LatticeError | undefined {
     const { feed, messageRouter } = this.#options;
     const respond = (payload: Buffer): void => {
@@ -167,7 +165,6 @@ export class Ingress {
     return mustFollow(topic) || (pendingPublishes > 0 && isWantedElsewhere(topic));
   }
 
-  /** Publishes as the broker itself. */
   publishOwn(topic: string, payload: Buffer, { qos = 0, retain = false, onRefused }: OwnOptions = {}): void {
     if (qos === 0 && !retain) {
       this.#routeVolatile(volatileMessage(topic, payload));
@@ -393,7 +390,6 @@ export class Ingress {
     this.#options.clock.setTimer(HOLD_MS, () => done(reason));
   }
 
-  /** Logs a journal write failure, rate-limited. */
   noteRefusal(error: unknown): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#refusalLoggedMs < REFUSAL_LOG_INTERVAL_MS) return;

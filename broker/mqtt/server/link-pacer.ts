@@ -64,7 +64,6 @@ export class LinkPacer {
     return promise;
   }
 
-  /** Releases all batches and stops pacing. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();

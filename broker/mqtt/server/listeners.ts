@@ -27,7 +27,6 @@ export interface ListenersOptions {
   config: BrokerConfig;
   clock: Clock;
   log: Logger;
-  /** Serves MQTT on a validated stream. */
   serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => Connection;
   observer: DeviceObserver;
   onSocket?: (socket: net.Socket) => void;

@@ -22,7 +22,6 @@ import type { SessionSender } from './session-sender.ts';
 /** Delivers a session's messages: a connected client's SessionSender, or a bridge. */
 export interface SessionConsumer {
   readonly session: Session;
-  /** Whether the session is persistent. */
   readonly isPersistent: boolean;
   /** Call when there may be messages to send. */
   wake(): void;
@@ -59,7 +58,6 @@ export class MessageRouter {
   readonly #store: BrokerStore;
   readonly #senders = new Map<Session, SessionConsumer>();
   #connects = 0;
-  /** Subscriptions of clean sessions. */
   readonly clean: SubscriptionIndex<Session>;
   /** The last message of each `$SYS/` topic. */
   readonly #system = new Map<string, Buffer>();
@@ -194,7 +192,6 @@ export class MessageRouter {
     this.#countDrops(sender, sender.offer(message, topic, qos, sharded));
   }
 
-  /** Wakes the senders of persistent sessions that received messages. */
   applied({ woken, volatile, resumed, dropped }: Applied): void {
     this.dropped += dropped;
     if (resumed !== undefined) this.#senders.get(resumed.session)?.resume?.(resumed.deliveries);

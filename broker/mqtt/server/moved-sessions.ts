@@ -27,7 +27,6 @@ const IDS_PER_RECORD = 2_048;
 /** Limit on the deduplication ids passed on with a session. Older messages may be delivered twice. */
 const KNOWN_EXPORTED_MAX = 16_384;
 
-/** Exports and imports this broker's persistent sessions for migration. */
 export class MovedSessions implements MoveStore {
   readonly #store: BrokerStore;
   readonly #isConnected: (session: Session) => boolean;

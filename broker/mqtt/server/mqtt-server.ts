@@ -147,7 +147,6 @@ export class MqttServer {
     );
   }
 
-  /** The connected clients that a drain disconnects. */
   drainableClients(): { close(): void }[] {
     return Object.values(this.#aedes.clients).flatMap((client) => {
       const connection = client && this.#connections.of(client);
@@ -186,7 +185,6 @@ export class MqttServer {
     return connection;
   }
 
-  /** Durably discards an account's persistent sessions here, queues included. */
   async #discardSessionsOf(username: string): Promise<void> {
     const { store, offline } = this.#options;
     // A session may still be on its way into the journal.
