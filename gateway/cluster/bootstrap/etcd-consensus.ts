@@ -105,7 +105,6 @@ export class EtcdConsensus implements Consensus {
     await this.transport.stop();
   }
 
-  /** Campaigns for leadership until this gateway stops. */
   async #campaign(): Promise<void> {
     const { clock, random, name, log } = this.#options;
     const { signal } = this.#stopped;

@@ -1,6 +1,5 @@
 type Listener = (fencingToken: number | undefined) => void;
 
-/** This gateway's current fencing token, if it leads, and the listeners for changes. */
 export class Leadership {
   readonly #listeners = new Set<Listener>();
   #token: number | undefined;

@@ -5,7 +5,6 @@ import { seedEtcd } from './etcd-seed.ts';
 import { RaftConsensus } from './raft-consensus.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
 
-/** Starts consensus with the configured driver. */
 export async function openConsensus(config: ConsensusConfig, options: ConsensusOptions): Promise<Consensus> {
   if (config.driver === 'raft') {
     const agreement = new RaftConsensus(config, options);

@@ -27,7 +27,6 @@ export interface Consensus {
   readonly coordinator: Coordinator;
   /** The connections to other gateways, also used for RPC. */
   readonly transport: Transport;
-  /** The transport's listen address. */
   readonly listen: { host: string; port: number };
   /** The error that keeps this gateway out of the group, if any. */
   readonly failure?: unknown;

@@ -53,7 +53,6 @@ export interface BootOptions {
   onReady: (id: NodeId) => void;
   /** The disk was lost. The member cannot take part until the group adds it under a new id. */
   onLostDisk: (error: LatticeError) => void;
-  /** The group has removed this member id. */
   onRemoved: (id: NodeId) => void;
   onFailed: (error: unknown) => void;
 }

@@ -1,6 +1,5 @@
 import { type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
 
-/** Pending requests to the replica, by request id. */
 export class Calls {
   readonly #waiting = new Map<string, { resolve: (answer: unknown) => void; reject: (error: LatticeError) => void }>();
 

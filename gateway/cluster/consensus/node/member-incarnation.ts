@@ -13,7 +13,7 @@ import type { GroupNodeDeps, GroupNodeOptions } from './types.ts';
 const TICK_MS = 15;
 const ELECTION_TICKS = 10;
 const HEARTBEAT_TICKS = 2;
-/** The tick of a group's only member while it has nothing to time. */
+/** Tick length for a group's only member while it has no timeouts to track. */
 const IDLE_TICK_MS = 5_000;
 const CHECKPOINT_AGAIN_MS = 2_000;
 
@@ -93,7 +93,6 @@ export class MemberIncarnation {
     return this.#replica?.status;
   }
 
-  /** The disk id. */
   get disk(): string | undefined {
     return this.#boot?.disk;
   }
@@ -171,7 +170,7 @@ export class MemberIncarnation {
     if (this.#isOver) return;
     const isLeaderless = this.#replica?.hasLeader === false;
     if (isLeaderless) this.#boot?.keepAsking();
-    // Neither the election after a crash, nor a new member or lease, must wait for a long tick to end.
+    // An election after a crash, a new member or a new lease must not wait for a long tick to end.
     if ((this.#isSteadyTick && isLeaderless) || (this.#isIdleTick && this.#wasActive)) this.#armTick();
   }
 

@@ -39,7 +39,6 @@ export class Pace {
   /** When each peer was last heard in this term, in tick time. */
   readonly #heardAtMs = new Map<NodeId, number>();
   #countedMs = 0;
-  /** The current tick. */
   #tick = { startMs: 0, lengthMs: 0 };
   /** The two longest gaps, after decay. */
   #longestMs = 0;

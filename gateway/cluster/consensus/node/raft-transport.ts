@@ -73,7 +73,6 @@ export class RaftTransport {
     }
   }
 
-  /** Adds current members that a peer has reported. */
   learn(members: readonly Member[]): void {
     const unknown = members.filter(({ name }) => !this.#members.some((member) => member.name === name));
     if (unknown.length > 0) this.setMembers([...this.#members, ...unknown]);

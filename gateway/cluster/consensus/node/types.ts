@@ -19,7 +19,7 @@ export interface GroupNodeOptions {
   initialMembers: { name: string; address: string; role?: 'voter' | 'learner' }[];
   /** Overrides the members' replicated addresses, by name. */
   addresses?: ReadonlyMap<string, string>;
-  /** Milliseconds of a tick. Default 15: elections after 150 to 285 ms of silence, heartbeats every 30 ms. */
+  /** Default 15: elections after 150 to 285 ms of silence, heartbeats every 30 ms. */
   tickMs?: number;
   /** Length of a tick while a leader is known. Default and minimum: `tickMs`. */
   steadyTickMs?: number;
@@ -51,9 +51,7 @@ export interface GroupNodeDeps {
 }
 
 export interface GroupEvents {
-  /** A command changed the state. */
   changed: [index: number, change: unknown];
-  /** The state was replaced by a snapshot. */
   restored: [index: number];
   role: [status: ReplicaStatus];
   members: [members: Member[]];

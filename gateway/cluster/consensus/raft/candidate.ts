@@ -6,7 +6,6 @@ import { broadcastAppend } from './replication.ts';
 import { becomeFollower, becomeLeader } from './transitions.ts';
 import { type Message, NONE } from './types.ts';
 
-/** Handles a current-term or local message as a candidate or pre-candidate. */
 export function stepCandidate(raft: Raft, message: Message): RaftFault | undefined {
   switch (message.type) {
     case 'MsgProp':

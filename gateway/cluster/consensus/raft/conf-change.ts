@@ -1,9 +1,7 @@
 import type { ConfChange, ConfChangeV2, ConfState, NodeId } from './types.ts';
 
-/** A membership change in either format. */
 export type AnyConfChange = ConfChange | ConfChangeV2;
 
-/** Converts a single-member change to the general format. */
 export function asConfChangeV2(change: AnyConfChange): ConfChangeV2 {
   if ('changes' in change) return change;
   return {
@@ -23,7 +21,6 @@ export function isEnterJoint(change: ConfChangeV2): boolean {
   return change.transition !== 'ConfChangeTransitionAuto' || change.changes.length > 1;
 }
 
-/** Whether the joint configuration is left automatically. */
 export function isAutoLeave(change: ConfChangeV2): boolean {
   return change.transition !== 'ConfChangeTransitionJointExplicit';
 }

@@ -70,7 +70,6 @@ export interface RaftConfig {
 
 export type LogSink = (level: LogLevel, message: string) => void;
 
-/** The configuration with every default filled in. */
 export type ResolvedConfig = Required<Omit<RaftConfig, 'onLog'>> & { onLog: LogSink | undefined };
 
 /** Throws RaftError invalidConfig for the first invalid setting. */

@@ -49,7 +49,6 @@ export function describeEntry(entry: Entry, format: EntryFormatter = quote): str
   return `${entry.term}/${entry.index} ${entry.type}${text === '' ? '' : ` ${text}`}`;
 }
 
-/** One line per entry. */
 export function describeEntries(entries: readonly Entry[], format?: EntryFormatter): string {
   return entries.map((entry) => `${describeEntry(entry, format)}\n`).join('');
 }

@@ -4,7 +4,6 @@ import type { Raft } from './raft.ts';
 import { becomeCandidate, becomePreCandidate } from './transitions.ts';
 import { type Message, NONE } from './types.ts';
 
-/** A pre-vote, a regular election, or an election for a leadership transfer. */
 export type CampaignType = 'CampaignPreElection' | 'CampaignElection' | 'CampaignTransfer';
 
 /** Context of a transfer's vote request. Voters accept it even while they still hear from the leader. */
@@ -57,7 +56,6 @@ export function campaign(raft: Raft, type: CampaignType): void {
   }
 }
 
-/** Whether a vote request is part of a leadership transfer. */
 export function isTransferVote(message: Message): boolean {
   const context = message.context;
   if (context?.length !== TRANSFER_CONTEXT.length) return false;

@@ -4,7 +4,6 @@ import type { Raft } from './raft.ts';
 import { handleAppend, handleHeartbeat, handleSnapshot } from './receive.ts';
 import { type Message, NONE } from './types.ts';
 
-/** Handles a current-term or local message as a follower. */
 export function stepFollower(raft: Raft, message: Message): RaftFault | undefined {
   switch (message.type) {
     case 'MsgProp':

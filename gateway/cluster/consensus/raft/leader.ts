@@ -8,7 +8,6 @@ import type { Progress } from './tracker/index.ts';
 import { becomeFollower } from './transitions.ts';
 import { type Message, NONE } from './types.ts';
 
-/** Handles a current-term or local message as the leader. */
 export function stepLeader(raft: Raft, message: Message): RaftFault | undefined {
   switch (message.type) {
     case 'MsgBeat':

@@ -70,7 +70,6 @@ export function isResponseMessage(type: MessageType): boolean {
   }
 }
 
-/** Whether the id is one of the member's local storage threads. */
 export function isLocalTarget(id: NodeId): boolean {
   return id === LOCAL_APPEND_THREAD || id === LOCAL_APPLY_THREAD;
 }

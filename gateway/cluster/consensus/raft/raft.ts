@@ -57,7 +57,6 @@ export class Raft {
     return new ProgressTracker(this.config.maxInflightMsgs, this.config.maxInflightBytes);
   }
 
-  /** Restores the persisted hard state. */
   load({ term, vote, commit }: HardState): void {
     if (commit < this.log.committed || commit > this.log.lastIndex()) {
       throw new RaftInvariantError(

@@ -60,7 +60,6 @@ export class RawNode {
     tick(this.#raft, electionTicks);
   }
 
-  /** Starts an election now. */
   campaign(): void {
     step(this.#raft, localMessage('MsgHup', NONE));
   }
@@ -108,7 +107,6 @@ export class RawNode {
     throwOn(step(this.#raft, message));
   }
 
-  /** Whether ready() has any work. */
   hasReady(): boolean {
     const raft = this.#raft;
     return (
@@ -201,7 +199,6 @@ export class RawNode {
     return status(this.#raft);
   }
 
-  /** Whether a leadership transfer from this member is in progress. */
   get isHandingOver(): boolean {
     return this.#raft.leadTransferee !== NONE;
   }

@@ -8,7 +8,6 @@ import { type Message, NONE } from './types.ts';
  * still leads. Any member that has applied that index can then serve the read.
  */
 
-/** Handles a local or forwarded read request at the leader. */
 export function handleReadIndex(raft: Raft, request: Message): void {
   if (raft.readOnly.size + raft.earlyReads.length >= raft.config.maxPendingReads) {
     raft.readsDropped++;

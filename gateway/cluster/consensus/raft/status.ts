@@ -8,9 +8,7 @@ export interface BasicStatus {
   softState: SoftState;
   /** Index that the application has confirmed. */
   applied: number;
-  /** Target of a leadership transfer in progress, or 0. */
   leadTransferee: NodeId;
-  /** Reads dropped because maxPendingReads was reached. */
   readsDropped: number;
 }
 

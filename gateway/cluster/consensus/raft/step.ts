@@ -10,7 +10,6 @@ import { entriesBytes, payloadBytes } from './size.ts';
 import { becomeFollower } from './transitions.ts';
 import { type Entry, type Message, NONE, type Snapshot } from './types.ts';
 
-/** Handles one message, updating the member's state, log and outgoing messages. */
 export function step(raft: Raft, message: Message): RaftFault | undefined {
   // Term 0 marks a local or forwarded message.
   if (message.term > raft.term) {

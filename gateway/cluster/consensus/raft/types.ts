@@ -154,7 +154,6 @@ export interface Storage {
   lastIndex(): number;
   /** Index of the first available entry; earlier ones are in the snapshot. */
   firstIndex(): number;
-  /** The newest snapshot. */
   snapshot(): Snapshot;
 }
 

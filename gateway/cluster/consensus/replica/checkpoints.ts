@@ -31,7 +31,6 @@ export class Checkpoints {
   #entries = 0;
   #bytes = 0;
   #isDemanded = false;
-  /** Size of the latest snapshot. */
   #stateBytes = 0;
   #taking: { metadata: Snapshot['metadata']; pieces: Iterator<Uint8Array>; taken: Uint8Array[] } | undefined;
   #writing: Snapshot | undefined;
@@ -46,7 +45,6 @@ export class Checkpoints {
     this.#bytes += bytes;
   }
 
-  /** Forces a checkpoint regardless of the thresholds. */
   demand(): void {
     this.#isDemanded = true;
   }

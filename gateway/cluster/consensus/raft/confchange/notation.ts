@@ -22,7 +22,6 @@ export function parseConfChanges(text: string): ConfChangeSingle[] {
     });
 }
 
-/** The inverse of parseConfChanges. */
 export function formatConfChanges(changes: readonly ConfChangeSingle[]): string {
   return changes.map(({ type, nodeId }) => `${LETTERS[type]}${nodeId}`).join(' ');
 }

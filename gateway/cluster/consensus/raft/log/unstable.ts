@@ -77,7 +77,6 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Resets to a received snapshot. */
   restore(snapshot: Snapshot): void {
     this.offset = snapshot.metadata.index + 1;
     this.offsetInProgress = this.offset;

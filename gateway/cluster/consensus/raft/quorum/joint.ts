@@ -17,7 +17,6 @@ export class JointConfig {
     this.outgoing = new MajorityConfig(outgoing);
   }
 
-  /** True during a joint membership change. */
   get isJoint(): boolean {
     return this.outgoing.size > 0;
   }
@@ -26,7 +25,6 @@ export class JointConfig {
     return this.incoming.has(id) || this.outgoing.has(id);
   }
 
-  /** The voters of both halves. */
   ids(): NodeSet {
     return new NodeSet([...this.incoming, ...this.outgoing]);
   }

@@ -1,7 +1,6 @@
 import { JointConfig, NodeSet } from '../quorum/index.ts';
 import type { NodeId } from '../types.ts';
 
-/** The group's membership. */
 export interface TrackerConfig {
   readonly voters: JointConfig;
   /** Leave a joint configuration automatically once it is committed. */

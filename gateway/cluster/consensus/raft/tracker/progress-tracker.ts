@@ -68,7 +68,6 @@ export class ProgressTracker {
     };
   }
 
-  /** Whether there is only one voter. */
   get isSingleton(): boolean {
     return this.config.voters.incoming.size === 1 && !this.config.voters.isJoint;
   }

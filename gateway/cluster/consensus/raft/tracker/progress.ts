@@ -20,7 +20,6 @@ export interface ProgressOptions {
 export class Progress {
   /** Highest index at which the follower's log is known to match the leader's. Always below `next`. */
   match: number;
-  /** Index of the next entry to send. */
   next: number;
   state: ProgressState = 'StateProbe';
   /** In StateSnapshot the index of the snapshot that was sent, else 0. */
@@ -31,7 +30,6 @@ export class Progress {
   msgAppFlowPaused = false;
   isLearner: boolean;
   readonly inflights: Inflights;
-  /** Highest commit index sent to the follower. */
   #sentCommit = 0;
 
   constructor({ match, next, inflights, isLearner, recentActive }: ProgressOptions) {
@@ -128,7 +126,6 @@ export class Progress {
     return true;
   }
 
-  /** No entries may be sent now. */
   get isPaused(): boolean {
     return this.state === 'StateSnapshot' || this.msgAppFlowPaused;
   }
@@ -157,7 +154,6 @@ export class Progress {
 /** Must be sorted by id, because messages are sent in iteration order. */
 export type ProgressMap = ReadonlyMap<NodeId, Progress>;
 
-/** One line per member. */
 export function describeProgressMap(progress: ProgressMap): string {
   return [...progress].map(([id, member]) => `${id}: ${member}\n`).join('');
 }
