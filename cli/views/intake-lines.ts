@@ -1,7 +1,6 @@
 import { count, duration, oneLine } from '../../core/command/output.ts';
 import type { BrokerHealth } from '../../core/protocol/index.ts';
 
-/** For each broker that throttles clients: those clients, and the backlog that other devices wait behind. */
 export function intakeLines(brokers: readonly BrokerHealth[]): string[] {
   return brokers.flatMap(({ node, intake }) => {
     if (intake === undefined || intake.throttledClients === 0) return [];

@@ -3,7 +3,6 @@ import type { BrokerHealth } from '../../core/protocol/index.ts';
 
 const NEARLY_FULL = 0.8;
 
-/** A line for each broker whose retained store is nearly full or has refused messages. */
 export function retainedLines(brokers: readonly BrokerHealth[]): string[] {
   const lines = brokers.flatMap(({ node, retained, retainedBytes = 0, retainedBytesMax, retainedRefusedTotal = 0 }) => {
     if (retainedBytesMax === undefined) return [];

@@ -28,7 +28,6 @@ export function shardRows({ map, gateways }: MeshShards): ShardRow[] {
   });
 }
 
-/** Tables of gateways and shards. Shards with the same assignment share a row, unless `each` is set. */
 export function shardsText(shards: MeshShards, each: boolean): string {
   const rows = shardRows(shards);
   return [

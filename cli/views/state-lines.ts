@@ -1,7 +1,6 @@
 import { count } from '../../core/command/output.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 
-/** A summary of the shared state, and a line for each problem of a gateway. */
 export function stateLines(gateways: readonly Pick<GatewayStatus, 'id' | 'state'>[]): string[] {
   const sharing = gateways.flatMap(({ id, state }) => (state === undefined ? [] : [{ id, state }]));
   const [most] = sharing.toSorted((one, other) => other.state.docs - one.state.docs);

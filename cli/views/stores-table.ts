@@ -61,7 +61,6 @@ function faultLine({ name, fault }: StoreStatus): string[] {
   return [`${name} is down (${fault.code}): ${fault.reason} ${remedy}`.trimEnd()];
 }
 
-/** One line for each pair of stores whose repair copied points, failed or is still running. */
 export function repairLines(gateways: readonly Pick<GatewayStatus, 'repairs'>[]): string[] {
   return gateways
     .flatMap(({ repairs }) => repairs ?? [])

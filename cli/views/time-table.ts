@@ -10,7 +10,6 @@ import type { ClockSample, MeshNow } from '../clients/mesh-clocks.ts';
 
 const HEADINGS = ['GATEWAY', 'ROLE', 'KIND', 'BEHIND', '±', 'PPM', 'RTT', 'SAMPLES', 'VERDICT', 'REJECTED'] as const;
 
-/** Mesh time, its source, and each gateway's clock. */
 export function timeText(asked: readonly ClockSample[], now: MeshNow | undefined): string {
   const rows = new Map(clockRows(asked).map((row) => [row.id, cellsOf(row)]));
   return [

@@ -6,7 +6,7 @@ import type { ADMIN } from './operations.ts';
 
 const DAY_MS = 86_400_000;
 
-/** Signs a device's public key with the CA of the mesh in a data folder. Throws USAGE and CONFIG_UNREADABLE. */
+/** Throws USAGE, CONFIG_UNREADABLE. */
 export async function issueDeviceCertificate(
   meshDir: string | undefined,
   { device, issue, publicKey, validDays }: Input<typeof ADMIN.deviceCertificate, 'body'>,

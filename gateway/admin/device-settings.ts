@@ -4,7 +4,6 @@ import { hostOf, tlsUrl } from '../../core/net/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { kindSetup } from './device-kinds.ts';
 
-/** What to enter in a device: how it connects, its firmware's settings, and a command that publishes as it. */
 export function deviceSettings(
   endpoints: Pick<SiteDescription, 'site' | 'ca' | 'tlsRequired' | 'brokers' | 'deviceHosts'>,
   { device, password, kind }: { device: string; password: string; kind?: Convention | undefined },

@@ -40,7 +40,6 @@ type Audited = <T>(rule: InputRule, change: () => Promise<T>) => Promise<T>;
 const TIMEOUT_MS = 3_000;
 const PREVIEWS_MAX = 5;
 
-/** Lists and changes the added input rules at every broker of the site. One that is offline gets them from its peers later. */
 export class SiteInputs {
   readonly #options: SiteInputsOptions;
 

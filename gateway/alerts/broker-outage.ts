@@ -36,8 +36,7 @@ export class BrokerOutage {
         notified.some((each) => isDeepStrictEqual(each, own)),
       );
     } catch {
-      // While every broker is down, every device is silent. Suppresses `silent` alerts for destinations that are notified of the
-      // broker outage.
+      // Destinations that cannot be decrypted cannot be compared, so the rule is not suppressed.
       return false;
     }
   }

@@ -35,7 +35,6 @@ export class Dispatcher {
     this.#options = options;
   }
 
-  /** Starts the deliveries that are due. */
   poll(signal: AbortSignal): void {
     const { mirror, clock } = this.#options;
     const lanes = new Set<string>();

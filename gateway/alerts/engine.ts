@@ -39,7 +39,6 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
-  /** Builds this gateway's own report. */
   report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
   /** Its wall time is mesh time. */
   clock: Clock;
@@ -173,7 +172,6 @@ export class Engine {
     };
   }
 
-  /** False once the last rule is removed and its alerts and notifications are finished. */
   #isInUse(): boolean {
     const { revision, rules, states, inbox, queue } = this.mirror;
     const records = rules.size + states.size + inbox.size + queue.size;

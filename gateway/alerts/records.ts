@@ -53,7 +53,6 @@ export function put(key: string, value: unknown): Operation {
   return { op: 'put', key, value: JSON.stringify(value) };
 }
 
-/** Rewrites the buckets in which an alert differs. */
 export function stateWrites(
   rule: { name: string; id: string; when: string },
   before: Alerts,

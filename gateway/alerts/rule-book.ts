@@ -81,7 +81,6 @@ export class RuleBook {
     return this.#change(name, act, (known) => ({ ...existing(name, known), silences: [] }));
   }
 
-  /** Records that a test notification is sent. */
   noteTest(name: string, by: string): Promise<RuleRecord> {
     return this.#change(name, { act: ALERTS.test.audit, details: { by } }, (known) => existing(name, known));
   }

@@ -25,7 +25,7 @@ export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
 }
 
-/** The site's alerts as the API offers them. `by` is the user, for the audit log. */
+/** `by` is the user, for the audit log. */
 export class AlertService {
   readonly engine: Engine;
   readonly #options: AlertServiceOptions;

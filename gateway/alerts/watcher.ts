@@ -73,7 +73,6 @@ export class Watcher {
     return this.#index.hasAnomalies;
   }
 
-  /** Whether readings wait for a tick. */
   get isHolding(): boolean {
     return this.#held.size > 0;
   }

@@ -21,7 +21,6 @@ export interface AdminApi extends AuditParts {
   artifacts?: Artifacts | undefined;
 }
 
-/** Remote administration: the site's addresses, and the operations that need the site key. */
 export function adminRoutes(app: FastifyInstance, api: AdminApi): void {
   const { config, authenticator, agreement, shared, artifacts, clock } = api;
   const { siteKey } = config;

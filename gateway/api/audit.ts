@@ -16,7 +16,6 @@ export function auditLogOf({ agreement, author, clock }: AuditParts) {
   return agreement && author && { group: agreement.coordinator, clock, author };
 }
 
-/** The details of an audit entry that name the user behind a request. */
 export function actorOf({ identity, delegation }: FastifyRequest): Record<string, string> {
   return { by: identity?.username ?? '', ...(delegation && { via: 'console' }) };
 }
@@ -38,7 +37,6 @@ export async function beginAudit(parts: AuditParts, request: FastifyRequest, det
   };
 }
 
-/** Writes the request's audit event, runs `action`, and records any failure. */
 export async function auditedRequest<T>(
   parts: AuditParts,
   request: FastifyRequest,

@@ -30,7 +30,6 @@ export interface ClusterApi {
   jobs?: JobsApi | undefined;
 }
 
-/** The work that a site's gateways share: mesh time, shards and jobs. */
 export function clusterRoutes(route: Route, { time, shards, jobs }: ClusterApi): void {
   const noTime = 'Clock synchronization is not running on this gateway.';
   route(GATEWAY.time, (_input, _request, reply) => time?.status() ?? notFound(reply, noTime));

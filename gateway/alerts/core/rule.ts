@@ -26,7 +26,7 @@ const SILENT_MS_MIN = 1_000;
 /** A timestamp this far ahead was made before mesh time was set back. */
 export const CLOCK_STEP_MS = 60_000;
 
-/** Checks a condition and fills in its defaults. Throws ALERT_RULE_INVALID. */
+/** Fills in defaults. Throws ALERT_RULE_INVALID. */
 export function settingsOf(given: {
   when: string;
   forMs?: number | undefined;

@@ -12,7 +12,6 @@ export interface AlertsOptions {
   publish: (topic: string, payload: string) => Promise<void>;
 }
 
-/** Detects anomalies in the gateway's readings and publishes them. */
 export class Alerts {
   readonly #options: AlertsOptions;
   readonly #detector: Detector | undefined;

@@ -29,7 +29,6 @@ const CACHED_NAMES_MAX = 4_096;
 /** These jump by design. */
 const SETPOINT = /target|set_?point/i;
 
-/** Detects anomalies in each metric of each device independently. */
 export class Detector {
   readonly #options: DetectorOptions;
   readonly #metrics: ReadonlyMap<string, number>;

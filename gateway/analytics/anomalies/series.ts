@@ -11,7 +11,6 @@ const USUAL_VALUES = 12;
 /** After this many values, the anomaly is accepted as the new normal. */
 const ALERT_VALUES_MAX = 240;
 
-/** One metric of one device. */
 export interface Series extends Forecast {
   readonly metric: string;
   /** The noise floor, in the metric's unit. */

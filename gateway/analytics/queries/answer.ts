@@ -14,7 +14,6 @@ const ROWS_MAX = 1_000;
 /** A gateway that has not written for this long is reported as offline. */
 const OFFLINE_MS = 4 * FLUSH_INTERVAL_MS;
 
-/** A group's labels and its result. */
 export type Row = Partial<Record<Group, string>> & {
   value: MetricValue;
   /** The number of readings, for a value from statistics. */
@@ -109,7 +108,6 @@ interface Folded<T> {
   fromMs: number;
 }
 
-/** Merges the parts that have the same labels. */
 function fold<T extends { merge(other: T): void }>(
   parts: readonly Part<T>[],
   by: readonly Group[],

@@ -40,6 +40,5 @@ export interface Query {
   where: readonly Condition[];
   /** Undefined for `last` and `total`, which have no time range. */
   lastMs: number | undefined;
-  /** Keeps only the N largest rows. */
   top: number | undefined;
 }

@@ -39,7 +39,6 @@ function compactWindows<T extends Summary<T>>(
   }
 }
 
-/** Deletes the cells of gateways that have not written within the retention period. */
 function dropSilent(cells: WindowCells, nowMs: number): void {
   for (const cell of [...cells.cells()]) if (cell.stampMs < nowMs - COARSE_KEPT_MS) cells.dropCell(cell);
 }

@@ -67,7 +67,6 @@ export class DeviceChanges {
     return bySeries;
   }
 
-  /** The devices that changed most since snapshot `begin`, largest change first. */
   #greatest(places: ReadonlyMap<string, number>, begin: number): DeviceChange[] {
     const greatest: DeviceChange[] = [];
     let least = 0;
@@ -85,7 +84,6 @@ export class DeviceChanges {
     return greatest;
   }
 
-  /** The first known value in or after snapshot `begin`. */
   #valueSince(place: number, begin: number): number | undefined {
     for (let at = begin; at < this.#snapshots.length; at++) {
       const value = this.#snapshots[at]?.values[place];

@@ -55,7 +55,6 @@ export class DoubtfulReadings {
     if (this.#waiting.length > DOUBTFUL_MAX) this.#decide(this.#waiting.splice(0, DOUBTFUL_MAX / 10));
   }
 
-  /** Counts the readings whose wait is over, unless another gateway has counted them. */
   settle(nowMs: number): void {
     const due = this.#waiting.findIndex(({ untilMs }) => untilMs > nowMs);
     this.#decide(this.#waiting.splice(0, due < 0 ? this.#waiting.length : due));

@@ -171,7 +171,6 @@ export class Gatherer {
     for (let index = 0; index < batch.count; index++) this.#doubt(batch, index, 'recovered');
   }
 
-  /** Adds to a lifetime total. */
   add(site: string, name: TotalName, amount = 1): void {
     const totals = this.#totals.get(site) ?? new Map<TotalName, number>();
     this.#totals.set(site, totals.set(name, (totals.get(name) ?? 0) + amount));

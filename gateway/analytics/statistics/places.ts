@@ -28,10 +28,8 @@ export function seriesOf(key: string): { site: string; metric: string } | undefi
 
 export const windowCells = (shared: Shared, key: string): WindowCells => new WindowCells(shared.doc(SERIES, key), 'w');
 
-/** The devices whose values changed most. */
 export const changeCells = (shared: Shared, key: string): WindowCells => new WindowCells(shared.doc(SERIES, key), 'c');
 
-/** How far each gateway has counted. */
 export const countedCells = (shared: Shared): WindowCells => new WindowCells(shared.doc(SERIES, 'gateways'), 'n');
 
 export const totalOf = (shared: Shared, site: string, name: TotalName): PnCounter =>

@@ -20,7 +20,6 @@ export class Pending<T extends Summary<T>> {
     this.key = key;
   }
 
-  /** The summary that a reading is to be added to. */
   at(window: Window): T {
     if (window === this.#lastWindow) return this.#lastSummary as T;
     if (this.#windows.size === 0) this.#all.changed.push(this);
@@ -59,7 +58,7 @@ export class PendingSeries<T extends Summary<T>> {
     return pending;
   }
 
-  /** Merges the pending summaries into this replica's cells. `put` may skip a series. */
+  /** `put` may skip a series. */
   flush(put: (key: string, add: (cells: WindowCells) => void) => void): void {
     for (const pending of this.changed.splice(0)) {
       const windows = pending.take();

@@ -81,7 +81,6 @@ export class Statistics {
     return sites.map((site) => ({ site, value: totalOf(this.#shared, site, name).value }));
   }
 
-  /** Every gateway that has contributed, with the time of its last write. */
   sources(): Source[] {
     const sources = new Map<string, Source>();
     for (const { replica, stampMs } of countedCells(this.#shared).cells()) {

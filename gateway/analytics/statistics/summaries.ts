@@ -4,13 +4,11 @@ import { DdSketch, HyperLogLog } from './sketches/index.ts';
 
 /** A cell's content. Merging is order-independent, and encoding is lossless. */
 export interface Summary<T> {
-  /** The number of readings summarized. */
   readonly count: number;
   merge(other: T): void;
   encode(): Uint8Array;
 }
 
-/** Summary statistics of a numeric metric. */
 export class Numbers implements Summary<Numbers> {
   sum = 0;
   min = Number.POSITIVE_INFINITY;
@@ -66,7 +64,6 @@ export class Numbers implements Summary<Numbers> {
   }
 }
 
-/** Counts readings and distinct devices. */
 export class Devices implements Summary<Devices> {
   count = 0;
   #sketch = new HyperLogLog();

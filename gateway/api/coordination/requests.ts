@@ -19,7 +19,7 @@ export function rangeOf({ key, prefix, from, to }: z.output<typeof keyRangeQuery
   throw new LatticeError('COORDINATION_REJECTED', 'The query requires key, prefix, or from and to.');
 }
 
-/** The timeout and idempotency key of a request. Throws COORDINATION_REJECTED. */
+/** Throws COORDINATION_REJECTED. */
 export function callOptions(headers: IncomingHttpHeaders): CallOptions & { timeoutMs: number } {
   const timeoutMs = Math.min(checked(timeout, headers[TIMEOUT_HEADER]), TIMEOUT_MS_MAX);
   if (headers[REQUEST_HEADER] === undefined) return { timeoutMs };
@@ -28,7 +28,7 @@ export function callOptions(headers: IncomingHttpHeaders): CallOptions & { timeo
   return { timeoutMs, requestId: { client: name.slice(0, at), sequence: Number(name.slice(at + 1)) } };
 }
 
-/** The same for a change. Throws COORDINATION_TIMEOUT for a retry that the driver cannot deduplicate. */
+/** Also throws COORDINATION_TIMEOUT for a retry that the driver cannot deduplicate. */
 export async function changeOptions(coordinator: Coordinator, headers: IncomingHttpHeaders): Promise<CallOptions> {
   const options = callOptions(headers);
   if (headers[REPEATED_HEADER] !== 'true' || (await coordinator.status()).driver === 'raft') return options;
