@@ -1,6 +1,5 @@
 import type { Answer, SentClaim } from './claim.ts';
 
-/** Inputs of ClaimMachine. */
 export type ClaimEvent =
   | { type: 'connect'; clientId: string; connection: number; username: string; isClean: boolean }
   /** The connection ended, whether admitted or not. */
@@ -12,7 +11,6 @@ export type ClaimEvent =
   | { type: 'putBack'; aboveMs: number }
   | { type: 'tick' };
 
-/** Outputs of ClaimMachine. */
 export type ClaimEffect =
   | { type: 'claim'; to: string; claims: SentClaim[] }
   | { type: 'answer'; to: string; answers: Answer[] }

@@ -13,7 +13,6 @@ export interface Claim {
   isLive: boolean;
 }
 
-/** A claim as sent over the network. */
 export interface SentClaim extends Claim {
   /** The sender's hybrid clock at send time. */
   sentMs: number;
@@ -35,7 +34,6 @@ export interface Answer {
   seenStampMs: number;
 }
 
-/** Orders by timestamp, then by broker id. */
 export function isGreater(stampMs: number, broker: string, thanStampMs: number, thanBroker: string): boolean {
   return stampMs === thanStampMs ? broker > thanBroker : stampMs > thanStampMs;
 }

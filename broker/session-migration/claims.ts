@@ -14,7 +14,6 @@ export interface ClaimsOptions {
   timeoutMs: number;
   /** The local persistent session, if any. */
   sessionOf: (clientId: string) => { username: string | undefined } | undefined;
-  /** Closes an admitted connection. */
   close: (clientId: string, connection: number, error: LatticeError) => void;
   /** Discards the session of a client that started a clean one elsewhere. */
   end: (clientId: string) => void;

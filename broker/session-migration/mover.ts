@@ -49,7 +49,6 @@ interface ImageBarrier {
 const RETRY_DELAY_MS = 5_000;
 const NO_BARRIER: ImageBarrier = { arrived: Promise.resolve() };
 
-/** Imports and exports persistent sessions as clients move between brokers. */
 export class Mover {
   readonly #options: MoverOptions;
   /** By client id and broker. */
@@ -83,7 +82,6 @@ export class Mover {
     );
   }
 
-  /** The number of sessions being imported. */
   get taking(): number {
     return this.#importers.size;
   }

@@ -7,7 +7,6 @@ const SEEN_MAX = 65_536;
 export class SeenClaims {
   readonly #seen = new Map<string, { stampMs: number; broker: string }>();
 
-  /** Whether no newer claim is known. */
   isCurrent(clientId: string, stampMs: number, broker: string): boolean {
     const seen = this.#seen.get(clientId);
     return seen === undefined || !isGreater(seen.stampMs, seen.broker, stampMs, broker);

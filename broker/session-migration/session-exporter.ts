@@ -2,7 +2,6 @@ import { encodeMoved, type MovedDelivery, pagesOf, type SessionImage } from '../
 import type { MoveAnswer, MoveRequest, MoveStep } from './move-protocol.ts';
 import { PAGE_BYTES } from './move-protocol.ts';
 
-/** A persistent session prepared for export. */
 export interface ExportedSession {
   image: SessionImage;
   /** A snapshot: in flight in send order, then queued in arrival order. */
@@ -31,7 +30,6 @@ interface Transfer {
   /** The next page, read ahead to detect the last one. */
   ahead: Buffer | undefined;
   pages: Iterator<Buffer>;
-  /** Identities of the exported deliveries. */
   given: Set<string>;
 }
 

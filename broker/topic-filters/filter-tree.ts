@@ -17,7 +17,6 @@ export class FilterTree<V extends NonNullable<unknown>> {
     return this.#find(filter.split('/'))?.value;
   }
 
-  /** Gets or creates a filter's value. */
   ensure(filter: string, make: () => V): V {
     const node = this.#reach(filter);
     node.value ??= make();
@@ -44,7 +43,6 @@ export class FilterTree<V extends NonNullable<unknown>> {
     }
   }
 
-  /** Visits the value of every filter that matches the topic. */
   match(topic: string, visit: (value: V) => void): void {
     const levels = topic.split('/');
     const visitOne = (node: Node<V> | undefined): void => {

@@ -18,7 +18,6 @@ import {
 export interface BrokerFederationPortOptions {
   brokerId: string;
   incarnation: string;
-  /** Creates and persists a new incarnation. */
   renewIncarnation: () => Promise<string>;
   store: BrokerStore;
   messageRouter: MessageRouter;
@@ -124,7 +123,6 @@ export class BrokerFederationPort implements FederationPort {
     return { from: this.#unwantedFrom, until: this.#store.state.position + 1 };
   }
 
-  /** Passes a local QoS 0 message to the links. */
   emitVolatile({ topic, payload, properties }: VolatileMessage, shares?: readonly ShareTarget[]): void {
     if (topic.startsWith('$')) return;
     const message: FederatedMessage = { topic, payload, qos: 0, retain: false };

@@ -25,7 +25,6 @@ export interface FeedDeps extends BrokerDataDeps {
   inputs: InputRules;
   isAnnouncer: (account: string) => boolean;
   federation: LinkFederation;
-  /** Called when the journal refuses QoS 0 messages. */
   onRefused: (error: unknown, messages: number) => void;
   /** Whether a session or a share group has a subscription that matches the topic, outside the gateways' `$shard` space. */
   isSubscribed: (topic: string) => boolean;

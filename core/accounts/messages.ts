@@ -10,7 +10,6 @@ export interface AccountScope extends KeySource {
   log?: Pick<Logger, 'warn'>;
 }
 
-/** The retained topics that hold a site's account records and device lock-outs. */
 export function accountFilters(site: string): string[] {
   return [accountTopic(site, '+'), meshFilter({ site, kind: 'access' })];
 }

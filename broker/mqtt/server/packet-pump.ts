@@ -29,7 +29,6 @@ export class PacketPump {
   #isPumping = false;
   /** Whether CONNECT had Mosquitto's bridge bit, for which the parser sets No Local and Retain As Published. */
   #isBridge = false;
-  /** Whether the next packet waits for the intercepted ones. */
   #isWaiting = false;
 
   constructor(connection: Connection, intercept: Intercept, fastPath: FastPathHandler | undefined) {

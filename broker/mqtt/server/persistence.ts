@@ -206,7 +206,6 @@ export class DurablePersistence {
     await this.store.commit({ kind: 'will', clientId: client.id, brokerId, connection, will, payload });
   }
 
-  /** The number of the connection that owns a will, if known. */
   protected connectionOf(_client: ClientRef): number | undefined {
     return undefined;
   }

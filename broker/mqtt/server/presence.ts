@@ -27,7 +27,6 @@ export interface PresenceOptions {
   offline: OfflineSessions;
   /** Looks up a connected client by session key. */
   clientOf: (clientId: string) => AedesClient | undefined;
-  /** Removes a client from Aedes's table. */
   unregister: (client: AedesClient) => void;
 }
 
@@ -36,7 +35,6 @@ export class Presence {
   readonly #options: PresenceOptions;
   /** Authenticated connections by number, including those awaiting CONNACK. */
   readonly #claimed = new Map<number, AedesClient>();
-  /** The number of those connections per session key. */
   readonly #claims = new Map<string, number>();
 
   constructor(options: PresenceOptions) {

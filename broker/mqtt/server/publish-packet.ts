@@ -14,9 +14,7 @@ export interface PublishPacket {
   qos: Qos;
   retain: boolean;
   dup: boolean;
-  /** Only for QoS 1 and 2. */
   packetId: number | undefined;
-  /** The encoded properties, for MQTT 5 only. */
   properties?: Buffer;
 }
 

@@ -19,7 +19,6 @@ export function reasonCodeOf(error: unknown, fallback: number = REASON.unspecifi
   return (error instanceof LatticeError ? REASON_OF_ERROR[error.code] : undefined) ?? fallback;
 }
 
-/** Sends an acknowledgement in the client's version. */
 export function reply({ mqtt5, stream }: Connection, packet: Reply, reason?: string): void {
   if (stream.destroyed) return;
   const wanted = mqtt5?.requestProblemInformation === false ? undefined : reason;

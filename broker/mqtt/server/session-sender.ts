@@ -26,9 +26,7 @@ export interface SessionSenderOptions extends PublishEncoderOptions {
   inflightMessagesMax: number;
   drainTimeoutMs: number;
   onDelivered: () => void;
-  /** Called when a message cannot be encoded and is dropped. */
   onUnsendable: (error: unknown) => void;
-  /** Called when the client has not read for `drainTimeoutMs`. */
   onSlow: (error: LatticeError) => void;
 }
 
@@ -54,7 +52,6 @@ export class SessionSender {
   #pauses = 0;
   #isRunning = false;
   #drainTimer: Timer | undefined;
-  /** The number of acknowledgements received. */
   #ackCount = 0;
 
   constructor(options: SessionSenderOptions) {
@@ -282,7 +279,6 @@ export class SessionSender {
     return true;
   }
 
-  /** Completes the in-flight message with this packet id. */
   #complete(packetId: number): void {
     const { queue, clientId } = this.session;
     if (queue.removeBareId(packetId)) return;

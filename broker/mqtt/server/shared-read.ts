@@ -1,6 +1,5 @@
 import net from 'node:net';
 
-/** The size of the read buffer shared by all connections. */
 const READ_BYTES = 64 * 1_024;
 
 /** A socket read into the shared buffer, bypassing the stream API. */

@@ -21,7 +21,6 @@ export interface SubscriptionsOptions {
   counters: Counters;
   log: ThrottledLog;
   keyRotation: KeyRotation;
-  /** Resolves when the other brokers route by the present subscriptions, or after a timeout. */
   interestSettled: () => Promise<unknown>;
 }
 

@@ -7,7 +7,6 @@ import { varintBytes } from './publish-packet.ts';
 const ALIAS_PROPERTY_BYTES = 3;
 const FIXED_HEADER_BYTES_MAX = 5;
 
-/** Where the property block of an MQTT 5 PUBLISH begins. */
 export function propertiesAtOf(packet: Buffer): number {
   const bodyAt = varintEnd(packet, 1);
   const hasPacketId = ((packet[0] as number) & 0x06) !== 0;

@@ -16,16 +16,13 @@ export function toOfflineFilter(filter: string): string {
   return OFFLINE_PREFIX + filter.slice(PREFIX.length);
 }
 
-/** Removes the offline marker. */
 export function fromOfflineFilter(filter: string): string {
   return PREFIX + filter.slice(OFFLINE_PREFIX.length);
 }
 
-/** The share filters that this broker advertises to others. */
 export class AdvertisedShares<S> {
   readonly #groups: ShareGroups<S>;
   readonly #isConnected: (subscriber: S) => boolean;
-  /** The advertised form of each share filter. */
   readonly #advertised = new Map<string, string>();
   onChanged: (filter: string, isAdvertised: boolean) => void = () => {};
 

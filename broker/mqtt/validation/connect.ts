@@ -29,7 +29,6 @@ export interface ConnectSummary {
   willProperties?: Buffer;
 }
 
-/** Whether a CONNECT body, valid or not, asks for MQTT 5. */
 export function isMqtt5Connect(body: Uint8Array): boolean {
   return MQTT5_PREFIX.equals(body.subarray(0, MQTT5_PREFIX.length));
 }

@@ -21,7 +21,6 @@ export interface StrictOptions extends PacketLimits {
   onChunk?: ((callback: (chunk: Buffer) => void) => void) | undefined;
 }
 
-/** A validating wrapper around a client's socket. */
 export interface StrictStream extends Duplex {
   /** Buffers all writes to the client, in order. */
   readonly outbox: Outbox;
@@ -34,7 +33,6 @@ export interface StrictStream extends Duplex {
   unthrottle(): void;
   /** Undefined before a valid CONNECT. */
   readonly connect: ConnectSummary | undefined;
-  /** Whether a CONNACK has accepted the client. */
   readonly isAccepted: boolean;
   /** Sends a last packet, gives the client time to read it, and destroys the stream. */
   closeWith(packet: Uint8Array): void;

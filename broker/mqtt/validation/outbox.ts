@@ -84,7 +84,6 @@ export class Outbox {
   }
 
   write(chunk: Uint8Array): void {
-    // Large chunks bypass the buffer.
     if (chunk.length >= LARGE_BYTES) {
       this.flush();
       if (!this.#isClosed) this.#socket.write(chunk);
@@ -124,7 +123,6 @@ export class Outbox {
     this.#socket.removeListener('drain', callback);
   }
 
-  /** Flushes, then discards later writes. */
   close(): void {
     this.flush();
     this.#isClosed = true;

@@ -40,7 +40,6 @@ export class PacketScanner {
   #violation: Violation | undefined;
   /** Whether CONNECT asked for MQTT 5, even if it was invalid. */
   isMqtt5 = false;
-  /** Whole packets so far. */
   packets = 0;
   interceptor: PacketInterceptor | undefined;
 
@@ -52,7 +51,6 @@ export class PacketScanner {
     return this.#connect;
   }
 
-  /** Bytes allocated for an incomplete packet. */
   get bufferedBytes(): number {
     return this.#partial?.length ?? 0;
   }

@@ -102,7 +102,6 @@ export class BrokerStore {
     this.hlc = options.hlc;
   }
 
-  /** Loads the checkpoint and replays the journal after it. */
   static async open(options: StoreOptions): Promise<BrokerStore> {
     const { directory, log, bounds, logger } = options;
     const { state, isDamaged, isLost } = await loadCheckpoint(options);

@@ -16,7 +16,6 @@ export interface Applied {
   resumed: { session: Session; deliveries: Delivery[] } | undefined;
   /** False for an out-of-order link record or a stale retained message. */
   taken: boolean;
-  /** Messages dropped at queue limits. */
   dropped: number;
 }
 

@@ -70,7 +70,6 @@ const FLAG_SHARE_ONLY = 32;
 const FLAG_SEQUENCE = 64;
 const FLAG_FED = 128;
 
-/** Encodes a batch as version 3. */
 export function encodeBatch({ stampMs, messages, link }: BatchRecord): Buffer {
   const writer = new ByteWriter(messages.reduce((sum, message) => sum + messageBytesMax(message), linkBytesMax(link)));
   writer.byte(BATCH_VERSION);

@@ -54,7 +54,6 @@ export class Deque<T> {
     return low;
   }
 
-  /** Replaces the items at [start, end). */
   replace(start: number, end: number, items: readonly T[]): void {
     if (start === this.size) {
       for (const item of items) this.#items.push(item);

@@ -22,7 +22,6 @@ export interface DistributionOptions {
   index: SubscriptionIndex<Session>;
 }
 
-/** Queues messages for matching persistent sessions. */
 export class Distribution {
   readonly #brokerId: string;
   readonly #sessions: ReadonlyMap<string, Session>;

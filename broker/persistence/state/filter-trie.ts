@@ -16,7 +16,6 @@ export class FilterTrie<S> {
     return isNew;
   }
 
-  /** True when the subscriber had this filter. */
   remove(filter: string, subscriber: S): boolean {
     const subscribers = this.#tree.get(filter);
     if (subscribers?.delete(subscriber) !== true) return false;

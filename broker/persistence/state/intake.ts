@@ -18,7 +18,6 @@ export interface IntakeOptions {
   sessions: ReadonlyMap<string, Session>;
   retained: RetainedStore;
   wills: Wills;
-  /** The accepted position of each peer's stream. */
   accepted: Map<string, AcceptedPosition>;
   distribution: Distribution;
 }

@@ -87,7 +87,6 @@ export function encodeMoved({ payload, ...rest }: MovedDelivery): Buffer {
 export class MovedReader {
   #rest: Buffer = Buffer.alloc(0);
 
-  /** Whether no partial delivery is buffered. */
   get isAtEnd(): boolean {
     return this.#rest.length === 0;
   }

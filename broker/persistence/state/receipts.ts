@@ -120,7 +120,6 @@ export class ReceiptsWriter {
   }
 }
 
-/** The shard of each packet. */
 export function shardsOf(record: Buffer): Buffer {
   const end = record.length - FOOTER_BYTES;
   return record.subarray(end - record.readUInt16BE(record.length - 2), end);

@@ -121,7 +121,6 @@ export class RetainedStore {
     return this.#bytesAt(topic) > 0;
   }
 
-  /** Whether the entry is newer than the stored one. */
   wins(entry: Pick<Retained, 'topic' | 'stampMs' | 'stampBroker'>): boolean {
     const present = this.#entries.get(entry.topic);
     if (present === undefined) return true;
@@ -169,7 +168,6 @@ export class RetainedStore {
     return isFull && stampMs <= (this.#tombstones.peek()?.stampMs ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Returns whether the entry was stored. */
   merge(entry: Retained): boolean {
     this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
     return this.wins(entry) && this.#put(entry);

@@ -7,9 +7,7 @@ import { SessionSubscriptions } from './session-subscriptions.ts';
 
 export const BRIDGE_SESSION_PREFIX = '$bridge/';
 
-/** The state of a migration to this broker. */
 export interface SessionMove {
-  /** The source brokers. */
   from: Set<string>;
   /** Ids of the messages seen since the migration began, for deduplication. */
   known: Set<string>;

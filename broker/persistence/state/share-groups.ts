@@ -96,7 +96,6 @@ export class ShareGroups<S> {
     return isNew;
   }
 
-  /** True when the subscriber was a member. */
   remove(filter: string, subscriber: S): boolean {
     const group = this.#byFilter.get(filter);
     if (group?.remove(subscriber) !== true) return false;

@@ -150,7 +150,6 @@ function* messageFrames(message: Message, written: Map<Message, number>): Genera
   yield { kind: 'message', index, ...rest, isText, payload: Buffer.from(payload as string) };
 }
 
-/** Loads snapshot frames into an empty state. */
 export class SnapshotLoader {
   readonly #state: BrokerState;
   readonly #messages: Message[] = [];

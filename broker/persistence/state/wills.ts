@@ -4,13 +4,11 @@ import type { BrokerRecord, WillPacket } from './records.ts';
 export interface Will extends WillPacket {
   clientId: string;
   brokerId: string;
-  /** The number of the connection that owns it. */
   connection?: number | undefined;
   payload: Buffer;
   appliedPosition: number;
 }
 
-/** Keyed by client id. */
 export class Wills extends Map<string, Will> {
   keep(position: number, record: BrokerRecord & { kind: 'will' }): void {
     const { clientId, brokerId, connection, payload } = record;
