@@ -9,7 +9,6 @@ export interface KeyValue {
   value: string;
   /** The revision at which the key was created. It changes if the key is deleted and recreated. */
   createRevision: number;
-  /** Revision of the last change. */
   modRevision: number;
   /** 1 at creation, one more with each change. */
   version: number;
@@ -97,7 +96,6 @@ export interface ReadOptions extends CallOptions {
   consistency?: Consistency;
   /** As of this revision; default the newest. Rejects with REVISION_COMPACTED or REVISION_IN_FUTURE. */
   revision?: number;
-  /** Maximum number of keys. */
   limit?: number;
 }
 

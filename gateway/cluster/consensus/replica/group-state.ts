@@ -22,7 +22,6 @@ export class GroupState {
   readonly #notify: (effect: ReplicaEffect) => void;
   #book = new MemberRegistry([]);
   #confState: ConfState;
-  /** The last applied entry. */
   #applied = { index: 0, term: 0 };
 
   constructor({ machine, storage, policy, notify }: GroupStateOptions) {
@@ -112,7 +111,6 @@ export class GroupState {
     return this.#checkpoints.isTaking;
   }
 
-  /** Continues the checkpoint in progress, if any. */
   takeCheckpoint(): void {
     const snapshot = this.#checkpoints.take();
     if (snapshot !== undefined) this.#notify({ type: 'checkpoint', snapshot });

@@ -49,7 +49,6 @@ export interface ReplicaDeps {
   duties: LeaderDuties;
   random: Random;
   tickMs: number;
-  /** Receives Raft's log lines. Without it, no log strings are built. */
   onLog?: LogSink;
 }
 
@@ -78,7 +77,6 @@ export class Replica {
   readonly #electionBackoff = new ElectionBackoff();
   readonly #attendance = new MemberLiveness();
   readonly #held = new HeldChanges();
-  /** Undefined unless lease reads are enabled. */
   readonly #promise: LeasePromise | undefined;
   readonly #group: GroupState;
   #effects: ReplicaEffect[] = [];

@@ -15,7 +15,6 @@ export interface RequestsOptions {
   notify: (effect: ReplicaEffect) => void;
 }
 
-/** The pending client requests of this member. */
 export class Requests {
   readonly #options: RequestsOptions;
   readonly #proposals: Proposals;
@@ -27,12 +26,11 @@ export class Requests {
     this.#reads = new Reads(options.owner, options.retryTicks, (context) => options.raft.readIndex(context));
   }
 
-  /** See Reads. */
   get confirmedSinceMs(): number {
     return this.#reads.confirmedSinceMs;
   }
 
-  /** Requests that wait, and need ticks to be retried or to time out. */
+  /** Waiting requests, which need ticks to be retried or to time out. */
   get size(): number {
     return this.#proposals.size + this.#reads.size;
   }
@@ -73,7 +71,6 @@ export class Requests {
     if (!this.#hasNoRoom(id)) this.#reads.addConfirmed({ id, query, deadlineMs }, index);
   }
 
-  /** Serves the read from the current local state. */
   readNow(id: string, query: unknown): void {
     try {
       this.#options.notify({ type: 'answer', id, answer: this.#options.machine.query(query) });
@@ -87,7 +84,6 @@ export class Requests {
     this.#reads.probe(tick, nowMs);
   }
 
-  /** See Reads. */
   distinct(message: Message): Message {
     return this.#reads.distinct(message);
   }

@@ -34,7 +34,6 @@ export interface LeaderDuties {
   readonly isIdle?: boolean;
 }
 
-/** A member of the group with its name and address. */
 export interface Member {
   id: NodeId;
   name: string;
@@ -101,7 +100,6 @@ export type ReplicaEffect =
   | { type: 'role'; role: Role; term: number; lead: NodeId }
   | { type: 'members'; members: Member[] };
 
-/** The state read from disk at startup. */
 export interface Recovered {
   snapshot: Snapshot | undefined;
   hardState: HardState;
@@ -135,7 +133,6 @@ export interface ReplicaStatus {
   role: Role;
   term: number;
   lead: NodeId;
-  /** Name of the leader, when there is one. */
   leader: string | undefined;
   commit: number;
   applied: number;

@@ -10,7 +10,6 @@ const HELD = new WeakMap<LogFs, Map<string, () => Promise<void>>>();
  */
 export class FailStopFs implements LogFs {
   readonly #fs: LogFs;
-  /** The read error, if any. */
   failure: unknown;
   /** The repair of mirrors must be able to replace a file that cannot be read. */
   readonly forRepair: LogFs;

@@ -21,7 +21,6 @@ const NOTHING: HardState = { term: 0, vote: 0, commit: 0 };
 
 /** A Raft member's durable state: the newest snapshot and the log after it. */
 export interface RaftStorage {
-  /** The state read when opening. */
   readonly recovered: Recovered;
   /** The storage is empty: this member is new or has lost its disk. */
   readonly isNew: boolean;
@@ -120,7 +119,6 @@ class DiskStorage implements RaftStorage {
   /** The highest commit index whose entries are all stored. */
   #commit: number;
   #snapshotIndex: number;
-  /** See Replay. */
   #pendingReset: number | undefined;
   /** How many records of the latest batch are already written. A retry skips them, since rewriting them would truncate later entries. */
   #begun: { batch: PersistBatch | undefined; records: number } = { batch: undefined, records: 0 };

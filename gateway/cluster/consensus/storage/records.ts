@@ -4,7 +4,6 @@ import { type FormatCheck, unknownVersion } from '../../../../core/files/index.t
 import { readEntry, writeEntry } from '../codec/index.ts';
 import type { Entry, HardState } from '../raft/index.ts';
 
-/** One record of the on-disk log. */
 export interface LogRecord {
   hardState: HardState;
   /** A snapshot up to this index replaced the log, before `entries` were appended. */

@@ -4,7 +4,6 @@ import { isTransient, type RecipeDeps, retrying } from './retry.ts';
 import type { Session } from './session.ts';
 import { type Turn, type TurnOptions, takeTurn } from './turn.ts';
 
-/** The current leader as observers see it. */
 export interface Leader {
   /** The value that the leader campaigned with or last proclaimed. */
   value: string;
@@ -37,7 +36,6 @@ export class Election {
     return leadership(session, await takeTurn(session, this.#prefix, value, options));
   }
 
-  /** The current leader, if any. */
   async leader(coordinator: Coordinator, options: CallOptions = {}): Promise<Leader | undefined> {
     return oldest((await coordinator.range({ prefix: this.#prefix }, options)).keyValues);
   }

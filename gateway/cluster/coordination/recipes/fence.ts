@@ -22,7 +22,6 @@ export class Fence {
   #waiting = 0;
   #refused = 0;
 
-  /** Use Fence.open(). */
   private constructor(store: TokenStore, highest: number, waitingMax: number) {
     this.#store = store;
     this.#highest = highest;

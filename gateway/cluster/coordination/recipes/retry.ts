@@ -10,7 +10,6 @@ export interface RecipeDeps {
   random: Random;
 }
 
-/** Whether the error is transient. */
 export function isTransient(error: unknown): boolean {
   const code = codeOf(error);
   return code === 'COORDINATION_UNAVAILABLE' || code === 'COORDINATION_TIMEOUT';

@@ -30,7 +30,6 @@ export class Session {
   #expiry: Timer | undefined;
   #places = 0;
 
-  /** Use Session.open(). */
   private constructor(coordinator: Coordinator, deps: RecipeDeps, lease: Lease, sentMs: number) {
     this.coordinator = coordinator;
     this.deps = deps;

@@ -9,7 +9,6 @@ export interface KeyHistory {
   readonly changes: KeyValue[];
 }
 
-/** Approximate memory used by one change. */
 export function changeBytes(key: string, value: string): number {
   return Buffer.byteLength(key) + Buffer.byteLength(value) + CHANGE_OVERHEAD_BYTES;
 }

@@ -49,7 +49,6 @@ export class LeaseTable {
     return { id, ttlMs: lease.ttlMs };
   }
 
-  /** Restores a lease from a snapshot. */
   restore({ id, ttlMs, renewals }: HeldLease): void {
     this.#leases.set(id, { ttlMs, renewals, keys: new Set() });
   }

@@ -48,7 +48,6 @@ export class Lessor {
     this.#earliestEndMs = Math.min(this.#earliestEndMs, nowMs + ttlMs);
   }
 
-  /** Call when a revocation is applied. */
   revoked(id: string): void {
     this.#terms?.delete(id);
   }

@@ -5,7 +5,6 @@
 export interface StateLimits {
   keyBytesMax: number;
   valueBytesMax: number;
-  /** Maximum live keys; a put of another is rejected. */
   keysMax: number;
   /** Size of keys, history and bookkeeping. Beyond it puts are rejected, while deletes and compaction still work. */
   storeBytesMax: number;

@@ -46,7 +46,6 @@ export class CoordinationMachine {
     return this.#store.compactedRevision;
   }
 
-  /** Index of the last entry that was applied. */
   get appliedIndex(): number {
     return this.#index;
   }

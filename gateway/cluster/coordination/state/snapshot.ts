@@ -72,7 +72,6 @@ function* lines(header: SnapshotHeader, { settled, history, leases, clients }: S
   yield* clients;
 }
 
-/** The FormatCheck of a snapshot. */
 export function unknownSnapshotFormat(snapshot: Buffer): string | undefined {
   const { format, version } = jsonFields(snapshot.subarray(0, snapshot.indexOf('\n')));
   return unknownKind(format, [FORMAT]) ?? unknownVersion(version, [VERSION]);

@@ -38,7 +38,6 @@ export class MvccStore {
     return this.#compactedRevision;
   }
 
-  /** Number of live keys. */
   get keys(): number {
     return this.#keys;
   }
@@ -63,7 +62,6 @@ export class MvccStore {
     return at === -1 ? this.#revision : this.#logFrom + at;
   }
 
-  /** Whether there are uncommitted changes. */
   get changed(): boolean {
     return this.#uncommitted.length > 0;
   }

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 
-/** An external etcd cluster, used for consensus instead of built-in Raft. */
 export const etcdDriverSchema = z
   .strictObject({
     driver: z.literal('etcd').describe('Use an external etcd cluster.'),

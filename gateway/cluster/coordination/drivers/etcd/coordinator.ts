@@ -19,7 +19,6 @@ import { watchEtcd } from './watch.ts';
 
 const MS_PER_S = 1_000;
 
-/** A Coordinator on an etcd cluster, using its low-level gRPC calls. */
 export class EtcdCoordinator implements Coordinator {
   readonly #client: Etcd3;
   readonly #keys: KeySpace;

@@ -7,7 +7,7 @@ import type { EtcdDriverConfig } from './config.ts';
 /** etcd3 tries the members in order and has no deadline of its own, so one that hangs would block every login. */
 const LOGIN_TIMEOUT_MS = 3_000;
 
-/** etcd forgets its users' tokens when it restarts, and those that were not used for minutes. */
+/** etcd drops its users' tokens when it restarts, and any token unused for a few minutes. */
 export const TOKEN_FORGOTTEN = 'etcdserver: invalid auth token';
 /** A JWT is outdated by any change of a user or role. */
 export const TOKEN_OUTDATED = 'etcdserver: revision of auth store is old';
@@ -31,7 +31,7 @@ export async function credentialsOf(
 
 type Callback = (error: Error | null, response?: unknown) => void;
 
-/** A gRPC `callInvocationTransformer`. etcd3 logs in again only for a forgotten token, so an outdated one is reported as that. */
+/** A gRPC `callInvocationTransformer`. etcd3 logs in again only for an invalid token, so an outdated token is reported as invalid. */
 export function renewOutdatedTokens<Call extends { callback?: Callback }>(call: Call): Call {
   const { callback } = call;
   if (callback === undefined) return call;

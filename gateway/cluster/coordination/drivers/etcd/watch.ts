@@ -10,7 +10,6 @@ import type { EtcdRange, KeySpace } from './key-space.ts';
 export interface WatchRequest {
   range: KeyRange;
   fromRevision?: number;
-  /** Ends the watch. */
   signal: AbortSignal;
 }
 

@@ -17,7 +17,6 @@ import { closedError, type GatewaysCaller } from './caller.ts';
 import { watchHttp } from './watch.ts';
 import { leaseSchema, rangeAnswerSchema, rangeQuery, statusAnswerSchema, transactionAnswerSchema } from './wire.ts';
 
-/** A Coordinator over the gateways' HTTP API, for the CLI and other clients. */
 export class HttpCoordinator extends TransactionWrites implements Coordinator {
   readonly #caller: GatewaysCaller;
 

@@ -10,7 +10,6 @@ export interface Fault {
   error: LatticeError;
 }
 
-/** Classifies a rejection of `fetch`. */
 export function transportFault(thrown: unknown, base: string): Fault {
   const detail = `${base}: ${fetchFaultOf(thrown)}.`;
   if (neverSent(thrown)) {
@@ -19,7 +18,6 @@ export function transportFault(thrown: unknown, base: string): Fault {
   return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail, { cause: thrown }) };
 }
 
-/** Classifies an error response. */
 export function answerFault(status: number, text: string, base: string): Fault {
   // Node returns 431 for an overlong URL, which here means an oversized key.
   if (status === 431) {

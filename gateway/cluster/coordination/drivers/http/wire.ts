@@ -71,7 +71,6 @@ export const watchLineSchema = z.discriminatedUnion('type', [
 ]);
 export type WatchLine = z.infer<typeof watchLineSchema>;
 
-/** A range as URL query parameters. */
 export function rangeQuery(range: KeyRange): Record<string, string> {
   return { ...range };
 }

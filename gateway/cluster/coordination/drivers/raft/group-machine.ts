@@ -13,7 +13,6 @@ import type { KeyRange } from '../../types.ts';
 const HISTORY_REVISIONS = 10_000;
 const HISTORY_BYTES = 8 * 1024 * 1024;
 
-/** A read request as passed to the replica. */
 export interface RangeQuery {
   range: KeyRange;
   revision?: number | undefined;

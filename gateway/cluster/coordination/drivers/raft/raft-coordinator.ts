@@ -40,7 +40,6 @@ export interface RaftCoordinatorDeps {
   random: Random;
 }
 
-/** A Coordinator on the site's built-in Raft group. */
 export class RaftCoordinator extends TransactionWrites implements Coordinator {
   readonly #group: GroupNode;
   readonly #machine: GroupMachine;

@@ -2,7 +2,6 @@ import { LatticeError } from '../../../../../core/errors/index.ts';
 import type { WatchHub } from '../../state/index.ts';
 import type { KeyRange, WatchBatch } from '../../types.ts';
 
-/** One member's watches, woken when the state changes. */
 export class Watches {
   readonly #hub: WatchHub;
   readonly #wakers = new Map<string, () => void>();
