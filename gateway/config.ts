@@ -135,7 +135,6 @@ export function brokersOf({ url, urls }: GatewayConfig['broker']): string[] {
   return [...new Set(url === undefined ? urls : [url, ...urls])];
 }
 
-/** The federated sites, each with its link key. */
 export function otherSitesOf({ agreement }: GatewayConfig): readonly { site: string; linkKey: string }[] {
   return agreement?.driver === 'raft' ? agreement.sites : [];
 }

@@ -89,7 +89,6 @@ export async function startGateway(given: GatewayConfig, deps: GatewayDeps): Pro
   }
 }
 
-/** Wires a gateway's components, and starts and stops them in order. */
 class Gateway {
   readonly #config: GatewayConfig;
   readonly #deps: GatewayDeps;

@@ -6,7 +6,6 @@ import { systemClock } from '../core/time/index.ts';
 import { gatewayConfigSchema } from './config.ts';
 import { startGateway } from './gateway.ts';
 
-/** Resolves with the exit code. */
 export async function runGateway(configFile: string): Promise<number> {
   return hostService(() => {
     const config = loadConfig(configFile, gatewayConfigSchema);

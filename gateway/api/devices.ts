@@ -12,7 +12,6 @@ import { adminAccess } from './admin-access.ts';
 import { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 import { router } from './router.ts';
 
-/** Adds, rotates, removes, labels and calls the site's devices, by the same code as `lattice device`. */
 export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (device: string) => boolean): void {
   const { config, authenticator, agreement, clock } = api;
   const { site, siteKey } = config;

@@ -10,7 +10,6 @@ declare module 'fastify' {
   }
 }
 
-/** The request after validation. `user` is the caller's name. */
 interface Checked<Op extends Operation> {
   params: Output<Op, 'params', PathParams<Op>>;
   query: Output<Op, 'query'>;
@@ -54,7 +53,7 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
     });
 }
 
-/** Throws OPERATOR_REQUIRED for the accounts that may only read. */
+/** Throws OPERATOR_REQUIRED. */
 export function requireOperator({ identity }: Partial<Pick<FastifyRequest, 'identity'>>): void {
   if (identity?.role !== 'operator') throw new LatticeError('OPERATOR_REQUIRED', ERROR_CODES.OPERATOR_REQUIRED.what);
 }

@@ -35,7 +35,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   timestampOf?: (entry: DeviceEntry) => number | undefined;
   /** The replicated state, whose versions give clients session guarantees. */
   shared?: SessionState | undefined;
-  /** Runs a fleet query. Throws QUERY_INVALID. */
+  /** Throws QUERY_INVALID. */
   query?: ((text: string) => Answer) | undefined;
   fillMetrics?: (registry: Registry) => void;
   fleet?: Fleet | undefined;
@@ -50,7 +50,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
 
 const DEVICES_LISTED_MAX = 1_000;
 
-/** The gateway's HTTP API. Every route but /health needs HTTP Basic. */
+/** Every route but /health needs HTTP Basic. */
 export function createApi(options: ApiOptions): FastifyInstance {
   const { query: runQuery, trace, fleet, shadows, delivery, artifacts, rollouts, keys } = options;
   // A watcher that does not read must not keep a gateway from stopping.

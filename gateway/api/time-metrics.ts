@@ -31,7 +31,6 @@ export function fillTimeMetrics(registry: Registry, gateway: string, time: Clock
   fillMembers(registry, time.members);
 }
 
-/** The time master's measurements of the other members. */
 function fillMembers(registry: Registry, members: readonly ClockMemberStatus[]): void {
   const gauge = (name: string, help: string, value: (member: ClockMemberStatus) => number | undefined): void => {
     const family = addGauge(registry, `lattice_time_member_${name}`, help, ['member']);

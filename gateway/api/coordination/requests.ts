@@ -28,7 +28,7 @@ export function callOptions(headers: IncomingHttpHeaders): CallOptions & { timeo
   return { timeoutMs, requestId: { client: name.slice(0, at), sequence: Number(name.slice(at + 1)) } };
 }
 
-/** Also throws COORDINATION_TIMEOUT for a retry that the driver cannot deduplicate. */
+/** Like callOptions, but throws COORDINATION_TIMEOUT for a retry that the driver cannot deduplicate. */
 export async function changeOptions(coordinator: Coordinator, headers: IncomingHttpHeaders): Promise<CallOptions> {
   const options = callOptions(headers);
   if (headers[REPEATED_HEADER] !== 'true' || (await coordinator.status()).driver === 'raft') return options;

@@ -36,7 +36,6 @@ export interface CatalogueOptions {
   group: Pick<Coordinator, 'range' | 'transaction'>;
 }
 
-/** A site's artifacts in the replicated KV store. */
 export class Catalogue {
   readonly #options: CatalogueOptions;
   /** Cache by key, since parsing verifies a signature and a Merkle tree. */
@@ -97,7 +96,6 @@ export class Catalogue {
   }
 }
 
-/** A change at a site; see SiteChange. */
 export interface Publication {
   compare: Compare[];
   operations: { op: 'put'; key: string; value: string }[];

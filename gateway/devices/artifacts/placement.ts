@@ -1,6 +1,5 @@
 import { rendezvousOrder } from '../../../core/protocol/index.ts';
 
-/** The gateways assigned to a chunk, by rendezvous hashing. */
 export function holdersOf(chunk: string, gateways: readonly string[], copies: number): string[] {
   return rendezvousOrder(chunk, gateways).slice(0, copies);
 }
@@ -23,7 +22,7 @@ export interface ChunkPlan {
   orphans: string[];
 }
 
-/** Plans one gateway's fetches and deletions. When a gateway leaves, only its chunks get new holders. */
+/** When a gateway leaves, only its chunks get new holders. */
 export function planChunks({ own, gateways, copies, wanted, held }: ChunkPlanInput): ChunkPlan {
   const plan: ChunkPlan = { missing: [], surplus: [], orphans: [] };
   for (const chunk of wanted) {

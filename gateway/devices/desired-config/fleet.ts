@@ -39,7 +39,6 @@ export interface Change {
 const CHANGE_TIMEOUT_MS = 15_000;
 const HELD_RETRY_MS = 100;
 
-/** The desired state of one site's devices, in the replicated KV store. Every change is audited. */
 export class Fleet {
   readonly #options: FleetOptions;
 
@@ -158,7 +157,6 @@ async function checkGuard(group: Pick<Coordinator, 'transaction'>, guard: readon
   if (!succeeded) throw new LatticeError('FENCED', 'The precondition of the change failed.');
 }
 
-/** A comparison that holds if the key has not changed since `found` was read. */
 export function unchanged(key: string, found: KeyValue | undefined): Compare {
   return { key, target: 'modRevision', op: '=', value: found?.modRevision ?? 0 };
 }

@@ -2,7 +2,6 @@ export const DESIRED_PREFIX = 'lattice/fleet/desired/';
 /** Pending audit entries of multi-site changes. */
 export const NOTES_PREFIX = 'lattice/fleet/notes/';
 export const RELEASES_PREFIX = 'lattice/fleet/releases/';
-/** The gateways' download URLs. */
 export const ADDRESSES_PREFIX = 'lattice/fleet/addresses/';
 
 /** Site and device names contain no slashes. */

@@ -9,7 +9,6 @@ interface Message {
   parts: (Buffer | undefined)[];
 }
 
-/** Reassembles another site's messages from parts, which may be reordered or duplicated. */
 export class Assembly {
   readonly #messages = new Map<string, Message>();
   readonly #onDropped: () => void;

@@ -27,7 +27,6 @@ import {
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
-/** The whole fleet's devices, read from the CRDT state. */
 export class SharedDevices {
   readonly #state: SharedState['state'];
   readonly #own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>;

@@ -23,7 +23,6 @@ interface Pending {
   issues: CountedIssue[] | undefined;
 }
 
-/** Batches the units, labels, roles and issues of devices' fields for the CRDT state. */
 export class FieldNotes {
   /** Issues since startup. */
   issueCount = 0;

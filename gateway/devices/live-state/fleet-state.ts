@@ -43,7 +43,6 @@ const LOG_INTERVAL_MS = 60_000;
 const STATE_LOSS =
   'Entries of the device list, latest values, reported state and statistics may be missing until their devices publish again. No reading is lost.';
 
-/** One gateway's replica of the fleet's live state. */
 export class FleetState {
   readonly shared: SharedState;
   readonly devices: SharedDevices;

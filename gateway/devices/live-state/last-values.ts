@@ -17,7 +17,6 @@ export interface LastValuesOptions {
   write: (key: string, leaf: string, value: MetricValue | null) => void;
   onWritten?: (device: LiveDevice) => void;
   onFlushed?: () => void;
-  /** Called when the CRDT state rejects a write. */
   onRefused: (error: unknown) => void;
 }
 

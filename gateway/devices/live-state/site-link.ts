@@ -74,7 +74,6 @@ export class SiteLink {
     }
   }
 
-  /** The topics on which other sites send to this one. */
   get topics(): string[] {
     return this.#options.others.map(({ site }) => meshTopic(this.#options.site, site, 'sync'));
   }
@@ -113,7 +112,6 @@ export class SiteLink {
     else this.#transfer(to, other, id, packed);
   }
 
-  /** Handles a payload from one of `topics`. */
   deliver(fromSite: string, payload: Uint8Array): void {
     const from = siteName(fromSite);
     const other = this.#others.get(from);

@@ -17,7 +17,6 @@ import { NOTES_PREFIX, SET_DESIRED, unchanged } from '../desired-config/index.ts
 const noteSchema = z.object({
   /** The coordinating gateway. */
   from: z.object({ site: z.string(), gateway: z.string() }),
-  /** The requesting user. */
   by: z.string().exactOptional(),
   /** The changes at this site. */
   changes: z.array(z.record(z.string(), z.json())).min(1),

@@ -35,7 +35,6 @@ export interface RollOutOptions {
   group: AuditLogOptions['group'];
   fleet: Pick<Fleet, 'change'>;
   author: AuditAuthor;
-  /** The requesting user. */
   by?: string | undefined;
   /** Preconditions at the local site. */
   guard?: readonly Compare[] | undefined;
@@ -119,7 +118,6 @@ async function overSites(options: RollOutOptions, changes: readonly DeviceChange
   }
 }
 
-/** Reads a site's desired states and plans their changes. */
 async function plan(
   { sites, signal, ownSite, author, by, random }: RollOutOptions,
   site: string,

@@ -6,7 +6,7 @@ import type { Rpc } from '../../cluster/transport/rpc/index.ts';
 import { siteRange, siteTransaction } from './methods.ts';
 import { checkRange, checkTransaction } from './permitted.ts';
 
-/** Serves this site's KV store to the gateways of other sites. Returns a function that stops it. */
+/** Returns a function that stops serving. */
 export function serveSite(rpc: Rpc, group: SiteGroup, callers: ReadonlySet<PeerId>): () => void {
   const admit = (peer: PeerId): void => {
     if (!callers.has(peer))

@@ -42,7 +42,6 @@ export class DecodedPublisher {
     this.#timer.cancel();
   }
 
-  /** The device's availability or description has changed. */
   note(device: LiveDevice): void {
     this.#pendingOf(device);
   }

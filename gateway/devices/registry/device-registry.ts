@@ -95,7 +95,6 @@ export class DeviceRegistry {
     known.shard = shard ?? known.shard;
   }
 
-  /** Restores a device's state from before this process owned it. */
   restore(entry: DeviceEntry): void {
     this.#named(entry.site, entry.device).restore(entry);
   }

@@ -36,7 +36,6 @@ export class Discovery {
   readonly #pending = new DeviceQueue('announce');
   /** Devices that wait for a subscriber; each round checks some of them. */
   readonly #deferred = new DeviceQueue('deferred');
-  /** Devices whose messages are to be cleared. */
   readonly #removed: LiveDevice[] = [];
   readonly #states: EntityStates;
   readonly #timer: OnDemandTimer;
@@ -58,7 +57,6 @@ export class Discovery {
     this.#timer.arm();
   }
 
-  /** Call before a reading changes one of the device's booleans. */
   noteToggle(device: LiveDevice): void {
     this.#states.keepTransition(device);
   }

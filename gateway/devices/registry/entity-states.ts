@@ -57,7 +57,6 @@ export class EntityStates {
     this.#onPending();
   }
 
-  /** Schedules an update of every outdated retained message. */
   retainAll(): void {
     for (const device of this.#stale.take()) this.schedule(device, true);
   }

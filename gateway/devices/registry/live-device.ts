@@ -116,7 +116,6 @@ export class LiveDevice {
     return change;
   }
 
-  /** Restores the device's state from before this process owned it. */
   restore({ metrics, meta, availability }: DeviceEntry): void {
     for (const [name, value] of Object.entries(metrics)) this.#fill(this.#slotOf(name), value);
     this.meta ??= meta;
@@ -130,7 +129,6 @@ export class LiveDevice {
     this.tsMs = this.#seenMs = entry.lastSeenMs;
   }
 
-  /** Whether `update` would change a boolean. */
   isToggledBy(batch: ReadingBatch, index: number): boolean {
     const { kinds, series, metricCount } = batch.shapes[index] as Shape;
     for (let field = 0; field < metricCount; field++) {

@@ -52,7 +52,6 @@ export async function readRollouts(
   return all.sort((one, other) => one.plan.startedAtMs - other.plan.startedAtMs);
 }
 
-/** A comparison that holds if the progress has not changed since it was read. */
 export function progressUnchanged({ found }: Rollout): Compare {
   return unchanged(found.key, found);
 }

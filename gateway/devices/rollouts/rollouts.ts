@@ -139,7 +139,6 @@ export class Rollouts {
     return this.#change(id, ({ phase }) => phase === 'halted', resumed, saveRestart);
   }
 
-  /** Whether an unfinished rollout needs the artifact. */
   async isNeeded(name: string, version: number): Promise<boolean> {
     const all = await readRollouts(this.#options.group);
     return all.some(({ plan, progress }) => plan.name === name && plan.version === version && !isOver(progress));
@@ -227,7 +226,7 @@ function countsOf(told: readonly DeviceStatus[]): Omit<WaveView, 'devices'> {
   return counts;
 }
 
-/** Matches device names against a pattern in which `*` is any text. */
+/** In the pattern, `*` is any text. */
 export function matcherOf(pattern: string): (device: string) => boolean {
   const [first = '', ...middle] = pattern.split(/\*+/);
   const last = middle.pop();

@@ -120,7 +120,6 @@ export class RolloutRunner {
     }
   }
 
-  /** Builds each site's desired `update` setting. */
   async #wanted({ plan, progress }: Rollout): Promise<(site: string) => Json> {
     const { name, version, devices } = plan;
     const bySite = new Map<string, Json>();

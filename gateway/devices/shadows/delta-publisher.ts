@@ -5,7 +5,6 @@ import { SHADOWS } from './records.ts';
 import type { Shadows } from './shadows.ts';
 import { deltaMessage } from './view.ts';
 
-/** Debounce interval. */
 const GATHER_MS = 50;
 /** Unreported deltas are republished at this interval, in case of a lost message or a shard move. */
 const REMIND_MS = 60_000;

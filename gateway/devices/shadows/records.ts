@@ -26,7 +26,7 @@ export interface Reported {
   changedMs: Record<string, number>;
 }
 
-/** Reads and writes shadows in the shared state. Writes throw STATE_FULL and STATE_VALUE_INVALID. */
+/** Writes throw STATE_FULL and STATE_VALUE_INVALID. */
 export class ShadowRecords {
   readonly #shared: Pick<SharedState, 'doc' | 'state'>;
 
@@ -34,7 +34,6 @@ export class ShadowRecords {
     this.#shared = shared;
   }
 
-  /** The keys of a site's devices that have a shadow. */
   *keys(site: string): Generator<string> {
     for (const { key } of this.#shared.state.docs(SHADOWS)) if (key.startsWith(`${site}/`)) yield key;
   }

@@ -44,7 +44,6 @@ export interface ShadowRequestsOptions {
 type Request = 'shadow/get' | 'shadow/update' | 'shadow/set';
 const REQUESTS: ReadonlySet<ShadowKind> = new Set<Request>(['shadow/get', 'shadow/update', 'shadow/set']);
 
-/** Serves MQTT shadow requests for the devices that this gateway owns. */
 export class ShadowRequests {
   readonly #options: ShadowRequestsOptions;
   readonly counters = { answered: 0, refused: 0 };

@@ -29,7 +29,6 @@ export interface ShadowServiceOptions {
 /** How long to wait for a quorum before a change is recorded as pending. Longer than an election. */
 const COMMIT_TIMEOUT_MS = 3_000;
 
-/** Wires and runs one gateway's shadow components. */
 export class ShadowService {
   readonly shadows: Shadows;
   readonly requests: ShadowRequests;

@@ -19,7 +19,7 @@ export function waveOf({ waves }: Pick<Plan, 'waves'>, wave: number): { from: nu
   return { from: wave === 0 ? 0 : (waves[wave - 1] as number), to: waves[wave] as number };
 }
 
-/** Marks the wave as notified. `away` has the indexes of the offline devices. */
+/** `away` has the indexes of the offline devices. */
 export function waveNotified(progress: Progress, away: readonly number[], nowMs: number): Progress {
   const all = [...new Set([...progress.away, ...away])].sort((one, other) => one - other);
   return { ...progress, phase: 'watching', toldAtMs: Math.round(nowMs), away: all };
