@@ -4,7 +4,6 @@ import type { Clock, HlcClock } from '../../../core/time/index.ts';
 import type { ReplicaId } from './core/index.ts';
 import type { SyncMessage, SyncRefusal } from './sync/index.ts';
 
-/** Carries sync messages between replicas. */
 interface SyncLink {
   /** Never blocks. Unsendable messages are dropped, and the peer requests them again. */
   send(to: string, message: SyncMessage): void;

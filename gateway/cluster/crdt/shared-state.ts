@@ -331,7 +331,7 @@ export class SharedState {
       await this.#until(() => this.isWhole, CHECKPOINT_TIMEOUT_MS);
       const version = this.version();
       const header = { replica: newReplica({ ...this.#options, name }), vector: this.state.vector(), logPosition: 0 };
-      // It does not yield to the event loop, but a pending promise may still write in between.
+      // The loop does not yield to the event loop, but a pending promise may still write in between.
       const frames: Buffer[] = [];
       for await (const frame of checkpointFrames(this.state, header, async () => {})) frames.push(frame);
       if (this.version() === version) return frames;

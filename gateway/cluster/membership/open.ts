@@ -6,7 +6,6 @@ import type { MembershipConfig } from './config.ts';
 import { Membership } from './service.ts';
 import type { Connections } from './types.ts';
 
-/** The part of the consensus layer that membership needs. */
 interface Agreed {
   readonly transport: Connections;
   /** Where the others reach this gateway. */

@@ -145,7 +145,6 @@ export class Membership {
     return () => this.#listeners.delete(listener);
   }
 
-  /** The UDP port, once started. */
   get port(): number | undefined {
     return this.#socket.port;
   }

@@ -3,7 +3,6 @@ import type { Floor } from './floor.ts';
 import { keepsSiblings, type Place, type StateValue } from './path.ts';
 import type { Dot, VersionVector } from './version-vector.ts';
 
-/** One write in a delta. */
 export interface DeltaEntry extends Place, Dot {
   stampMs: number;
   /** Takes precedence over stampMs when ordering writes; usually 0. */

@@ -64,7 +64,6 @@ function hashOfDoc(collection: string, key: string): number {
   return fnv1a(key) ^ fnv1a(collection);
 }
 
-/** The entries of a leaf. */
 export function* siblingsOf(first: Entry | undefined): Generator<Entry> {
   for (let at = first; at !== undefined; at = at.sibling) yield at;
 }

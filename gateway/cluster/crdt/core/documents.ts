@@ -3,7 +3,6 @@ import { Doc } from './doc.ts';
 /** Further names are not interned. */
 const SHARED_NAMES_MAX = 65_536;
 
-/** The documents of a state, by collection and key. */
 export class Documents {
   readonly #collections = new Map<string, Map<string, Doc>>();
   /** Interned leaf and collection names, shared by up to a million entries. */

@@ -45,7 +45,6 @@ export class Entries {
     return true;
   }
 
-  /** Advances the version vector to cover `to`. */
   advance(to: VersionVector): void {
     for (const [replica, counter] of to) {
       const history = this.history(replica);

@@ -54,7 +54,6 @@ export class Entry {
  */
 export class History {
   readonly replica: ReplicaId;
-  /** Hash of the replica id. */
   readonly hash: number;
   /** Counter of the replica's newest known write, even if that was overwritten. */
   counter = 0;

@@ -310,7 +310,6 @@ export class State {
   }
 }
 
-/** Whether a leaf has a value. */
 export function isThere(first: Entry | undefined): boolean {
   for (let at = first; at !== undefined; at = at.sibling) if (at.value !== undefined) return true;
   return false;

@@ -100,7 +100,6 @@ export async function readCheckpoint(path: string): Promise<Checkpoint | undefin
   }
 }
 
-/** The FormatCheck of the file. */
 export function unknownCheckpointFormat(file: Buffer): string | undefined {
   const [header] = cut(file);
   return header && unknownMagicVersion(new ByteReader(header, damaged).varint(), MAGIC);

@@ -19,7 +19,6 @@ const READ_BYTES = 8 * MIB;
 
 export interface StateStoreOptions extends Omit<StateOptions, 'replica'> {
   directory: string;
-  /** Generates a new replica id. */
   newReplica: () => ReplicaId;
   /** Yields to the event loop. */
   turn: () => Promise<void>;
@@ -107,7 +106,6 @@ export class StateStore {
     this.#bytesSince += bytes.length;
   }
 
-  /** Whether the log has grown enough for a new checkpoint. */
   get isLogLong(): boolean {
     return this.#bytesSince > Math.max(CHECKPOINT_BYTES_MIN, this.#checkpointBytes);
   }

@@ -3,8 +3,6 @@ import type { Delta, ReplicaId, State } from '../core/index.ts';
 import type { SyncMessage, SyncRefusal } from './messages.ts';
 import type { Sending } from './outgoing.ts';
 
-/* The inputs and outputs of a SyncNode. */
-
 export interface SyncConfig {
   site: string;
   /** This gateway's name. */
@@ -17,7 +15,6 @@ export interface SyncConfig {
   silenceMsMax: number;
   /** Maximum buffered deltas. The oldest is dropped and requested again. */
   heldMax: number;
-  /** Entries that are joined in one step. */
   entriesPerStep: number;
 }
 
@@ -36,7 +33,6 @@ export interface SyncDeps {
   acceptsTimestamp: (stampMs: number, peer: string) => boolean;
   /** Whether the replica belongs to a known gateway, and so may write. */
   isAgreed: (replica: ReplicaId) => boolean;
-  /** Generates a new replica id. */
   newReplica: () => ReplicaId;
 }
 

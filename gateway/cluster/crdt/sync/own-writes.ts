@@ -4,7 +4,6 @@ export interface OwnWritesOptions {
   state: State;
   /** Maximum time to wait for peers after startup. */
   silenceMsMax: number;
-  /** Generates a new replica id. */
   newReplica: () => ReplicaId;
 }
 

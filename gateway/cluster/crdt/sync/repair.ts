@@ -77,7 +77,6 @@ export class Repair {
   }
 }
 
-/** Indexes at which two lists of sums differ. */
 function differing(one: Buffer, other: Buffer): number[] {
   const places: number[] = [];
   for (let at = 0; at < one.length; at += SUM_BYTES) {

@@ -12,7 +12,6 @@ export class Stability {
   /** Undefined until the members are known; nothing is stable before then. */
   #required: readonly string[] | undefined;
 
-  /** Sets the other replicas whose reports are required. */
   require(names: readonly string[]): void {
     this.#required = names;
     const kept = new Set(names);
@@ -60,7 +59,6 @@ export class Stability {
     return dominates(this.#counted.get(name) ?? new Map(), vector);
   }
 
-  /** Undefined until the members are known. */
   get required(): readonly string[] | undefined {
     return this.#required;
   }

@@ -80,7 +80,6 @@ export class SyncNode {
     return required?.every((name) => this.#heard.has(name) || (isSite(name) && !this.#peers.has(name))) ?? false;
   }
 
-  /** Number of deltas waiting for their dependencies. */
   get heldCount(): number {
     return this.#incoming.heldCount;
   }
@@ -93,7 +92,7 @@ export class SyncNode {
     return lag;
   }
 
-  /** Whether this replica has all that the reachable gateways of its site have reported. */
+  /** Whether this replica has every write that the reachable gateways of its site have reported. */
   get isUpToDate(): boolean {
     const known = this.#deps.state.vector();
     return [...this.#peers].every(([name, peer]) => isSite(name) || (peer.hasReported && dominates(known, peer.told)));

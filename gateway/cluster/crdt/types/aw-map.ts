@@ -17,7 +17,6 @@ export class AwMap {
     this.#at = at;
   }
 
-  /** The keys that have a value under them. */
   keys(): string[] {
     const keys = new Set<string>();
     for (const { first, rest } of this.#at.below()) if (isThere(first)) keys.add(rest[0] as string);

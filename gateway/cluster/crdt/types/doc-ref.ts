@@ -2,7 +2,6 @@ import type { Entry } from '../core/entry.ts';
 import { type LeafKind, leafName, type Place, pathOf, SEPARATOR, type StateValue } from '../core/path.ts';
 import type { ReplicaId } from '../core/version-vector.ts';
 
-/** The access to a state that the CRDT types need. */
 export interface StateAccess {
   readonly replica: ReplicaId;
   leaf(place: Place): Entry | undefined;

@@ -7,7 +7,6 @@ export interface WindowCell {
   window: string;
   replica: ReplicaId;
   value: StateValue;
-  /** Time of the last write. */
   stampMs: number;
 }
 
@@ -22,7 +21,6 @@ export class WindowCells {
     this.#at = at.at(name);
   }
 
-  /** This replica's own cell. */
   get(window: string): StateValue | undefined {
     return this.#at.first('%', window, this.#at.state.replica)?.value;
   }

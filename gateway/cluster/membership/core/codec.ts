@@ -55,12 +55,10 @@ export function decodeMessage(bytes: Buffer): SwimMessage {
   return { incarnation, ...body, updates };
 }
 
-/** Encoded size of a claim. */
 export function claimBytes({ name, incarnation }: Claim): number {
   return 1 + textBytes(name) + varintBytes(incarnation);
 }
 
-/** Encoded size of an update. */
 export function updateBytes(update: Update): number {
   return claimBytes(update) + (isOfOthers(update.state) ? textBytes(update.by) : 0);
 }

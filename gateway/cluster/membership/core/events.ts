@@ -19,7 +19,6 @@ export type SwimEffect =
   | { type: 'changed'; change: StateChange }
   | { type: 'note'; note: SwimNote };
 
-/** A change in our view of a member's state. */
 export interface StateChange {
   name: string;
   from: MemberState;
@@ -35,7 +34,6 @@ export type SwimNote =
   | { kind: 'refuted'; state: MemberState; incarnation: number; by: string }
   /** This process stalled for forMs. Peers' silence during that time is not held against them. */
   | { kind: 'stoodStill'; forMs: number }
-  /** A message from a non-member. */
   | { kind: 'fromNobody'; from: string };
 
 /** Counted since the start. */
@@ -52,7 +50,6 @@ export interface SwimCounters {
   /** Claims about this gateway that it refuted. */
   refutations: number;
   stoodStill: number;
-  /** Messages from non-members. */
   fromNobody: number;
   /** Claims about non-members. */
   ofNobody: number;

@@ -26,7 +26,6 @@ export class GossipQueue {
     return this.#size;
   }
 
-  /** Updates dropped because the queue was full. */
   get dropped(): number {
     return this.#dropped;
   }
@@ -64,7 +63,6 @@ export class GossipQueue {
     return taken.map(({ update }) => update);
   }
 
-  /** Drops all updates about the member. */
   forget(name: string): void {
     for (const entry of this.#byName.get(name) ?? []) this.#remove(entry);
   }

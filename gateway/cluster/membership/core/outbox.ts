@@ -20,9 +20,7 @@ export type Body =
 /** Builds outgoing messages with piggybacked gossip, and collects a step's effects. */
 export class Outbox {
   readonly queue: GossipQueue;
-  /** Total messages sent. */
   sent = 0;
-  /** This member's incarnation. */
   incarnation = 0;
   readonly #options: SwimOptions;
   readonly #table: MemberTable;
@@ -34,7 +32,6 @@ export class Outbox {
     this.queue = new GossipQueue(options.queueUpdatesMax);
   }
 
-  /** Returns and clears the collected effects. */
   takeEffects(): SwimEffect[] {
     const effects = this.#effects;
     this.#effects = [];
@@ -84,7 +81,6 @@ export class Outbox {
     }
   }
 
-  /** Queues a claim for gossip. */
   passOn(claim: Claim, by: string): void {
     const update = updateOf(claim, by);
     this.queue.put(update, updateBytes(update));

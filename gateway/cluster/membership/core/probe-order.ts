@@ -27,7 +27,6 @@ export class ProbeOrder {
     }
   }
 
-  /** Probes the member next, once, out of turn. */
   promote(name: string): void {
     if (this.#promoted.length < PROMOTED_MAX && !this.#promoted.includes(name)) this.#promoted.push(name);
   }

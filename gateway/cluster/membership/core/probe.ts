@@ -35,7 +35,6 @@ interface Relay {
   untilMs: number;
 }
 
-/** Pending indirect pings on behalf of other members. */
 export class Relays {
   readonly #max: number;
   /** By our sequence number, oldest first. All have the same timeout. */

@@ -85,7 +85,6 @@ export class Prober {
     this.#begin(nowMs);
   }
 
-  /** Abandons the current probe and all relays. */
   startOver(nowMs: number): void {
     this.#relays.clear();
     this.#probe = undefined;

@@ -57,7 +57,6 @@ export class Suspicion {
     return this.#accusers.size - 1;
   }
 
-  /** When the suspect is declared dead unless it refutes. */
   get deadlineMs(): number {
     return this.#deadlineMs;
   }

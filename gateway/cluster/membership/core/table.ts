@@ -3,7 +3,6 @@ import type { Suspicion } from './suspicion.ts';
 
 /** This gateway's view of another member. Times are on the local monotonic clock. */
 export interface MemberView extends Claim {
-  /** When the member entered this state. */
   sinceMs: number;
   /** When the last message from the member itself arrived, if any. */
   heardMs: number | undefined;

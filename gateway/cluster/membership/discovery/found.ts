@@ -1,6 +1,5 @@
 import { isMeshName } from '../../../../core/protocol/index.ts';
 
-/** How a gateway was found. */
 export type FoundBy = 'mdns' | 'seed';
 
 export interface FoundGateway {

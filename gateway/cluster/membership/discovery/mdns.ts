@@ -30,7 +30,6 @@ export class MdnsDiscovery {
   #bonjour: Bonjour | undefined;
   #browser: Browser | undefined;
   #pollTimer: Timer | undefined;
-  /** When an error was last reported. */
   #reportedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MdnsOptions) {

@@ -54,7 +54,6 @@ export class UdpSocket implements DatagramSocket {
     this.#family = isIPv6(options.listen.host) ? 6 : 4;
   }
 
-  /** The bound port, once started. */
   get port(): number | undefined {
     return this.#port;
   }

@@ -1,7 +1,6 @@
 import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 import { decodeMessage, encodeMessage, messageFault, type SwimMessage } from '../core/index.ts';
 
-/** The payload of a membership packet or frame. */
 export type Content =
   | { kind: 'message'; message: SwimMessage }
   /** Sent only over a connection: the sender's UDP port. With isAsking, the receiver replies with its own. */

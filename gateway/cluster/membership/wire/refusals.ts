@@ -7,7 +7,6 @@ const REFUSAL_REASONS = [
   /** The HMAC does not match our site's key. */
   'forged',
   'replayed',
-  /** Addressed to another gateway. */
   'misdirected',
   /** The sender is not a member. */
   'nobody',

@@ -15,7 +15,6 @@ export class Replays {
     this.#bySender.set(from, sessions);
     if (this.#bySender.size > SENDERS_MAX) drop(this.#bySender);
     const window = sessions.get(session) ?? new ReplayWindow();
-    // Keep the map in least recently used order.
     sessions.delete(session);
     sessions.set(session, window);
     if (sessions.size > SESSIONS_MAX) drop(sessions);

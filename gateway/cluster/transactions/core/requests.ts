@@ -85,7 +85,6 @@ export function decidedBy(result: TransactionResult, proposed: Outcome): Outcome
   return outcomeIn(foundAt(result, 0)) ?? 'abort';
 }
 
-/** Reads the site's prepared record. */
 export function readAsk(id: string, site: string): Ask {
   const transaction = { compare: [], success: [getOf(preparedKey(id))], failure: [] };
   return { site, purpose: 'read', attempt: 0, transaction };
