@@ -1,4 +1,3 @@
-/** Runs a few tasks at once and queues a limited number of others. */
 export class BoundedSemaphore {
   readonly #atOnceMax: number;
   readonly #waitingMax: number;

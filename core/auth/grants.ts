@@ -31,7 +31,6 @@ export function mergeGrants(...all: Partial<Record<keyof Grants, readonly string
   return { publish: union('publish'), subscribe: union('subscribe'), deny: union('deny') };
 }
 
-/** Whether some topic matches both filters. */
 export function filtersOverlap(a: string, b: string): boolean {
   if (a.startsWith('$') !== b.startsWith('$')) return false;
   const [left, right] = [a.split('/'), b.split('/')];

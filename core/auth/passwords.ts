@@ -41,7 +41,6 @@ export function derivedPassword(
   return createHmac('sha256', siteKey).update(`lattice/v1/${role}/${name}`).digest('base64url').slice(0, 32);
 }
 
-/** Constant-time comparison. */
 export function equalSecrets(a: Uint8Array | string, b: Uint8Array | string): boolean {
   const digest = (secret: Uint8Array | string): Buffer => createHmac('sha256', COMPARE_KEY).update(secret).digest();
   return timingSafeEqual(digest(a), digest(b));

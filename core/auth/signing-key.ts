@@ -84,7 +84,6 @@ export function isSignedBy(publicKey: string, text: string, signature: string): 
 /** The bytes before the seed in a PKCS #8 Ed25519 private key (RFC 8410, section 7). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 
-/** Derives a key from a 32-byte seed. */
 export function signingKeyOfSeed(seed: Buffer): SigningKey {
   return signingKey(createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' }));
 }

@@ -81,7 +81,6 @@ export class ByteWriter {
     this.bytes(value);
   }
 
-  /** A list with a varint count. */
   list<T>(items: readonly T[], writeItem: (writer: this, item: T) => void): void {
     this.varint(items.length);
     for (const item of items) writeItem(this, item);

@@ -2,7 +2,6 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 
 /* Shared command options. Imports only commander, so that every command starts fast. */
 
-/** An option parser for integers. */
 export const whole =
   (min: number, max: number) =>
   (text: string): number => {

@@ -55,12 +55,11 @@ export function writeRaw(stream: Output, sequence: string | Uint8Array): void {
   (rawWrites.get(stream) ?? stream.write.bind(stream))(sequence);
 }
 
-/** Does nothing unless the stream is a terminal. */
 export function clearScreen(stream: Output): void {
   if (stream.isTTY) writeRaw(stream, '\x1b[2J\x1b[H');
 }
 
-/** On a terminal, replaces the current line; elsewhere does nothing. */
+/** Does nothing unless the stream is a terminal. */
 export function replaceLine(stream: Output, text = ''): void {
   if (stream.isTTY) writeRaw(stream, `\r\x1b[K${escapeField(text)}`);
 }

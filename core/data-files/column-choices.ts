@@ -1,7 +1,6 @@
 import type { FileOptions } from './options.ts';
 import type { FileReport } from './report.ts';
 
-/** What the user asked for one column. */
 export interface ColumnChoice {
   name: string | undefined;
   unit: string | undefined;

@@ -10,7 +10,6 @@ const LOGS = [
 ];
 const SET_ASIDE = /^\d{20}\.log\.set-aside$/;
 
-/** File names by folder. */
 const PART_FILES: Record<string, RegExp> = {
   '.': /^(checkpoint|kv-seed|ledger\.key|(accounts|damage|login|progress|taken-over|settings|sensor-names|under-way)\.json)$/,
   consensus: /^snapshot$/,

@@ -24,7 +24,6 @@ interface Subkey {
   key: KeyObject;
 }
 
-/** A key for data at rest. */
 export class EncryptionKey {
   /** Stored with the data, to tell a wrong key from damage. It reveals nothing about the key. */
   readonly id: Buffer;

@@ -1,7 +1,6 @@
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored } from './mirrored-file.ts';
 
-/** Paths of PEM files. */
 export interface TlsFiles {
   caFile?: string | undefined;
   certFile?: string | undefined;

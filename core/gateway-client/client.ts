@@ -7,7 +7,6 @@ import { readResponse } from './responses.ts';
 /** Longer than a change across sites may take. */
 const TIMEOUT_MS = 30_000;
 
-/** A login, and the gateways that it is for. */
 export interface Account {
   username: string;
   password: string;

@@ -67,7 +67,6 @@ function measurementIfCanonical(text: string): string | undefined {
   return measurement;
 }
 
-/** The canonical text of a series key: sorted tags and minimal escapes. */
 function formatSeriesKey(key: SeriesKey): string {
   let text = escapeMeasurement(key.measurement);
   for (const [name, value] of key.tags) text += `,${escapeName(name)}=${escapeName(value)}`;

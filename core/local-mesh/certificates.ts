@@ -6,7 +6,6 @@ import { LOOPBACK, type MeshNetwork } from './network.ts';
 
 const CHECK_INTERVAL_MS = 3_600_000;
 
-/** The folder of a mesh's CA and certificates. */
 export const siteDirOf = (dataDir: string): string => join(dataDir, 'node');
 
 /** Every name and address at which clients may reach this machine's listeners. */

@@ -11,7 +11,6 @@ import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './lay
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
 
-/** The command that runs a process. */
 export type ProcessKind = 'store' | 'broker' | 'gateway' | 'console' | 'shim';
 
 export interface ProcessConfig {
@@ -150,7 +149,6 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
   return [...stores, ...brokers, ...gateways, console];
 }
 
-/** The console's `store` section for an external store. */
 function consoleStoreConfig({
   driver,
   url,
@@ -165,7 +163,6 @@ function consoleStoreConfig({
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
-/** The `tls` of each part's configuration. */
 export function tlsOf(layout: MeshLayout, dataDir: string): TlsConfig {
   const { required = false, ...files } = layout.tls ?? {};
   const hasRemoteParts = [...layout.brokers, ...layout.gateways, ...layout.stores].some((part) =>

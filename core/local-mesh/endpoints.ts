@@ -72,7 +72,6 @@ export function deviceBrokerUrls({
   );
 }
 
-/** The URL at which commands connect to a broker. */
 export function commandBrokerUrl({
   host,
   port,

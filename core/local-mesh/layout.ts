@@ -4,7 +4,6 @@ import type { TlsSettings } from '../tls/index.ts';
 import { runsEmbeddedStore, type SiteEngines } from './engines.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
 
-/** The options for a single-machine mesh. */
 export interface MeshChoice {
   brokers: number;
   gateways: number;

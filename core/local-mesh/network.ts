@@ -16,7 +16,6 @@ export interface NetworkChoice {
   advertise?: string | undefined;
 }
 
-/** A NetworkChoice, checked against this machine. */
 export interface MeshNetwork extends NetworkChoice {
   listen: string;
   /** The resolved `listen` address; it may be a wildcard. */

@@ -112,7 +112,6 @@ export class SlewedClock {
     return shownAt(this.#target, monotonicMs) - stretchAt(this.#stretch, monotonicMs);
   }
 
-  /** Starts slewing towards the target. */
   follow(target: Line, quality: Quality, monotonicMs: number): void {
     this.#setTarget(target, quality, monotonicMs);
     const shownMs = stretchAt(this.#stretch, monotonicMs);

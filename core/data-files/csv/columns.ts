@@ -7,7 +7,6 @@ import type { Layout } from './layout.ts';
 import { isUnit, parseNumber } from './numbers.ts';
 import { cellAt } from './records.ts';
 
-/** The role of each column. */
 export interface Columns {
   /** One column; a date and a time of day; or year, month, day and so on. Empty if time is ignored. */
   time: number[];
@@ -137,7 +136,6 @@ function timeColumns(headings: string[], sample: string[][], chosen: number | un
   return [main];
 }
 
-/** The timestamp of a row as one text. */
 export function timeText(row: readonly string[], { time, isPeriod }: Columns): string {
   const cells = isPeriod ? row.map(startOf) : row;
   if (time.length === 1) return cells[time[0] as number] ?? '';

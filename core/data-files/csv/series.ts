@@ -3,7 +3,6 @@ import { recognize, standardUnit } from '../quantities.ts';
 import type { Columns } from './columns.ts';
 import { cellAt } from './records.ts';
 
-/** Whose values a row holds. */
 export interface Series {
   /** Empty without a device column. */
   device: string;

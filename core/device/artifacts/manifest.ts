@@ -86,7 +86,6 @@ function parsed(text: string): Manifest {
   }
 }
 
-/** The default artifact signing key, derived from the site key. */
 export function siteArtifactKey(siteKey: string): SigningKey {
   return signingKeyOfSeed(Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice artifacts', 32)));
 }

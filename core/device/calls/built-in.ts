@@ -24,7 +24,6 @@ const gpioSchema = z.strictObject({
   pulseMs: z.int().min(1).max(PULSE_MS_MAX).optional(),
 });
 
-/** The methods common to all Lattice devices. */
 export function builtInMethods({ identify, read, logs, setGpio, reboot }: Machine): Record<string, Method> {
   const methods: Record<string, Method> = {
     ping: method(nothing, () => 'pong'),

@@ -50,7 +50,6 @@ export class CallServer {
     await done;
   }
 
-  /** Waits for the calls in flight. */
   async stop(): Promise<void> {
     await Promise.all(this.#inFlight.values());
   }

@@ -1,6 +1,5 @@
 import type { DeviceReply } from '../../protocol/index.ts';
 
-/** A device's record of recent calls, by id. */
 export interface CallRecords {
   /** Resolves with the reply, `begun` if the device stopped before replying, or undefined for a new id. */
   find(id: string): Promise<DeviceReply | 'begun' | undefined>;

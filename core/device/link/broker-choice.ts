@@ -119,7 +119,6 @@ export class BrokerChoice {
     return !isDraining && weight >= OWN_SHARE_MIN * emptiest;
   }
 
-  /** Round robin, continuing after the last one tried. */
   #pickInTurn(choices: readonly Candidate[], all: readonly Candidate[]): Candidate {
     const last = all.findIndex(({ url }) => url === this.#last);
     const turn = (choice: Candidate): number => (all.indexOf(choice) - last - 1 + all.length) % all.length;

@@ -51,7 +51,6 @@ export class ShadowClient {
     this.#options.publish('shadow/update', JSON.stringify({ state: { reported } }), { qos: 1 });
   }
 
-  /** Waits for pending messages. */
   async stop(): Promise<void> {
     await this.#working;
   }

@@ -12,7 +12,6 @@ const cache = new WeakMap<DeviceTls, ConnectionOptions>();
 /** Loaded on first use, so that a device without TLS does not pay for it in memory. */
 const nodeTls = () => process.getBuiltinModule('node:tls');
 
-/** Options for a connection to a broker. */
 export function tlsOptions(tls: DeviceTls): ConnectionOptions {
   const cached = cache.get(tls);
   if (cached !== undefined) return cached;

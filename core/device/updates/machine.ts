@@ -42,7 +42,6 @@ export type UpdateEvent =
   /** The running slot's release is missing or corrupt. */
   | { type: 'lost' }
   | { type: 'desired'; wanted: Wanted }
-  /** The download is complete. */
   | { type: 'fetched'; wanted: Wanted }
   /** A permanent failure; retrying would not help. */
   | { type: 'refused'; wanted: Wanted; code: string; reason: string }

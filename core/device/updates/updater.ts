@@ -90,7 +90,6 @@ export class Updater {
     return this.#state;
   }
 
-  /** Starts the health check if the release is on trial. */
   start(): void {
     const { clock, gate, acknowledged } = this.#options;
     if (this.#state.trial === undefined) return;
@@ -147,7 +146,6 @@ export class Updater {
     return [];
   }
 
-  /** The current `release` and `update` settings. */
   reported(): ShadowState {
     const report = this.#report();
     // Reports are merged, so stale fields must be cleared with null.

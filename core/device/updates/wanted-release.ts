@@ -36,7 +36,6 @@ export function encodeWanted(wanted: WantedRelease | typeof KEEP): Json {
   return [`${name}@${version}${attempt === 1 ? '' : `#${attempt}`}`, ...from.slice(0, GATEWAYS_MAX)];
 }
 
-/** Undefined if the value is invalid. */
 export function parseWanted(value: Json): WantedRelease | typeof KEEP | undefined {
   const [release, ...from] = Array.isArray(value) ? value : [];
   if (release === KEEP && from.length === 0) return KEEP;

@@ -76,7 +76,6 @@ export class TimeFollower {
     this.#rounds = new Rounds(options, start.random, start.monotonicMs);
   }
 
-  /** When the next tick is due. */
   get nextDueMs(): number {
     return this.#rounds.dueMs;
   }

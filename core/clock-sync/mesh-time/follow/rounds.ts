@@ -27,7 +27,6 @@ export class Rounds {
     this.#dueMs = nowMs;
   }
 
-  /** When to call `next`. */
   get dueMs(): number {
     return this.#dueMs;
   }
