@@ -4,7 +4,6 @@ import { backoffMs, type Clock, delay, type Timer } from '../../../core/time/ind
 import type { Coordinator } from '../coordination/types.ts';
 import { type Ask, type Effect, type Event, type Finished, type Step, stepTransaction } from './core/index.ts';
 
-/** The part of a site's Coordinator that transactions need. */
 export type SiteGroup = Pick<Coordinator, 'transaction' | 'range'>;
 
 export interface RunOptions {

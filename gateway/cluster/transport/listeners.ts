@@ -9,7 +9,6 @@ import {
   type Unsubscribe,
 } from './types.ts';
 
-/** The listener registry shared by all Transport implementations. */
 export class Listeners implements Pick<Transport, 'onFrame' | 'onStream' | 'onPeerUp' | 'onPeerDown'> {
   readonly #frames = new Map<string, FrameListener>();
   readonly #streams = new Map<string, StreamListener>();

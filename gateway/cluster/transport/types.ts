@@ -37,14 +37,12 @@ export interface PeerDown {
   refused: boolean;
 }
 
-/** The state of our connection to a peer. */
 export interface PeerState {
   id: PeerId;
   /** Whether frames can be sent. */
   isUp: boolean;
   /** Smoothed round trip, in ms (RFC 6298, 2.3: a gain of 1/8); undefined until one was measured on this connection. */
   roundTripMs: number | undefined;
-  /** The lowest round trip measured on this connection. */
   roundTripMsMin: number | undefined;
   /** Why the connection is down, if known. */
   lastError: string | undefined;
@@ -135,7 +133,6 @@ export function mayUse(peer: PeerId, channel: string): boolean {
   return OPEN_TO_OTHER_SITES.has(channel) || !peer.includes('/');
 }
 
-/** A gateway's PeerId as seen from `ownSite`. */
 export function peerIdOf({ site, name }: GatewayIdentity, ownSite: string): PeerId {
   return site === ownSite ? name : `${site}/${name}`;
 }

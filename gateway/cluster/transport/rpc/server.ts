@@ -95,7 +95,6 @@ export class RpcServer {
     this.#callers.get(peer)?.running.get(id)?.cancel();
   }
 
-  /** Cancels all running handlers. */
   stop(): void {
     for (const { running } of this.#callers.values()) for (const each of running.values()) each.cancel();
   }

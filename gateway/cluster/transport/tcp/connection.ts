@@ -69,7 +69,6 @@ export class Connection {
     );
   }
 
-  /** Bytes buffered in the socket for sending. */
   get writableBytes(): number {
     return this.#socket.writableLength;
   }

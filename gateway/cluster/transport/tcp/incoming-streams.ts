@@ -95,7 +95,6 @@ class IncomingStream {
   #isEnded = false;
   #broken: LatticeError | undefined;
   #wake: () => void = () => {};
-  /** Whether the listener has read the whole stream. */
   isRead = false;
 
   constructor(onTaken: (bytes: number) => void) {

@@ -4,7 +4,6 @@ import type { ByteSource } from '../types.ts';
 import { CHUNK_BYTES_MAX, STREAM_WINDOW_BYTES } from '../wire/index.ts';
 import type { Connection } from './connection.ts';
 
-/** The outgoing streams of one connection. */
 export class OutgoingStreams {
   readonly #connection: Connection;
   readonly #hlc: HlcClock;
@@ -16,7 +15,6 @@ export class OutgoingStreams {
     this.#hlc = hlc;
   }
 
-  /** See Transport.sendStream. */
   async send(channel: string, meta: Uint8Array, source: ByteSource): Promise<void> {
     const id = ++this.#lastId;
     const stream = new OutgoingStream(id, this.#connection);

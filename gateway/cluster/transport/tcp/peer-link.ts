@@ -37,7 +37,6 @@ export interface PeerLinkOptions {
 /** Interval between the redials that determine why a connection was lost. */
 const REDIAL_MS = 5;
 
-/** The state of one established connection. */
 interface Session {
   connection: Connection;
   streams: OutgoingStreams;
@@ -124,7 +123,6 @@ export class PeerLink {
     return true;
   }
 
-  /** See Transport.sendStream. */
   async sendStream(channel: string, meta: Uint8Array, source: ByteSource): Promise<void> {
     const { counters, peer } = this.#options;
     if (this.#session === undefined) {

@@ -206,7 +206,6 @@ export class TcpTransport implements Transport {
     link.start();
   }
 
-  /** Removes the peer and returns whether it was up. */
   #forget(id: PeerId): boolean {
     this.#peers.delete(id);
     this.#served.get(id)?.close();
