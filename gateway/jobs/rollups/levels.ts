@@ -26,5 +26,4 @@ export const LEVELS: readonly Level[] = [
   { name: '1h', bucketMs: ROLLUP_BUCKET_MS['1h'], bucket: '1h', source: '1m', restMs: 3 * MINUTE_MS },
 ];
 
-/** The measurement that is rolled up. */
 export const MEASUREMENT = MEASUREMENTS.reading;

@@ -15,7 +15,6 @@ import { type Level, MEASUREMENT } from './levels.ts';
  * exactly from minutes.
  */
 const NS_PER_MS = 1_000_000n;
-/** Fields that are not metrics. */
 const NO_METRICS = new Set(['seq']);
 const COUNT_SUFFIX = rollupField('', 'count');
 

@@ -106,7 +106,7 @@ export class StoreMaintenance {
     return { name, schedule, run };
   }
 
-  /** A new leader starts its jobs a moment before it has mesh time, which is no reason to hold retention back. */
+  /** A new leader starts its jobs just before it has mesh time, so wait briefly rather than skip retention. */
   async #awaitMeshTime({ signal }: JobContext): Promise<void> {
     const { clock, timeTrust } = this.#options;
     const endMs = clock.monotonicMs() + MESH_TIME_WAIT_MS;

@@ -34,7 +34,6 @@ export function jobRecordIn(found: KeyValue | undefined): JobRecord | undefined 
   return tryParseJson(found.value, jobRecordSchema);
 }
 
-/** The records of a site's jobs, by name. */
 export async function readJobRecords(
   coordinator: Pick<Coordinator, 'range'>,
   options?: CallOptions,

@@ -46,7 +46,6 @@ export class JobRunner {
     this.#counters = new Map(options.jobs.map(({ name }) => [name, noCounts()]));
   }
 
-  /** By job name. */
   get counters(): ReadonlyMap<string, Readonly<JobCounters>> {
     return this.#counters;
   }
@@ -71,7 +70,6 @@ export class JobRunner {
     return job.runNow();
   }
 
-  /** Number of runs in progress. */
   get running(): number {
     return this.#running.filter(({ isRunning }) => isRunning).length;
   }

@@ -1,7 +1,6 @@
 import { createTask, validate } from 'node-cron';
 import { systemClock, type Timer } from '../../../core/time/index.ts';
 
-/** When a job is due. */
 export interface Schedule {
   /** The next due time on the wall clock. */
   nextMs(): number;

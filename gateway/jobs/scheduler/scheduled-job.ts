@@ -80,7 +80,6 @@ export class ScheduledJob {
     return this.#job.name;
   }
 
-  /** Whether the takeover from the previous leader is complete. */
   get isReady(): boolean {
     return this.#isReady;
   }
