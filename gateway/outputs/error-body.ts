@@ -19,7 +19,6 @@ const HTML = /^\s*</;
 /** VictoriaMetrics begins each error with the client's port and the request. */
 const REQUEST_ECHO = /^remoteAddr: .*?; requestURI: \S*; /;
 
-/** The server's reason for an error, as one line. */
 export function reasonOf(body: string): string {
   const { error, message, data } = parse(body);
   const detail = lineErrorSchema.safeParse(Array.isArray(data) ? data[0] : data).data?.error_message;

@@ -37,7 +37,7 @@ export function writeVerdict(answer: Answer, lineCount: number): WriteVerdict {
   );
 }
 
-/** Parses the response to one statement. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_AUTH, STORE_UNREACHABLE. */
+/** Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, STORE_AUTH, STORE_UNREACHABLE. */
 export function querySeries(answer: Answer): QuerySeries[] {
   if (answer.status === 401 || answer.status === 403) throw new LatticeError('STORE_AUTH', `${reasonOf(answer.body)}.`);
   if (answer.status === 400) throw queryError(reasonOf(answer.body));
@@ -78,7 +78,6 @@ function queryError(reason: string): LatticeError {
   return new LatticeError(code, `${reason}.`);
 }
 
-/** STORE_UNREACHABLE with the server's reason and Retry-After. */
 export function unexpected({ status, body, retryAfterMs }: Answer): LatticeError {
   const detail = `The store returned HTTP ${status}: ${reasonOf(body)}.`;
   return retryAfterMs === undefined

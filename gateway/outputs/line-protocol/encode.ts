@@ -56,7 +56,7 @@ export function encodeLine(series: string | PointFault, point: Pick<Point, 'fiel
   return `${line} ${point.timeNs}`;
 }
 
-/** Skips the sort if the names are already in order, as they usually are. */
+/** The names are usually in order already. */
 function inOrder(names: string[]): string[] {
   for (let at = 1; at < names.length; at++) if ((names[at - 1] as string) > (names[at] as string)) return names.sort();
   return names;
@@ -77,7 +77,6 @@ function encodeValue(value: Point['fields'][string] | null | undefined): string 
   }
 }
 
-/** Names that need no validation or escaping. */
 const PLAIN = /^[A-Za-z0-9_.-]+$/;
 
 /** The escaped name; undefined if line protocol cannot represent it. */

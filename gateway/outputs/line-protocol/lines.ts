@@ -1,4 +1,3 @@
-/** Encoded lines, each ending in a line break. */
 export class Lines {
   readonly bytes: Buffer;
   /** The end offset of each line. */

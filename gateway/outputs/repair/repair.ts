@@ -111,7 +111,6 @@ class Repair {
     return places;
   }
 
-  /** The time range that has points, if any. */
   async #boundsOf({ policy, measurement }: RepairPlace, [fromMs, toMs]: Stretch): Promise<Stretch | undefined> {
     const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
     const ends: bigint[] = [];

@@ -1,4 +1,3 @@
-/** A VictoriaMetrics process's /metrics. */
 export interface MetricsPage {
   /** Epoch seconds, by its own clock. */
   startedS: number;

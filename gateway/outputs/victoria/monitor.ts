@@ -75,7 +75,6 @@ export class Monitor implements Volatility {
     if (!this.#sources.some(({ isReadable }) => isReadable)) this.#generation++;
   }
 
-  /** The reasons why losses could go unnoticed, each with its remedy. */
   warnings(): string[] {
     if (this.#generation === 0) return [];
     const [first, ...others] = this.#sources;

@@ -265,7 +265,6 @@ export class BootDedupIndex {
     this.#raiseFloor(seq - 1);
   }
 
-  /** Raises the floor when a set has too many ranges. */
   #keepBounds(): void {
     for (const set of [this.#taken, this.#dropped, this.#stored, this.#rejected]) {
       if (set.ranges.length > RANGES_MAX) this.#raiseFloor((set.ranges[0] as readonly [number, number])[1]);
@@ -292,7 +291,6 @@ export class BootDedupIndex {
     this.#bufferedBelow = 0;
   }
 
-  /** Folds the lowest dropped range, up to `floor`, into the counts. */
   #foldLowestDropped(floor: number): void {
     const lowest = this.#dropped.shiftLowest();
     if (lowest === undefined) return;

@@ -38,7 +38,7 @@ export class DedupIndex {
     return this.#find(key)?.isSettled(key.seq) ?? false;
   }
 
-  /** Marks a reading as taken and buffered; false for a duplicate. */
+  /** False for a duplicate. */
   take(key: ReadingKey): boolean {
     return this.bootOf(key)?.take(key.seq) ?? false;
   }

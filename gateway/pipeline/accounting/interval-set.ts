@@ -97,7 +97,6 @@ export class IntervalSet {
     return lowest;
   }
 
-  /** How many numbers of [from, to] are not in the set. */
   missingIn(from: number, to: number): number {
     let present = 0;
     for (const [start, end] of this.#ranges) {
@@ -108,7 +107,6 @@ export class IntervalSet {
     return to - from + 1 - present;
   }
 
-  /** Index of the first range whose end is at or after the value. */
   #indexAtOrAfter(value: number): number {
     let low = 0;
     let high = this.#ranges.length;

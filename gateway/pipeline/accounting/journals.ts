@@ -74,7 +74,6 @@ export class Journals {
     }
   }
 
-  /** All partitions, or those of one shard. */
   partitions(shard?: number): Partition[] {
     return this.all.flatMap(({ partitions }) => (shard === undefined ? partitions : (partitions[shard] as Partition)));
   }

@@ -1,10 +1,8 @@
-/** Counts for readings without a sequence number. */
 export interface UnnumberedCounts {
   taken: number;
   stored: number;
   rejected: number;
   buffered: number;
-  /** Dropped at a buffer limit. */
   dropped: number;
 }
 

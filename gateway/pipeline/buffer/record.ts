@@ -27,7 +27,6 @@ export type BufferRecord =
 
 export type Readable = Exclude<BufferRecord, { type: 'unreadable' }>;
 
-/** Whether a record counts in the delivery accounting. */
 export function isCounted(record: BufferRecord): record is Extract<BufferRecord, { type: 'reading' }> {
   return record.type === 'reading' && !isProbe(record.reading.device);
 }

@@ -43,7 +43,7 @@ export class Scrubber {
     await this.#running;
   }
 
-  /** Reads one second's budget. */
+  /** Reads `bytesPerSecond` bytes. */
   async step(): Promise<void> {
     const { log, clock, bytesPerSecond } = this.#options;
     const isBetween = this.#position >= log.durablePosition;

@@ -20,7 +20,6 @@ export interface Slice {
   batch: ReadingBatch;
   /** The position of each reading in the batch. */
   positions: number[];
-  /** Everything but readings. */
   others: LocatedRecord[];
 }
 

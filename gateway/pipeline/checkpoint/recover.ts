@@ -32,7 +32,6 @@ interface Replayed extends Folded {
   hasUncheckedTail: boolean;
 }
 
-/** Restores a gateway's state from its checkpoint and the later log records. */
 export async function recover(progressFile: string, buffer: DurableLog, log: Logger): Promise<Recovered> {
   const progress = await loadProgress(progressFile, log).catch(async (error: unknown) => {
     if (!(error instanceof LatticeError)) throw error;
@@ -77,7 +76,6 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
 interface Start extends Folded {
   /** Whether to recount the buffer. With `stored`, its records were assumed to be stored, and are corrected. */
   recount: 'buffered' | 'stored' | undefined;
-  /** Called after the replay. */
   finish: () => void;
 }
 

@@ -52,7 +52,6 @@ export interface DeadLetterStoreOptions {
   bytesMax?: number;
 }
 
-/** Keeps rejected records and messages on disk for listing, replaying and discarding. */
 export class DeadLetterStore {
   readonly #log: DurableLog;
   readonly #gone: IntervalSet;

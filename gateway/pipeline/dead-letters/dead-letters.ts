@@ -23,7 +23,6 @@ export class DeadLetters {
     this.#options = options;
   }
 
-  /** Reports an invalid message. */
   refused({ topic, payload, error }: { topic: string; payload: Uint8Array; error: LatticeError }): void {
     const { site, device } = parseMeshTopic(topic) ??
       parseMetricTopic(topic) ?? { site: this.#options.site, device: this.#options.gatewayId };
@@ -31,7 +30,6 @@ export class DeadLetters {
     this.#publish(site, device, topic, payload, error);
   }
 
-  /** Reports a record that the store rejected. */
   rejected(record: Readable, reason: string): void {
     const error = new LatticeError('STORE_REJECTED', reason);
     const { site, device } = sourceOf(record);
@@ -40,7 +38,6 @@ export class DeadLetters {
     this.#publish(site, device, topic, Buffer.from(recordText(record)), error);
   }
 
-  /** Reports a buffer record that this version cannot decode. */
   unreadable(bytes: Uint8Array): void {
     const { site, gatewayId, log } = this.#options;
     const error = new LatticeError('BUFFER_UNREADABLE', `Cannot decode a buffer record of ${bytes.byteLength} bytes.`);

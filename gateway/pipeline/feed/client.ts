@@ -55,7 +55,6 @@ export class FeedClient {
     return result;
   }
 
-  /** Sends a request without waiting for its response. */
   send(request: WithoutId<FeedRequest>): void {
     this.#send({ ...request, id: ++this.#id }).catch(() => {});
   }
@@ -66,7 +65,6 @@ export class FeedClient {
     this.#waiting.get(response.id)?.(response);
   }
 
-  /** Fails the requests in flight. */
   disconnected(): void {
     for (const resolve of this.#waiting.values()) resolve(unreachable('The broker connection closed.'));
   }

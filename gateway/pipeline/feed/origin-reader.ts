@@ -39,7 +39,6 @@ const RETRY_MS = { min: 50, max: 1_000 };
 /** A message older than this comes from a backlog. */
 const LIVE_MS = 1_000;
 
-/** Reads this gateway's shards from one broker's journal into the buffer. */
 export class OriginReader {
   readonly #origin: string;
   readonly #options: OriginReaderOptions;

@@ -41,7 +41,6 @@ export interface AppenderOptions {
   onBuffered?: (batch: ReadingBatch, from: number, to: number) => void;
 }
 
-/** Appends batches to the buffer and updates the delivery accounting. */
 export class Appender {
   readonly #options: AppenderOptions;
   readonly #stalled = new Map<object, unknown>();
