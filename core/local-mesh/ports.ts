@@ -29,7 +29,6 @@ export async function isPortFree(host: string, port: number): Promise<boolean> {
   return (await listenFault(host, port)) === undefined;
 }
 
-/** Describes a listen error other than EADDRINUSE. */
 export function faultText(error: unknown): string {
   return errnoOf(error) === 'EACCES' ? 'permission denied (EACCES)' : messageOf(error);
 }
@@ -38,7 +37,6 @@ function portsText(faults: readonly { port: string }[]): string {
   return `${faults.length === 1 ? 'Port' : 'Ports'} ${faults.map(({ port }) => port).join(', ')}`;
 }
 
-/** Undefined when the port is free. */
 function listenFault(host: string, port: number): Promise<Error | undefined> {
   return new Promise((resolve) => {
     const server = createServer();

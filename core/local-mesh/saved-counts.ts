@@ -42,7 +42,6 @@ export interface WantedCounts {
   brokers?: number | undefined;
   gateways?: number | undefined;
   stores?: number | undefined;
-  /** Allows counts that differ from the saved ones. */
   forceLayout: boolean;
 }
 

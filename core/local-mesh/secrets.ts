@@ -19,7 +19,6 @@ export const secretsSchema = z.object({
   /** Machine passwords are derived from it. */
   siteKey: z.string().min(16),
   previousSiteKeys: previousSiteKeysSchema,
-  /** The number of key rotations so far. */
   keyGeneration: z.int().min(0).optional(),
   operator: accountSchema,
   /** The read-only account for dashboards. An older data folder gets it at the next start. */

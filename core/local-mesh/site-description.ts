@@ -14,7 +14,6 @@ export const siteDescriptionSchema = endpointsSchema
     stores: z.array(stores.unwrap().element.omit({ pid: true })).optional(),
     /** The sections of settings.yaml that commands need to decode readings as the site does. */
     settings: z.record(z.string(), z.unknown()),
-    /** The gateway that responded. */
     gateway: z.string(),
     /** Without a leader, the node list may be stale. */
     hasLeader: z.boolean(),

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 
 /**
- * An era is the time between two steps of a broker's clock, or its start and the first. Within it, receive times are a base plus monotonic
- * time, so they are all wrong by the same amount, which later steps reveal. See docs/design/wrong-clocks.md.
+ * An era is the time between two steps of a broker's clock, or before the first. Within it, receive times are a base plus
+ * monotonic time, so they are all wrong by the same amount, which later steps reveal. See docs/design/wrong-clocks.md.
  */
 export const clockEraSchema = z.object({
   /** Identifies one run of the broker's process. A step does not affect the eras of earlier runs. */

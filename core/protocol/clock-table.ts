@@ -26,7 +26,6 @@ export interface ClockRow extends Measured {
   refused: Record<string, number>;
 }
 
-/** Whether the gateway claims to be the master. */
 export function isMaster({ id, time }: NamedClock): boolean {
   return time?.master === id;
 }

@@ -12,7 +12,6 @@ export const deadLetterSchema = z.object({
   payloadBytes: z.int().min(0),
   /** When it was rejected, in Unix ms. */
   atMs: z.int(),
-  /** The rejecting broker or gateway. */
   by: z.string(),
 });
 

@@ -57,7 +57,6 @@ export type DeviceOutcome = z.infer<typeof deviceOutcomeSchema>;
 export const deliveryGapSchema = z.object({
   /** The same on every gateway. */
   id: z.string(),
-  /** The broker or gateway that lost the readings. */
   node: z.string(),
   /** An error code. */
   cause: z.string(),

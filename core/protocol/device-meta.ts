@@ -6,10 +6,8 @@ export const deviceMetaSchema = z.object({
   /** `lattice-sim`, `lattice-shim`, or the hardware vendor. */
   manufacturer: z.string().max(128).default('unknown'),
   model: z.string().max(128).default('unknown'),
-  /** The firmware version. */
   software: z.string().max(64).optional(),
   source: z.enum(['simulated', 'replay', 'sensor', 'unknown']).default('unknown'),
-  /** The room or place. */
   area: z.string().max(128).optional(),
 });
 

@@ -76,7 +76,6 @@ export const bridgeStateSchema = z.object({
     loop: count,
     /** QoS 0, while the bridge was down. */
     down: count,
-    /** The queue was full. */
     queue: count,
     /** Rejected by the remote broker, or too large for it. */
     refused: count,

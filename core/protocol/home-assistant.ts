@@ -132,7 +132,6 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
   };
 }
 
-/** Renders the expression if the message has the metric. */
 function template(name: string, expression: string, otherwise = ''): string {
   return `{% if ${literal(name)} in value_json %}{{ ${expression} }}${otherwise}{% endif %}`;
 }

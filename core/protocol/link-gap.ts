@@ -6,7 +6,6 @@ import { z } from 'zod';
  */
 export const linkGapSchema = z
   .object({
-    /** The broker or gateway that dropped the messages. */
     node: z.string().min(1).max(64),
     /** The destination broker, the link's peer for QoS 0 queue overflow, or `store` for a gateway. */
     to: z.string().min(1).max(64),

@@ -12,7 +12,6 @@ export interface Metric {
   /** Home Assistant's unit_of_measurement. */
   haUnit?: string;
   grafanaUnit: string;
-  /** Decimals to display. */
   decimals: number;
 }
 

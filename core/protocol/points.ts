@@ -70,7 +70,6 @@ export function storedMetrics({
   return stored;
 }
 
-/** The field that stores a string of `storedMetrics`. */
 export function textField(name: string): string {
   return `${name.startsWith(TEXT_MARK) ? name.slice(1) : name}_text`;
 }

@@ -104,7 +104,6 @@ export function identityOf(payload: Uint8Array): { boot: string; seq: number } |
   return boot === undefined || !(seq >= 1) ? undefined : { boot, seq };
 }
 
-/** A reading's metrics, with null for unavailable ones. */
 export function valuesOf({ metrics, unavailable }: Pick<Reading, 'metrics' | 'unavailable'>): Values {
   if (unavailable === undefined) return metrics;
   return { ...metrics, ...Object.fromEntries(unavailable.map((name) => [name, null])) };

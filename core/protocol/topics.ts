@@ -67,7 +67,6 @@ export function isProbe(device: string): boolean {
 const SOURCE_LENGTH_MAX = 200;
 const NAME = /^[A-Za-z0-9._-]{1,64}$/;
 
-/** Whether the text is a valid site or device name. */
 export function isMeshName(text: string): boolean {
   return NAME.test(text);
 }
@@ -89,7 +88,6 @@ export function meshFilter(parts: { site?: string; device?: string; kind?: Topic
 const PARSED_MAX = 10_000;
 const parsed = new Map<string, Readonly<MeshTopic>>();
 
-/** Undefined unless it is a valid mesh topic. */
 export function parseMeshTopic(topic: string): Readonly<MeshTopic> | undefined {
   if (!topic.startsWith('mesh/v1/')) return undefined;
   const known = parsed.get(topic);

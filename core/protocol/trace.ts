@@ -107,7 +107,7 @@ export type Inquiry = z.infer<typeof inquirySchema>;
 export const brokerFindingsSchema = z.object({
   /** The user may not read the device, and the rest is empty. */
   isForbidden: z.boolean(),
-  /** Those of the request's topics that the user may not read. */
+  /** The request's topics that the user may not read. */
   hiddenTopics: z.array(text),
   account: accountStateSchema,
   logins: z.array(loginSchema),

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 
-/* Gateway responses about the store. */
 export const storeCountSchema = z.object({
   points: z.number(),
   numbered: z.number(),

@@ -18,7 +18,6 @@ export interface HttpRequest {
   body?: string | Uint8Array;
 }
 
-/** A store's HTTP response. */
 export interface Answer {
   status: number;
   body: string;
@@ -30,7 +29,6 @@ export interface Answer {
   damage?: string | undefined;
 }
 
-/** A response with a binary body. */
 export interface RawAnswer extends Omit<Answer, 'body'> {
   bytes: Buffer;
 }

@@ -37,7 +37,6 @@ export interface ReadingCount {
  * QUERY_SYNTAX.
  */
 export interface EngineReader {
-  /** The warnings that came with the results so far. */
   readonly warnings?: ReadonlySet<string>;
   /** The buckets that have data, oldest first; from the rollups of `level`, or else from raw readings. */
   buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]>;

@@ -42,7 +42,6 @@ export interface StoreDeps {
   clock: Clock;
 }
 
-/** The Authorization header, if credentials are configured. */
 export function authorizationOf({
   username,
   password,

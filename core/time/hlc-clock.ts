@@ -53,7 +53,6 @@ export class HlcClock {
     this.#uncertaintyMs = uncertaintyMs;
   }
 
-  /** See Hlc.driftMs. */
   get driftMs(): number {
     return this.#hlc.driftMs(this.#clock.wallMs());
   }

@@ -17,7 +17,6 @@ export function union(some: readonly Span[], others: readonly Span[], spansMax =
   return joined;
 }
 
-/** Set difference. */
 export function minus(spans: readonly Span[], others: readonly Span[]): Span[] {
   const holes = union(others, [], Number.POSITIVE_INFINITY);
   const left: Span[] = [];

@@ -45,7 +45,6 @@ export function encodeSegmentHeader(base: number, marker: number, key?: Encrypti
   return header;
 }
 
-/** Undefined if the header is invalid. */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC)) return undefined;
   if (crc32(bytes.subarray(0, 28)) !== bytes.readUInt32LE(28)) return undefined;

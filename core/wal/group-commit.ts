@@ -5,7 +5,6 @@ import { GroupCommitDelay } from './group-commit-delay.ts';
 import { type Appended, frameBytesOf, recordsIn } from './run.ts';
 import type { AppendWaiter } from './types.ts';
 
-/** A pending append. */
 export interface Entry {
   record: Appended;
   /** Including frame overhead. */

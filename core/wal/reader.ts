@@ -7,7 +7,6 @@ import type { LogRecord } from './types.ts';
 const WINDOW_BYTES_MIN = 16 * 1024;
 const WINDOW_BYTES_MAX = 1024 * 1024;
 
-/** Collects the records of one read, up to a byte limit. */
 export class ReadBatch {
   readonly records: LogRecord[] = [];
   #bytesLeft: number;

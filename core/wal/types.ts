@@ -10,7 +10,6 @@ export interface DurableLog {
   readonly nextPosition: number;
   /** Every record below this position is synced. */
   readonly durablePosition: number;
-  /** The total size of all segments. */
   readonly bytes: number;
   /** Losses found at opening or while reading. */
   readonly gaps: readonly LogGap[];

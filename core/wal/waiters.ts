@@ -1,4 +1,3 @@
-/** Callers that wait for a position to become durable. */
 export class Waiters {
   readonly #waiting = new Set<{ position: number; resolve: () => void }>();
 

@@ -7,7 +7,6 @@ const RETRY_MS = 5_000;
 
 export interface PeerAddress {
   name: string;
-  /** A host name or IP address. */
   host: string;
   port: number;
 }
@@ -21,7 +20,6 @@ export interface PeerAddressesOptions {
 
 interface ResolvedPeer extends PeerAddress {
   address: string | undefined;
-  /** The time of the next lookup. */
   nextLookupMs: number;
   isReported: boolean;
 }

@@ -4,7 +4,6 @@ import { delay, systemClock } from '../../time/index.ts';
 /** Time for the first samples of the event loop delay. */
 const WARM_UP_MS = 30;
 
-/** A Prometheus metrics page. */
 export interface MetricsPage {
   contentType: string;
   text(): Promise<string>;

@@ -63,7 +63,6 @@ class Pipe extends Duplex {
   }
 }
 
-/** Both ends in this thread. */
 export function pipePair(): [Duplex, Duplex] {
   const one: Pipe = new Pipe((frame) => setImmediate(() => other.receive(frame)));
   const other: Pipe = new Pipe((frame) => setImmediate(() => one.receive(frame)));

@@ -20,7 +20,6 @@ export class LooseJson {
     this.#text = text;
   }
 
-  /** The text after the values read so far. */
   get rest(): string {
     return this.#text.slice(this.#at);
   }

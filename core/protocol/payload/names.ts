@@ -7,7 +7,6 @@ const UNSTORABLE = /[\p{Cc}\p{Cs}\u2028\u2029"\\]/gu;
 const HASH_LENGTH = 8;
 const DEVICE_LENGTH_MAX = 64;
 
-/** Whether a metric can be stored under this name. */
 export function isFieldName(text: string): boolean {
   return (
     text !== '' &&

@@ -30,7 +30,6 @@ export function timeKeysOf(object: object): string[] {
   return keys.sort((one, other) => timeKeyRank(one) - timeKeyRank(other));
 }
 
-/** The raw value of an object's time key. */
 export function timeOf(object: Record<string, unknown>): unknown {
   const [key] = timeKeysOf(object);
   return key === undefined ? undefined : object[key];

@@ -58,7 +58,6 @@ export function converterOf(metric: string, unit: string): Converter | undefined
   return undefined;
 }
 
-/** A value in its metric's unit; see `converterOf`. */
 export function convertUnit(metric: string, value: number, unit: string): number | undefined {
   return converterOf(metric, unit)?.(value);
 }
