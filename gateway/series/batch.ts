@@ -1,7 +1,6 @@
 import { type MetricValue, type StampedReading, TIME_QUALITIES } from '../../core/protocol/index.ts';
 import type { Shape } from './rows.ts';
 
-/** Bits of `ReadingBatch.flags`. */
 export const FLAGS = {
   /** Counted by the feed's cursors alone. */
   plain: 1,
@@ -100,7 +99,6 @@ export class ReadingBatch {
     return index;
   }
 
-  /** Appends the readings of another batch from index `from` on, below `to`. */
   appendRange(source: ReadingBatch, from: number, to: number): void {
     for (let at = from; at < to; at++) {
       const shape = source.shapes[at] as Shape;

@@ -19,7 +19,6 @@ export interface BufferMaintenanceOptions
   logger: Logger;
 }
 
-/** Enforces the buffer's limits, and scrubs it for damage. */
 export class BufferMaintenance {
   readonly bounds: BufferLimits;
   readonly #options: BufferMaintenanceOptions;

@@ -52,7 +52,6 @@ export class FleetParts implements DeviceNotes {
     this.#siteLink = new SiteLink({ site: config.site, others: otherSitesOf(config), publish, clock, log });
   }
 
-  /** The topics on which other sites send to this one. */
   get topics(): string[] {
     return this.#siteLink.topics;
   }

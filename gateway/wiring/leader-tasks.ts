@@ -118,12 +118,10 @@ export class LeaderTasks {
     await Promise.all(this.#clients.map((client) => client.close()));
   }
 
-  /** The repairs that this gateway has started. */
   get repairs(): NonNullable<GatewayStatus['repairs']> {
     return this.#repairs?.status.filter(({ state }) => state !== 'waits') ?? [];
   }
 
-  /** The jobs that keep failing on this gateway. */
   get problems(): NonNullable<GatewayStatus['problems']> {
     return this.#runner.problems;
   }
@@ -188,7 +186,7 @@ export class LeaderTasks {
     return this.#options.config.jobs.rollups !== 'off' && this.#rollupStore !== undefined;
   }
 
-  /** Enrolls this gateway as an audit log author, retrying until it succeeds. */
+  /** Retries until it succeeds. */
   async #enrol(): Promise<void> {
     const { author, clock, log } = this.#options;
     const { signal } = this.#stopped;

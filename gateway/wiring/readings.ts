@@ -83,7 +83,6 @@ export interface ReadingsOptions {
   /** QoS 1 by default; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string, retain: boolean, qos?: 0 | 1) => Promise<void>;
   isInUse?: DiscoveryOptions['isInUse'];
-  /** Receives the live state of this gateway's devices. */
   devices: DeviceNotes;
   /** Decodes topics outside `mesh/v1`. */
   inputs?: InputDecoder;
@@ -94,7 +93,6 @@ export interface ReadingsOptions {
   beforeCommit: () => void;
 }
 
-/** Wires the reading pipeline: ingestion, buffer, replication to the stores, and delivery accounting. */
 export class Readings {
   readonly table = new SeriesTable();
   readonly registry: DeviceRegistry;

@@ -26,7 +26,6 @@ export interface ShardPartsOptions {
   client: Pick<MeshClient, 'setShards'>;
 }
 
-/** Wires dynamic sharding, which needs consensus. */
 export class ShardParts {
   readonly service: ShardService;
   readonly watermarks: Watermarks;

@@ -15,7 +15,6 @@ import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
 
 type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed'>;
 
-/** Wires a gateway's cluster services: consensus, mesh time and leader tasks. */
 export class SiteParts {
   readonly #config: GatewayConfig;
   readonly #deps: GatewayDeps;

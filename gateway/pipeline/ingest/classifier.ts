@@ -20,7 +20,7 @@ const FRACTIONS = 2_048;
 
 interface History {
   shard: number;
-  /** A ring. */
+  /** A ring buffer. */
   stamps: number[];
   count: number;
   newest: number;
@@ -47,7 +47,6 @@ class Cursor {
   }
 }
 
-/** Distinguishes new readings from retries, replays and overwrites. */
 export class Classifier {
   readonly #dedupIndex: DedupIndex;
   readonly #table: SeriesTable;
@@ -113,7 +112,6 @@ function historyOf(batch: ReadingBatch, index: number): History {
   );
 }
 
-/** Whether the dedup index tracks the reading. */
 export function isTracked(batch: ReadingBatch, index: number): boolean {
   return batch.boot[index] !== NONE && batch.seq[index] !== NONE && !batch.has(index, FLAGS.plain);
 }

@@ -109,7 +109,6 @@ const READING_STRIDE = 101;
 const REMOVALS_MAX = 1_000;
 const NO_HISTORY = new RuleHistory();
 
-/** Turns messages into buffer records and refusals, and updates the devices' live state. */
 export class Decoder {
   readonly counters = { received: 0, refused: 0 };
   /** The added input rules in force, as last heard from a broker. Dead letters are replayed under them. */

@@ -2,7 +2,6 @@ import type { RuleHistory } from '../../../core/inputs/index.ts';
 import type { ClockEra, FeedMessages } from '../../../core/protocol/index.ts';
 import type { Outcomes } from '../accounting/index.ts';
 
-/** A batch of a broker's feed. */
 export interface Fetched {
   origin: string;
   messages: FeedMessages;

@@ -16,7 +16,6 @@ export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'ob
   onProvisional?: (origin: string, taken: Taken) => Promise<void>;
 }
 
-/** Decodes messages into batches and appends these to the buffer. */
 export class Intake extends Appender {
   readonly #options: IntakeOptions;
   readonly #decoder: Decoder;

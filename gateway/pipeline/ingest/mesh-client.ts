@@ -35,7 +35,6 @@ export interface MeshClientOptions {
   /** Called once the broker's persistent session covers exactly these shards. */
   onSubscribed?: (shards: readonly number[]) => void;
   onClosed?: () => void;
-  /** Further topic filters. */
   filters: readonly string[];
   /** Resolves when the message may be acknowledged; undefined means at once. Rejects if the disk write fails. */
   take: (topic: string, payload: Uint8Array) => Promise<void> | undefined;

@@ -6,13 +6,11 @@ import { SHARD_COUNT, shardTopic } from '../../../core/protocol/index.ts';
 export interface SubscriptionsOptions {
   /** The initial shards. */
   shards: readonly number[];
-  /** Further topic filters. */
   filters: readonly string[];
   /** Called once the broker's persistent session covers exactly these shards. */
   onSubscribed: (shards: readonly number[]) => void;
 }
 
-/** Keeps a persistent session's subscriptions in sync with the gateway's shards. */
 export class Subscriptions {
   readonly #options: SubscriptionsOptions;
   #client: MqttClient | undefined;

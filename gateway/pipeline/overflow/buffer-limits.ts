@@ -64,7 +64,6 @@ const TURN_READINGS = 2_000;
 /** Infrequent, since each age check writes a gap record for every device. */
 const AGE_CHECK_MS = 60_000;
 
-/** Enforces the buffer's limits on size, free disk space and age. */
 export class BufferLimits {
   readonly #options: BufferLimitsOptions;
   readonly #thinning: Thinning;
@@ -78,7 +77,6 @@ export class BufferLimits {
     this.#thinning = new Thinning(options.bounds.keepEvery);
   }
 
-  /** The error that currently blocks ingestion, if any. */
   get fault(): unknown {
     try {
       this.assertRoom();

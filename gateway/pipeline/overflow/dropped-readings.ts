@@ -1,7 +1,6 @@
 import type { LinkGap, StampedReading } from '../../../core/protocol/index.ts';
 import { type BufferRecord, isCounted, type Readable } from '../buffer/index.ts';
 
-/** The error code in the gap records. */
 const CAUSE = 'BUFFER_BOUND';
 /** The destination in gap records for unnumbered readings. */
 const TO = 'store';

@@ -8,7 +8,6 @@ export interface CircuitOptions {
   random: Random;
   backoffMsMin: number;
   backoffMsMax: number;
-  /** Called when the store goes down or recovers. */
   onState: (isUp: boolean, error: unknown) => void;
 }
 
@@ -75,7 +74,6 @@ export class Circuit {
     return false;
   }
 
-  /** Resolves when the current probe has finished. */
   #decided(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {

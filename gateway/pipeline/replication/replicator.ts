@@ -103,7 +103,6 @@ export class Replicator {
     return Math.min(this.position, ...online.map(({ coverage }) => coverage.floor));
   }
 
-  /** The names of the stores that own a record. */
   storesOf(record: BufferRecord): string[] {
     return this.#options.stores.filter((_store, at) => this.#owners.of(record).includes(at)).map(({ name }) => name);
   }

@@ -15,7 +15,6 @@ export interface SliceResult {
 
 const NOTHING: WriteResult = { rejected: [] };
 
-/** Writes readings as a batch if the driver supports that, and everything else as points. */
 export async function writeSlice(
   store: TimeSeriesStore,
   slice: Slice,

@@ -3,7 +3,6 @@ import type { DeadLetterStore, StoredDeadLetter } from '../dead-letters/index.ts
 import type { Entry } from './entries.ts';
 import { shifted } from './move.ts';
 
-/** Corrects a dead letter's timestamp. */
 export type Amendment = (letter: StoredDeadLetter) => StoredDeadLetter;
 
 const PAGE = 1_000;

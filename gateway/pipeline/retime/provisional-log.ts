@@ -107,7 +107,6 @@ export class ProvisionalLog {
     await this.#trim(await this.#opened());
   }
 
-  /** The era's entries between two positions, a record at a time. */
   async *entries(held: HeldEra, from: number, below: number): AsyncGenerator<Entry[]> {
     const key = eraKey(held.era);
     for await (const { payload } of this.#records(Math.max(from, held.from), below)) {

@@ -31,7 +31,6 @@ export interface MapReconcilerOptions {
 const RETRY_MS = 500;
 const BALANCE_MS = 10_000;
 
-/** The audit event for a new map. */
 const SET_MAP = 'fleet.shards.map';
 
 /**

@@ -8,7 +8,6 @@ export interface RoleChange {
   lost: Set<number>;
 }
 
-/** One gateway's role in each shard. */
 export class Roles {
   readonly #gateway: string;
   readonly #members: readonly string[];
@@ -50,7 +49,6 @@ export class Roles {
     return shards.filter((shard) => (role === undefined ? this.of(shard) !== undefined : this.of(shard) === role));
   }
 
-  /** The other gateways with a role in the shard. */
   othersOf(shard: number): string[] {
     const { owner, standBy, next } = this.#entries[shard] as ShardEntry;
     const named = [owner, standBy, next].filter((name) => name !== undefined && name !== this.#gateway);

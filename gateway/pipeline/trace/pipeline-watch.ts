@@ -20,7 +20,6 @@ export interface PipelineWatchOptions {
   /** Its wall time is mesh time. */
   clock: Clock;
   matcher: DeviceMatcher;
-  /** The names of the stores that own a record. */
   storesOf: (record: Readable) => string[];
   stores: () => TargetStatus[];
   /** Why the buffer is refusing records, if it is. */
@@ -133,7 +132,6 @@ export class PipelineWatch implements IntakeObserver {
   }
 }
 
-/** A message's results for one device, if any. */
 function partOf({ records, refusals, duplicates }: DecodedMessage, subject: Subject): DecodedMessage | undefined {
   const isOwn = (source: Pick<StampedReading, 'site' | 'device'> | undefined): boolean =>
     source?.device === subject.device && source.site === subject.site;

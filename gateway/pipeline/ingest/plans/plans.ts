@@ -225,7 +225,6 @@ export class Plans {
   }
 }
 
-/** The first `count` plans of a list, other than `replaced`. */
 function without(plan: Plan | undefined, replaced: Plan | undefined, count: number): Plan | undefined {
   if (plan === undefined || count === 0) return undefined;
   if (plan === replaced) return without(plan.next, replaced, count);

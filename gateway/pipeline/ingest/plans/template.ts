@@ -98,7 +98,6 @@ export class Scanner {
     return this.equals(text, this.values[slot] as number, this.textEnds[slot] as number);
   }
 
-  /** Whether the bytes are those of a Latin-1 string. */
   equals(text: string, start: number, end: number): boolean {
     if (end - start !== text.length) return false;
     const { bytes } = this;

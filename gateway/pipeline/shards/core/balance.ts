@@ -48,7 +48,7 @@ function loadState(load: LoadReport, meanPerS: number): LoadState {
   return isCalm ? 'calm' : 'between';
 }
 
-/** One balancing check. Gateways without a load report keep their balance. */
+/** Gateways without a load report keep their balance. */
 export function updateBalances(
   before: ReadonlyMap<string, Balance>,
   loads: ReadonlyMap<string, LoadReport>,

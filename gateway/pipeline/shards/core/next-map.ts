@@ -48,7 +48,6 @@ function weightsOf(members: readonly string[], { setWeights, factors }: SiteView
   return Object.fromEntries(entries.filter(([, { set, factor }]) => set !== 1 || factor !== 1));
 }
 
-/** The number of shards whose owner changed. */
 export function movedShards(before: ShardMap | undefined, after: ShardMap): number {
   return after.shards.filter(({ owner }, shard) => before?.shards[shard]?.owner !== owner).length;
 }
