@@ -77,7 +77,7 @@ function createDecoder(
       // An empty payload only clears a retained message.
       if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
       const routed: RoutedMessage = { topic, key, path, captures, payload, receivedMs, ...scopeOf(input, key) };
-      const reports = input === 'rule' ? decodeByRule(found.rule, routed) : descriptorOf(input).decode(routed);
+      const reports = input === 'rule' ? decodeByRule(found.rule, routed, access) : descriptorOf(input).decode(routed);
       return reports.map((report) => observe(report, input));
     };
 

@@ -17,9 +17,11 @@ import {
   timeKeysOf,
 } from '../protocol/index.ts';
 import type { InputRule } from './config.ts';
+import type { Access } from './declarations.ts';
 import { asText, type Report, type RoutedMessage } from './decoder.ts';
 import { type Field, leavesOf, reportOf } from './fields.ts';
 import { fillTemplate, placeholdersOf, wildcardLevels } from './pattern.ts';
+import { unmatchedOptions } from './unmatched.ts';
 
 /** The fields of one instant, before the rule's options apply. A bare value has an empty source. */
 interface Row {
@@ -31,12 +33,18 @@ interface Row {
   issues: FieldIssue[];
 }
 
-export function decodeByRule(rule: InputRule, message: RoutedMessage): Report[] {
+export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Access): Report[] {
   const rows = rowsOf(rule, message);
   if (rows.length > PAYLOAD_LIMITS.readingsMax) {
     throw new LatticeError('READING_TOO_LARGE', `The message has more than ${PAYLOAD_LIMITS.readingsMax} readings.`);
   }
-  return rows.flatMap((row) => applyRule(rule, row, message));
+  const names = new Set<string>();
+  const reports = rows.flatMap((row) => applyRule(rule, row, message, names));
+  const issues = unmatchedOptions(rule, [...names], reports.length > 0, access);
+  const last = issues.at(-1);
+  if (last === undefined) return reports;
+  if (reports[0] === undefined) throw new LatticeError('READING_SCHEMA', `${last.field} ${last.reason}.`);
+  return reports.with(0, { ...reports[0], issues: [...issues, ...(reports[0].issues ?? [])] });
 }
 
 function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedMessage): Row[] {
@@ -102,7 +110,8 @@ function lineRows(payload: Uint8Array): Row[] {
   return rows;
 }
 
-function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage): Report[] {
+/** Adds to `names` those by which an option can address the row's fields. */
+function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage, names: Set<string>): Report[] {
   const { time, isTimeRelative, fields, tags = [], issues } = row;
   const labels = [...Object.entries(captures), ...tags];
   const consumed = new Set<Field | undefined>();
@@ -120,6 +129,7 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
   const unused = labels.filter(([name]) => !placeholdersOf(rule.device).includes(name));
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
+  for (const { source } of fields) names.add(source || 'value').add(prefixed(prefix, source));
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
   // A line names its own series, and `metric` says that a `+` level does not matter.
   const hasLevels = rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);

@@ -46,6 +46,21 @@ test('selects a prefixed field by its name in the payload too', () => {
   expect(summary(decode('a/left', { t: 2, u: 1 }))).toEqual([['a', { 'left.temperature': 4 }]]);
 });
 
+test('reports an option that has matched no field, in any row or earlier message', () => {
+  const issuesOf = (options: object, ...payloads: unknown[]): unknown[] => {
+    const decode = decoder({ rules: [{ topic: '{device}/{side}', ...options }] });
+    return payloads.map((payload) => decode('a/left', payload)[0]?.reading?.issues?.map(({ field }) => field));
+  };
+  expect(issuesOf({ rename: { tt: 'x', 'left.t': 'y' }, scale: { t: 2 } }, { t: 1 })).toEqual([['tt']]);
+  expect(issuesOf({ pick: ['t', 'h'] }, { t: 1 }, { h: 1 }, { t: 1 })).toEqual([['h'], undefined, undefined]);
+  const rows = [
+    { ts: NOW_MS - 1, t: 1 },
+    { ts: NOW_MS, h: 1 },
+  ];
+  expect(issuesOf({ pick: ['h'] }, rows, { t: 1 })).toEqual([undefined, undefined]);
+  expect(() => issuesOf({ pick: ['tt'] }, { t: 1 })).toThrow(/tt is in the rule .* has t, left.t/);
+});
+
 test('reads SenML', () => {
   const decode = decoder({ rules: [{ topic: 'senml/{device}', format: 'senml' }] });
   expect(summary(decode('senml/a', [{ n: 'pressure', u: 'Pa', v: 101_325 }]))).toEqual([['a', { pressure: 1013.25 }]]);
