@@ -27,7 +27,7 @@ const stateSchema = z
 export type NodeState = z.infer<typeof stateSchema>;
 
 const CREDENTIAL_FILES = { ca: 'ca.crt', caKey: 'ca.key', cert: 'node.crt', key: 'node.key' };
-/** Certificates and private keys, as PEM. */
+/** As PEM. */
 export type Credentials = Record<keyof typeof CREDENTIAL_FILES, string>;
 
 export function nodeFile(dataDir: string, name: string): string {

@@ -15,7 +15,6 @@ export interface PeersOptions {
   tls: Omit<Credentials, 'caKey'>;
   state: () => NodeState;
   message: () => Sync;
-  /** Merges a peer's roster. */
   receive: (sync: Sync) => Promise<void>;
   log: Logger;
 }
@@ -51,7 +50,6 @@ export class Peers {
     await Promise.all(this.others.map((node) => this.#exchangeWith(node)));
   }
 
-  /** Starts or stops mDNS as needed. */
   async updateSearch(): Promise<void> {
     const state = this.#options.state();
     const own = ownRecord(state);

@@ -63,7 +63,6 @@ export async function prepareNode(
   return { dataDir, network, settings: loadSettings(dataDir), state, secrets: await loadSecrets(dataDir) };
 }
 
-/** A new site of one node. */
 export function firstState({ portBase, roles = [...ROLES] }: NodeChoice, { deviceHosts }: MeshNetwork): NodeState {
   const own = {
     number: 1,
