@@ -7,7 +7,7 @@ const CHECK_INTERVAL_MS = 1_000;
 const BUSY_SHARE_MIN = 0.3;
 /** A burst, such as a fleet that reconnects, must not leave a large heap behind. */
 const BUSY_CHECKS_MIN = 5;
-/** How far the old generation may grow between two full collections. V8 takes a share of its size. */
+/** How far the old generation may grow between two full collections. V8's flag takes it as a percentage of the heap. */
 const GROWTH_BYTES = { quiet: 12 * 1024 * 1024, busy: 48 * 1024 * 1024 };
 const PERCENT_MIN = 8;
 

@@ -15,7 +15,7 @@ export type Verdict =
 
 /** Timestamps remembered per device; an overwrite of an older point is not noticed. */
 const STAMPS_MAX = 256;
-/** A ring buffer. */
+/** A double holds this many fractions of a millisecond beside a Unix time. */
 const FRACTIONS = 2_048;
 
 interface History {
