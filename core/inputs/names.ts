@@ -45,8 +45,16 @@ export function assignNames(
     return nameFields(explicit, before, access.receivedMs, isStoredAs).names;
   }
   // Only a sensor with a serial number ever changes its name, so only then does a plan depend on the assignments.
-  if (fields.some(({ replaces, id, source }) => replaces !== undefined && (id ?? source) !== source))
+  const probe = fields.find(({ replaces, id, source }) => replaces !== undefined && (id ?? source) !== source);
+  if (probe?.id !== undefined) {
     access.read(scope, NAMES);
+    // The other probes keep the device from being silent. After a day, this one counts as removed.
+    for (const [id, field] of before) {
+      const isMissing = lastLevel(id) === lastLevel(probe.id) && !result.names.includes(field);
+      if (isMissing && changedMs(field) > access.receivedMs - ABANDONED_MS)
+        issues.push({ field, reason: `is missing from the message: check the sensor ${id}` });
+    }
+  }
   issues.push(...result.issues);
   return result.names;
 }

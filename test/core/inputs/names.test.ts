@@ -37,6 +37,14 @@ test('reports nothing about values that are named after their topics, however ma
   expect(readings.flatMap(({ issues = [] }) => issues)).toEqual([]);
 });
 
+test('reports a missing probe for a day', () => {
+  const decode = site({ stored: ['DS18B20-1.temperature', 'DS18B20-2.temperature'] });
+  const second = { 'DS18B20-2': { Id: 'B', Temperature: 2 } };
+  expect(decode(SENSOR, { 'DS18B20-1': { Id: 'A', Temperature: 1 }, ...second }).issues).toBeUndefined();
+  expect(decode(SENSOR, second).issues).toMatchObject([{ field: 'DS18B20-1.temperature' }]);
+  expect(decode(SENSOR, second, { receivedMs: NOW_MS + 86_400_000 }).issues).toBeUndefined();
+});
+
 test('continues the short name if 0.2.0 has used only that for days', () => {
   const changedMs = (_device: string, name: string) => (name === 'temperature' ? NOW_MS : NOW_MS - 2 * 86_400_000);
   const decode = site({ store: { ...volatileStore(), changedMs } });
