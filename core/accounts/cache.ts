@@ -22,7 +22,7 @@ const cacheSchema = z.object({ version: z.literal(1), messages: z.record(z.strin
 
 export type CachedMessages = Map<string, Buffer>;
 
-/** The account records and lock-outs that a part has saved, by topic. Throws only for a later format or a wrong key. */
+/** Reads a process's cached account records and lock-outs, by topic. Throws only for a newer format or a wrong key. */
 export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 'damaged' {
   const file = join(dataDir, ACCOUNTS_FILE);
   try {
@@ -37,14 +37,14 @@ export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 
   }
 }
 
-/** The caches of the parts that follow the brokers. Empty unless meshDir is a mesh's data folder. */
+/** Reads the account caches of a mesh's gateways, stores and console. Empty unless meshDir is a mesh's data folder. */
 export function cachesOfMesh(meshDir: string): ReturnType<typeof readAccountCache>[] {
   if (!existsSync(join(meshDir, 'secrets.json'))) return [];
   const names = readdirSync(meshDir).filter((name) => FOLLOWER_FOLDER.test(name));
   return names.map((name) => readAccountCache(join(meshDir, name)));
 }
 
-/** Saves a part's account messages in the background, one write at a time, and retries on a full disk. */
+/** Saves a process's account cache in the background, one write at a time, and retries on a full disk. */
 export class AccountCacheWriter {
   readonly #file: string;
   readonly #messages: CachedMessages;

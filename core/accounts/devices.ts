@@ -14,7 +14,7 @@ export interface IssueOptions<C extends Certificate> {
   certify?: (issue: number) => Promise<C | undefined>;
 }
 
-/** An issue number above that of every password and certificate so far. */
+/** Returns an issue number (a credential's creation time, in Unix seconds) above all of the device's earlier ones. */
 function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, device: string): number {
   return Math.max(nowS(clock), records.get(device)?.issue ?? 0, lockOuts.get(device) ?? 0) + 1;
 }

@@ -10,7 +10,7 @@ export abstract class AccountEditor {
   readonly site: string;
   readonly clock: Clock;
   directory = new AccountDirectory([]);
-  /** One per online broker. */
+  /** One client for each online broker. */
   protected clients: MqttClient[] = [];
   /** Each rejects when its client's connection is lost. */
   protected disconnects: Promise<never>[] = [];

@@ -30,7 +30,7 @@ export interface FollowerOptions extends AccountScope {
 export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
   const { site, directory, dataDir, clock, log } = options;
   const own = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
-  // If this part's cache is missing, another part's keeps revocations in force.
+  // If this process has no cache, use that of another process in the mesh, so that revocations stay in force.
   const others = own === 'missing' && dataDir !== undefined ? cachesOfMesh(dirname(resolve(dataDir))) : [];
   const cache = others.find((each) => typeof each !== 'string') ?? own;
   const messages: CachedMessages = typeof cache === 'string' ? new Map() : cache;
@@ -66,7 +66,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
       connectTimeout: CONNECT_TIMEOUT_MS,
     });
     client = current;
-    // A lock-out that was lifted while this process was disconnected leaves no retained message.
+    // Lock-outs that the broker does not send again were lifted while this process was disconnected, and are cleared below.
     const lifted = new Set([...directory.lockOuts.keys()].map((device) => meshTopic(site, device, 'access')));
     const drop = (): void => void current.stream.destroy();
     current.on('error', drop).on('message', (topic, payload) => {

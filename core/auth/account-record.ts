@@ -22,7 +22,7 @@ export const ADMIN_USERNAME = 'lattice-admin';
 /** Unknown fields are preserved, so that adding one needs no new version. */
 export const recordSchema = z.looseObject({
   role: z.enum(['operator', 'reader', 'client', 'device']),
-  /** Users only. */
+  /** Set only for users, because device passwords are derived from the site key. */
   passwordHash: accountSchema.shape.passwordHash.or(z.string().refine(parseMosquittoHash)).optional(),
   /** Device passwords with a lower issue number, or none, are revoked. */
   issuedSince: z.int().optional(),
@@ -30,7 +30,7 @@ export const recordSchema = z.looseObject({
   issue: z.int().optional(),
   certificate: z.string().optional(),
   acl: grantsSchema.optional(),
-  /** Imported from Mosquitto. */
+  /** Whether the account was imported from Mosquitto. */
   isImported: z.boolean().optional(),
   /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */
   isRemoved: z.boolean(),

@@ -11,7 +11,7 @@ export type Role = (typeof ROLES)[number];
 export interface Identity {
   username: string;
   role: Role;
-  /** The issue number of a device's password, if any; see issued-passwords.ts. */
+  /** The issue number (creation time) in a device's password, if it has one; see issued-passwords.ts. */
   issue?: number;
   /** Set if a device's password derives from a replaced site key. */
   previousKeyId?: string;

@@ -28,7 +28,7 @@ export type LoginResult =
   /** The password was not checked; retry after retryAfterS. */
   | { outcome: 'throttled'; retryAfterS: number };
 
-/** The keys are read at each login, so they may be getters. */
+/** The site keys and credentials are read at each login, so they may be getters. */
 export interface AuthenticatorOptions extends KeySource {
   accounts: readonly Account[];
   clock: Clock;
@@ -128,7 +128,8 @@ export class Authenticator {
     const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role]);
     const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
     const cached = this.#results.get(mac);
-    // A fleet may share one user's login. Only a correct password skips the derivations, so timing does not reveal names.
+    // Skip deriving machine passwords for a cached user login, which a fleet may share. Failures derive them, to keep timing
+    // equal.
     const machine = cached?.outcome === 'known' ? undefined : this.#machine(username, password);
     if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
     const waitMs = this.#throttle.waitMs(address, username);
@@ -148,7 +149,7 @@ export class Authenticator {
     return role === undefined ? this.#deviceOfPreviousKey(username, password) : { username, role };
   }
 
-  /** A previous key authenticates only devices. */
+  /** Checks a password against the site keys from before a rotation, which authenticate only devices. */
   #deviceOfPreviousKey(username: string, password: string): Identity | undefined {
     for (const key of this.#keys.previousSiteKeys ?? []) {
       const issue = issueOf(key.siteKey, username, password);
@@ -166,7 +167,7 @@ export class Authenticator {
     const account = this.directory.users.get(username);
     const hash = account?.passwordHash ?? this.#dummyHash;
     const verify = (): Promise<boolean> => verifyPassword(password, hash);
-    // An imported fleet reconnects all at once, and would overflow the queue.
+    // Cheap Mosquitto hashes bypass the scrypt queue, which an imported fleet would overflow by reconnecting at once.
     const matches = parseMosquittoHash(hash)?.isCheap ? verify() : scryptQueue.enter(verify);
     if (matches === undefined) return throttled(RETRY_MS_WHEN_FULL);
     const undoAttempt = this.#throttle.tried(address, username);

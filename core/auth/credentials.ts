@@ -59,7 +59,7 @@ export function consoleCredentials(keys: SiteKeyRing): Credentials {
 /** `writers`: the names of the gateways and of the stores in its group. */
 export function storeCredentials(keys: SiteKeyRing, name: string, writers: readonly string[]): Credentials {
   const { siteKey } = keys;
-  // A hand-written configuration with the site key logs in with its gateway password.
+  // Also accept each writer's gateway password, which a process configured by hand with the site key logs in with.
   const ofWriters = writers.flatMap((each) => [
     verifierOf(siteKey, 'store', each),
     verifierOf(siteKey, 'gateway', each),
@@ -82,7 +82,7 @@ export function accountKeysOf({ siteKey, previousSiteKeys, credentials }: KeySou
   return credentials?.accountKeys ?? allSiteKeys({ siteKey: siteKey as string, previousSiteKeys }).map(accountKeyOf);
 }
 
-/** A plain hash is enough, because a derived password has 192 bits. */
+/** Identifies a machine login by its hash in `verifiers`. A fast hash is enough, because a derived password has 192 bits. */
 export function verifiedMachine({ verifiers }: Credentials, username: string, password: string): Identity | undefined {
   const role = VERIFIED_ROLES.find((each) => verifiers.includes(hashOf(each, username, password)));
   return role && { username, role };

@@ -15,7 +15,7 @@ export const LOGIN_LINK_USER = 'login link';
 
 const delegationSchema = z.object({
   username: z.string(),
-  /** As the console knows it. A gateway grants the lower of this and the role in its own directory. */
+  /** The user's role according to the console. A gateway grants the lower of this and the role in its own directory. */
   role: z.enum(['operator', 'reader']),
   /** Whether the browser is on the console's machine, for `admin.localOnly`. */
   isLocal: z.boolean(),

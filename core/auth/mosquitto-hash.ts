@@ -1,7 +1,7 @@
 import crypto from 'node:crypto';
 import { promisify } from 'node:util';
 
-/** The default of `mosquitto_passwd` 2.1; about a millisecond. */
+/** PBKDF2 hashes up to this many iterations (the `mosquitto_passwd` 2.1 default, about 1 ms) are checked synchronously. */
 const INLINE_ITERATIONS_MAX = 1_000;
 const ITERATIONS_MAX = 5_000_000;
 const ARGON2_KIB_MAX = 262_144;

@@ -4,7 +4,7 @@ export type LoginSocket = Pick<Duplex, 'destroyed' | 'destroy' | 'once'>;
 
 /** Authenticated HTTP connections, so that revoking a password also ends event streams, downloads and cached logins. */
 export class OpenLogins {
-  /** A proxy may carry several accounts on one socket. */
+  /** The validity check of each login, by socket and username: a proxy may carry several accounts on one socket. */
   readonly #sockets = new Map<LoginSocket, Map<string, () => boolean>>();
 
   add(socket: LoginSocket, username: string, isValid: () => boolean): void {

@@ -19,7 +19,7 @@ export function releaseIssueOf(password: string): number | undefined {
 }
 
 export function isReleasePassword(siteKey: string, device: string, password: string): boolean {
-  // A name with a slash would turn a revoked issued password into a plain derived one.
+  // Reject names with a slash, which could make a revoked issued password pass as a plain derived one.
   if (device.includes('/')) return false;
   const issue = releaseIssueOf(password);
   const own = issue === undefined ? derivedPassword(siteKey, 'device', device) : issuedPassword(siteKey, device, issue);

@@ -36,7 +36,7 @@ export async function loadOrCreateSigningKey(file: string, { isMirrored = true }
       if (((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0) {
         throw new LatticeError('REFUSED_FOR_SAFETY', `${file} is readable by other users; set its mode to 0600.`);
       }
-      // Users replace a revoked key by deleting the file.
+      // A deleted key file is not restored from its mirror, because deleting it is how users replace a revoked key.
       return isMirrored
         ? await loadMirrored(file, parseKey, { isDeletable: true })
         : parseKey(await readProtectedFile(file));

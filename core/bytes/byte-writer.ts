@@ -1,6 +1,6 @@
 const VARINT_BYTES_MAX = 8;
 const BYTES_MIN = 256;
-/** Shorter lengths fit in a one-byte varint. */
+/** Strings below this length have a one-byte length prefix, and character codes below it are ASCII. */
 const SHORT_CHARS = 0x80;
 const IS_IN_NAME = new Uint8Array(SHORT_CHARS);
 for (const char of 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-')

@@ -1,5 +1,5 @@
 const CRC32_POLYNOMIAL = 0xedb8_8320;
-/** Heavier damage passes for one flipped bit with a probability of 8 × length / 2^32, which this limits to 1 in 512. */
+/** The size limit for correction. Heavier damage looks like one flipped bit with probability 8 × length / 2^32, here 1 in 512. */
 const BYTES_MAX = 1024 * 1024;
 
 /**

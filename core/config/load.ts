@@ -40,7 +40,7 @@ export function parseConfig<Schema extends z.ZodType>(
   try {
     value = document.toJS() ?? {};
   } catch (error) {
-    // YAML aliases are resolved here, so unknown or excessive ones throw.
+    // `toJS` resolves YAML aliases, and throws for unknown or excessive ones.
     throw invalid([error instanceof RangeError ? TOO_DEEP : messageOf(error)]);
   }
   if (isNestedDeeper(value)) throw invalid([TOO_DEEP]);

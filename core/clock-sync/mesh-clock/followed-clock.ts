@@ -114,7 +114,7 @@ export class FollowedClock implements Clock {
     if (!this.#isRunning) return;
     const { ask, onNote } = this.#options;
     const nowMs = this.monotonicMs();
-    // Until now this clock showed system time, which may have been set since the follower started.
+    // Before the first synchronisation this clock shows system time; measure how far that was set since the follower started.
     const movedMs = this.isSynchronised ? 0 : this.#options.clock.wallMs() - this.#follower.at(nowMs).ms;
     for (const effect of this.#follower.step(event, nowMs)) {
       if (effect.type === 'ask') ask(effect.server, effect.question);

@@ -2,7 +2,7 @@ import { uptime } from 'node:os';
 import { type Clock, repeat, type Timer } from '../../time/index.ts';
 
 const POLL_MS = 1_000;
-/** The uptime has a resolution of 10 ms, and the process may be preempted between two readings. */
+/** Smaller jumps are ignored: the uptime has a resolution of 10 ms, and the process may be preempted between two clock reads. */
 const JUMP_MS_MIN = 500;
 const MS_PER_S = 1_000;
 
@@ -40,7 +40,7 @@ export class SystemClockWatch {
     this.#pollTimer = undefined;
   }
 
-  /** The system clock. A jump shows only once it is reported, so that each timestamp is on a known side of it. */
+  /** The system time, with a jump hidden until onJump has reported it, so that each timestamp is clearly before or after it. */
   wallMs(): number {
     const { clock } = this.#options;
     const wallMs = clock.wallMs();

@@ -12,7 +12,7 @@ import { type Point, weightedSlope } from './weighted-slope.ts';
  */
 
 export interface TrackerOptions {
-  /** The tightest bounds of each slot are kept. */
+  /** The length of a time slot. Only the tightest offset bounds of each slot are kept. */
   slotMs: number;
   /** Window length, in slots. */
   slots: number;
@@ -53,7 +53,7 @@ interface Slot {
   best: Point & { roundTripMs: number };
 }
 
-/** Timestamping noise dominates below this. */
+/** The assumed timestamping noise, which is the smallest meaningful time difference. */
 const NOISE_MS = 0.005;
 
 export class LineTracker {
@@ -61,9 +61,9 @@ export class LineTracker {
   /** Oldest first. */
   #slots: Slot[] = [];
   #sampledAtMs = 0;
-  /** Offsets are stored relative to the first, which may be decades, to preserve precision. */
+  /** The first offset, which may be decades. Later ones are stored relative to it, to preserve floating-point precision. */
   #base: number | undefined;
-  /** From the last regression. */
+  /** The clock skew and its uncertainty, from the last regression. */
   #rate: { skew: number; uncertainty: number };
   /** Counts invalid samples, such as a negative round trip. */
   impossible = 0;

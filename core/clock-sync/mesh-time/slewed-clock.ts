@@ -32,7 +32,7 @@ export interface SlewOptions {
 
 export const SLEW_DEFAULTS: SlewOptions = { ratePpmMax: 500, horizonMs: 4_000 };
 
-/** Part of the rate limit is reserved for slewing, however far off the crystal is. */
+/** This much of the rate limit is reserved for slewing, however large the clock's frequency error is. */
 const SLEW_PPM_MIN = 50;
 /** The uncertainty of a clock that was never synchronised. */
 const UNKNOWN_MS = Number.POSITIVE_INFINITY;

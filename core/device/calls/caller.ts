@@ -12,12 +12,12 @@ export interface DeviceCallerOptions {
   publish: (payload: string) => Promise<void>;
 }
 
-/** A retained message arrives right after the SUBACK. */
+/** How long to wait for the device's retained availability message, which arrives right after the SUBACK. */
 const AVAILABILITY_TIMEOUT_MS = 2_000;
 /** The request is repeated, because the device subscribes at QoS 0 and may be switching brokers. */
 const REPEAT_MS = 1_000;
 
-/** Makes one call to one device. The owner subscribes to the device's topics and forwards their messages. */
+/** Makes one call to one device. The calling code subscribes to the device's topics and passes their messages to `heard`. */
 export class DeviceCaller {
   readonly #options: DeviceCallerOptions;
   readonly #available = Promise.withResolvers<boolean>();
@@ -72,7 +72,7 @@ export class DeviceCaller {
   }
 }
 
-/** Third-party devices may use their own error codes. */
+/** Converts a device's error reply. Unknown codes, which third-party devices may use, become DEVICE_CALL_FAILED. */
 function errorOf({ code, reason }: Extract<DeviceReply, { code: string }>): LatticeError {
   if (Object.hasOwn(ERROR_CODES, code)) return new LatticeError(code as ErrorCode, reason);
   return new LatticeError('DEVICE_CALL_FAILED', `${code}: ${reason}`);

@@ -79,7 +79,7 @@ export class BrokerChoice {
   leaveReason(url: string): LeaveReason | undefined {
     const others = this.#candidates().filter((candidate) => candidate.url !== url);
     if (this.#entryAt(url)?.isDraining === true) return others.some((it) => !it.isDraining) ? 'draining' : undefined;
-    // A preferred broker that is not listed may be down.
+    // Return to the preferred broker only if it is in the broker list; otherwise it may be down.
     const own = this.#own !== undefined && this.#entryAt(this.#own) !== undefined ? this.#own : undefined;
     return others.some((other) => other.url === own && this.#isHealthy(other)) ? 'ownIsBack' : undefined;
   }
@@ -99,7 +99,7 @@ export class BrokerChoice {
     return url;
   }
 
-  /** If this connection is lost, the other brokers are tried first. */
+  /** Records a successful connect, so that the other brokers are tried first if this connection is lost. */
   connected(url: string): void {
     this.#failedRounds = 0;
     this.#tried.clear();

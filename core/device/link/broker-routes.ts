@@ -9,7 +9,7 @@ export function seenFrom(url: string, list: BrokerList): BrokerList {
   const self = list.find(({ isSelf }) => isSelf);
   if (self === undefined || self.urls[0] === url) return list;
   const host = hostOf(url);
-  // A proxy or port mapping says nothing about the other ports.
+  // Find the advertised URL with the same port. Without one, a proxy or port mapping is in use, and the list stays unchanged.
   const advertised = self.urls.find((each) => portOf(each) === portOf(url));
   if (advertised === undefined) return list;
   return list.map((entry) => {

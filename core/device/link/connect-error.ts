@@ -33,7 +33,7 @@ export function connectError(
   });
 }
 
-/** An MQTT 3.1.1 CONNACK carries no reason, and the device's clock may be wrong. */
+/** Guesses why a certificate was rejected: an MQTT 3.1.1 CONNACK carries no reason, and the device's clock may be wrong. */
 function certificateFault(cert: string, nowMs: number): string {
   const { validToDate } = new X509Certificate(cert);
   const day = validToDate.toISOString().slice(0, 10);

@@ -78,7 +78,7 @@ const KEEPALIVE_S = 30;
 const OFFLINE_TIMEOUT_MS = 500;
 /** How long to wait for PUBACKs before switching brokers; the rest is resent. */
 const LEAVE_TIMEOUT_MS = 2_000;
-/** Keeps two clients with the same device id from contradicting each other's `offline` in a tight loop. */
+/** The delay before answering `offline` with `online`, so that two clients with one device id do not loop tightly. */
 const REASSERT_DELAY_MS = 500;
 
 export class DeviceLink implements Link {
@@ -224,7 +224,7 @@ export class DeviceLink implements Link {
     const own = this.#topicOf('availability');
     const filters = [BROKERS_TOPIC, ...heard.keys()];
     if (login?.username === device) filters.push(KEY_OFFER_TOPIC);
-    // The previous broker may publish the will after this `online` and overwrite it.
+    // After a broker switch, watch the availability topic: the previous broker's last will may overwrite this `online`.
     if (this.#lastBroker !== undefined && this.#lastBroker !== broker) filters.push(own);
     client.on('message', (topic, payload) => {
       const kind = heard.get(topic);
@@ -268,7 +268,7 @@ export class DeviceLink implements Link {
       reconnectPeriod: 0,
       resubscribe: false,
       queueQoSZero: false,
-      // The cache is 65,536 buffers, one for each packet id: 10 MB.
+      // Disable mqtt.js's packet id cache, which holds 65,536 buffers (10 MB).
       writeCache: false,
       // The default debug logger costs a kilobyte per client.
       log: () => {},

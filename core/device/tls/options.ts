@@ -3,10 +3,10 @@ import type { ConnectionOptions } from 'node:tls';
 import type { DeviceTls } from './files.ts';
 import { isSignedByAny, siteCasIn } from './site-ca.ts';
 
-/** A name (SNI) that no user's certificate covers, so that a broker that has one presents the site's instead. */
+/** The server name (SNI) that makes a broker present its site certificate, because no user-supplied certificate covers it. */
 const SITE_SERVER_NAME = 'site.lattice.invalid';
 
-/** A simulated fleet shares one secure context. */
+/** Options are cached, so that a simulated fleet shares one secure context. */
 const cache = new WeakMap<DeviceTls, ConnectionOptions>();
 
 /** Loaded on first use, so that a device without TLS does not pay for it in memory. */
@@ -16,7 +16,7 @@ export function tlsOptions(tls: DeviceTls): ConnectionOptions {
   const cached = cache.get(tls);
   if (cached !== undefined) return cached;
   const siteCas = siteCasIn(tls.ca ?? '');
-  // Node checks a certificate from another CA against the server name, so a bundle with one sends none.
+  // Send no placeholder server name if the bundle has another CA, because Node would check that CA's certificates against it.
   const hasOtherCa = (tls.ca?.match(/-BEGIN CERTIFICATE-/g)?.length ?? 0) > siteCas.length;
   const servername = hasOtherCa ? '' : SITE_SERVER_NAME;
   const options = { ...verifying(tls, siteCas), ...(siteCas.length > 0 && { servername }) };

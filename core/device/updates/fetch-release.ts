@@ -30,7 +30,7 @@ const NEAREST_TIMEOUT_MS = 3_000;
  */
 export async function fetchRelease(options: FetchReleaseOptions): Promise<Manifest> {
   const { wanted, tls } = options;
-  // Without a site CA, TLS may come from an MQTT-only proxy, and the device could not verify a gateway.
+  // Use HTTPS only with a site CA. Otherwise TLS may come from an MQTT-only proxy, and the device could not verify a gateway.
   if (tls?.ca === undefined || siteCasIn(tls.ca).length === 0)
     return download({ ...options, request: gatewayRequest }, wanted.from);
   const client = httpsClient(tls);

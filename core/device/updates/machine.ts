@@ -9,7 +9,7 @@
 
 export type Slot = 'a' | 'b';
 
-/** The release that the shadow desires. */
+/** The release that the device's shadow requests. */
 export interface Wanted {
   version: number;
   /** Changing this retries a failed version. */
@@ -17,7 +17,7 @@ export interface Wanted {
 }
 
 export interface UpdateState {
-  /** Undefined: the factory release. */
+  /** The slot that is running; undefined for the factory release. */
   runs: Slot | undefined;
   /** The complete release in each slot, excluding one that failed its trial. */
   slots: Readonly<Partial<Record<Slot, number>>>;
@@ -119,7 +119,7 @@ function onDesired(state: UpdateState, wanted: Wanted): UpdateStep {
   const { runs, trial, failed, provenVersion } = state;
   const { version, attempt } = wanted;
   const hasFailed = failed?.version === version && failed.attempt === attempt;
-  // A running trial finishes first.
+  // Ignore a version that is running or has failed, and any request while a new release is still on trial.
   if (version === runningVersion(state) || hasFailed || trial !== undefined) return { state, effects: [] };
   if (version < provenVersion) {
     const reason = `Version ${version} is older than the confirmed version ${provenVersion}.`;

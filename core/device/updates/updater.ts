@@ -39,7 +39,7 @@ export interface UpdaterOptions {
   gate?: Partial<GateLimits>;
   /** The readings that brokers have acknowledged since startup. */
   acknowledged: () => number;
-  /** Exits, so that the slot selected in the store starts. */
+  /** Exits the process, so that it restarts from the slot that the release store selects. */
   restart: () => void;
   /** Called when the reported state changes. */
   onChange: () => void;
@@ -70,7 +70,7 @@ export class Updater {
   /** The shadow's value, raw and parsed. `wanted` is undefined for `keep`. */
   #desired: { raw: Json; wanted: WantedRelease | undefined } | undefined;
   #fetching: Download | undefined;
-  /** Settles when the last download ends, even an aborted one: two must not write to one slot. */
+  /** Settles when the last download ends, even an aborted one, so that two downloads never write to one slot. */
   #fetched: Promise<void> = Promise.resolve();
   #gate: HealthGate | undefined;
   #timer: Timer | undefined;
@@ -232,7 +232,7 @@ export class Updater {
       try {
         await fetchRelease({
           wanted: fetching.release,
-          // A rotation of the site key changes both.
+          // Read the keys and the password at each attempt, because a rotation of the site key changes both.
           trustedKeys: typeof trustedKeys === 'function' ? trustedKeys() : trustedKeys,
           authorization: authorizationOf(this.#options),
           signal,

@@ -8,9 +8,9 @@ export interface FollowerOptions {
   asksAtStart: number;
   /** Requests in each later round; the fastest responses count. */
   asksPerRound: number;
-  /** Between requests in a round. */
+  /** The delay between requests in a round. */
   spacingMs: number;
-  /** Measured from a round's last request. */
+  /** How long to wait for responses after a round's last request. */
   answerTimeoutMs: number;
   /** The interval between rounds doubles from the minimum to the maximum while rounds succeed. */
   intervalMsMin: number;
