@@ -148,6 +148,6 @@ function linkOf(
 function queueReadingsMax(scenario: Scenario, devices: number): number {
   const { min, max } = READINGS_OF_DEVICE;
   const share = Math.min(max, Math.max(min, Math.floor(READINGS_OF_FLEET_MAX / devices)));
-  // The queue must exceed the window, since in-flight readings are never dropped.
+  // The queue must be larger than the in-flight window, since in-flight readings are never dropped.
   return Math.max(scenario.queueReadingsMax ?? share, scenario.windowMax + 1);
 }

@@ -10,7 +10,7 @@ export interface Credentials {
 
 /** The scenario's shared account, or else the device's own login derived from the site key. */
 function deviceCredentials(scenario: Scenario, device: string, hasDialect = false): Credentials {
-  // A derived login has no ACL for another firmware's topics.
+  // A device that emulates other firmware uses `dialectLogin`, since a derived login has no ACL for that firmware's topics.
   return common(scenario) ?? (hasDialect ? scenario.dialectLogin : undefined) ?? derived(scenario, 'device', device);
 }
 

@@ -54,13 +54,13 @@ export interface Fleet {
   snapshot(): StatsSnapshot;
 }
 
-/** Used when stop() is called without end(). */
+/** How long stop() waits for outstanding readings if end() was not called first. */
 const END_TIMEOUT_MS = 3_000;
 const DRAIN_POLL_MS = 20;
 /** How long to wait for acknowledged readings to reach the subscriber after the run. */
 const ARRIVAL_TIMEOUT_MS = 1_500;
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
-/** Limits the wait for `offline` messages; last wills cover the remaining devices. */
+/** Limits the wait for `offline` messages to be sent; MQTT last wills report the remaining devices as offline. */
 const LEAVE_TIMEOUT_MS = 1_000;
 
 /** Plans a scenario's devices, with a random seed if it has none. Nothing is sent before start(). */
@@ -84,7 +84,7 @@ class RunningFleet implements Fleet {
   readonly #links: ReadonlyMap<string, Link>;
   readonly #devices: readonly ConnectedDevice[];
   readonly #finish = Promise.withResolvers<void>();
-  /** Only created if a phase degrades the network, since it adds a cost per byte. */
+  /** The network simulator; only created if a phase degrades the network, since it adds a cost per byte. */
   readonly #network: Network | undefined;
   readonly #phases: Phases;
   readonly #subscriber: Subscriber | undefined;

@@ -12,7 +12,7 @@ export interface OutboxEntry extends MadeReading {
  * A device's unacknowledged readings in order: in flight first, then queued. After a lost connection all are resent unchanged.
  *
  * When full, it drops the oldest reading that was never sent, and reports a gap. A sent reading may have arrived, so it is never
- * declared lost.
+ * reported as lost.
  */
 export class Outbox {
   readonly #readingsMax: number;
@@ -20,7 +20,7 @@ export class Outbox {
   #entries: OutboxEntry[] = [];
   /** The number of leading entries that are in flight. */
   #inFlight = 0;
-  /** Dropped ranges not yet declared. Sent readings separate them, so there are at most window size + 1. */
+  /** Ranges of dropped readings not yet reported in a gap message. Sent readings separate them, so at most window size + 1 exist. */
   #gaps: Gap[] = [];
 
   constructor(options: { readingsMax: number; boot: string }) {
@@ -70,7 +70,7 @@ export class Outbox {
     this.#inFlight = 0;
   }
 
-  /** Undeclared dropped ranges. Each stays until it is passed to `declared`. */
+  /** Ranges of dropped readings not yet reported to the broker. Each stays until it is passed to `declared`. */
   gaps(): readonly Gap[] {
     return [...this.#gaps];
   }

@@ -37,7 +37,7 @@ export interface DevicePlan {
   faults?: { list: readonly Fault[]; random: Random } | undefined;
   /** The labelled events of a replayed recording. Stateful. */
   events?: Iterator<Episode, undefined> | undefined;
-  /** Stateful, so valid for one run only. */
+  /** Produces the device's values. Stateful, so valid for one run only. */
   generator: Generator;
 }
 

@@ -65,7 +65,7 @@ export class ReadingStream {
 
   /** Returns the due reading, unless a fault skips or delays it, followed by any held-back reading. */
   take({ tsMs, timeQuality }: Stamp): readonly MadeReading[] {
-    // Values use the nominal time, so that timer delays do not affect them.
+    // Values are generated for the scheduled time rather than the actual time, so that timer delays do not affect them.
     const nominalMs = this.#nominalMs(++this.#due);
     const metrics = this.#plan.generator(nominalMs);
     this.#nextDueMs =

@@ -138,7 +138,7 @@ export class SimDevice {
   #pump(): void {
     const { link, windowMax, clock } = this.#options;
     if (!link.isUp) return;
-    // Gaps go first, so that they are acknowledged before the readings that follow them.
+    // Gap messages (reports of dropped readings) go first, so that they are acknowledged before the readings that follow.
     this.#declareGaps();
     while (this.#outbox.inFlight < windowMax) {
       const entry = this.#outbox.takeNext(clock.monotonicMs());
@@ -174,7 +174,7 @@ export class SimDevice {
   #declareGaps(): void {
     const [gap] = this.#outbox.gaps();
     if (gap === undefined || this.#isDeclaring) return;
-    // Other firmware has no sequence numbers to report a gap in.
+    // Discards the gap when emulating other firmware, which has no sequence numbers to report it with.
     if (this.#options.plan.dialect !== undefined) {
       this.#outbox.declared(gap);
       return;

@@ -8,7 +8,7 @@ export interface SubscriberOptions {
   site: string;
   filters?: readonly string[];
   brokers: readonly string[];
-  /** Must be unique. */
+  /** The MQTT client id, which no other client of the brokers may use. */
   clientId: string;
   username?: string | undefined;
   password?: string | undefined;
@@ -72,7 +72,7 @@ export class Subscriber {
       this.#client = client;
       client.on('message', onMessage);
       client.on('error', (error) => {
-        // A refused login will not succeed on retry.
+        // Stops waiting for the subscription after a refused login, which will not succeed on retry.
         if (connectError(error, '').code !== 'UNREACHABLE') this.#answered.resolve();
         client.end(true);
       });
@@ -82,7 +82,7 @@ export class Subscriber {
       });
       client.on('connect', () => {
         client.subscribe([meshFilter({ site, kind: 'state' }), ...filters], { qos: 1 }, (error, granted) => {
-          // 128 is a refusal (MQTT 3.1.1, section 3.9.3).
+          // A granted QoS of 128 means that the subscription was refused (MQTT 3.1.1, section 3.9.3).
           this.#hasSession ||= !error && granted?.every(({ qos }) => qos <= 2) === true;
           this.#answered.resolve();
         });
@@ -108,7 +108,7 @@ export class Subscriber {
 
   #connect({ clean }: Pick<IClientOptions, 'clean'>): MqttClient {
     const { brokers, clientId, username, password, tls } = this.#options;
-    // Attempts rotate through the brokers; the clean connect goes to the last one used.
+    // Attempts rotate through the brokers; the clean connect that deletes the session goes to the last broker used.
     const broker = brokers[(clean ? Math.max(0, this.#attempts - 1) : this.#attempts++) % brokers.length] as string;
     const options: IClientOptions = {
       clientId,

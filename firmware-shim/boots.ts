@@ -20,7 +20,7 @@ const LINE = /^([A-Za-z0-9_-]{1,32})(?: (\d{1,15}))?$/;
 export class Boots {
   /** Sorted by position; the first also covers all earlier positions. */
   readonly #boots: readonly Boot[];
-  /** Persists the ids; undefined once they are durable. */
+  /** Writes the boot ids to disk; undefined once they are durable. */
   #write: (() => Promise<void>) | undefined;
 
   constructor(boots: readonly Boot[], write?: () => Promise<void>) {
@@ -28,12 +28,12 @@ export class Boots {
     this.#write = write;
   }
 
-  /** Appends must wait until this is true. */
+  /** Whether the boot ids are on disk. Readings must not be appended to the log until they are. */
   get isDurable(): boolean {
     return this.#write === undefined;
   }
 
-  /** Rejects with DISK_FAILED. */
+  /** Writes the boot ids to disk if they are not there yet. Rejects with DISK_FAILED. */
   async save(): Promise<void> {
     await this.#write?.();
     this.#write = undefined;
@@ -75,7 +75,7 @@ export async function openBoots(
 ): Promise<Boots> {
   const { nextPosition, isTailCut } = log;
   const known = nextPosition === 0 ? [] : await readBoots(path);
-  // After a cut tail, an id that starts at the log's end may already have numbered lost records.
+  // If the log's tail was lost, drops ids that start at or after its end, since they may already have numbered lost records.
   const kept = known.filter((boot) => boot.fromPosition < nextPosition || !isTailCut);
   const isNew = isTailCut || kept.length === 0;
   const all = isNew ? [...kept, { id: newBootId(random), fromPosition: kept.length === 0 ? 0 : nextPosition }] : kept;

@@ -27,7 +27,7 @@ import { topicRoutes } from './http/topics.ts';
 import type { Instant } from './model/devices.ts';
 import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
 
-/** Each quiet device costs a query. The rest get their interval when a page shows them. */
+/** Limits the store queries for quiet devices' reporting intervals, one per device. Others load when a page shows them. */
 const QUIET_DEVICES_MAX = 1_000;
 const IMPORTED_WAIT_MS = 1_000;
 
@@ -48,7 +48,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const apply = (event: MeshEvent): void => model.apply(event, now());
 
   const store = new StoreReader({
-    // An external store must not see the console's own password.
+    // Sends the console's own password only to the embedded store; an external store must not see it.
     ...(config.store.driver === 'embedded' && { username: 'console', password }),
     ...config.store,
     urls: [config.store.url, ...config.store.others],

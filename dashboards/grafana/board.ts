@@ -16,7 +16,7 @@ import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DATA_SOURCES, selectedDataSource } from './data-source.ts';
 import type { Dialect, QueryVariable, Scope } from './dialects/dialect.ts';
 
-/** The two sets of dashboards can share a Grafana, and each links only to its own. */
+/** The uid prefix and title suffix per query language, so that both sets of dashboards can be installed in one Grafana. */
 const SETS = {
   influxql: { prefix: 'lattice', titleSuffix: '' },
   metricsql: { prefix: 'lattice-vm', titleSuffix: ' (VictoriaMetrics)' },
@@ -82,7 +82,7 @@ function variablesOf(dialect: Dialect, { measurement, scope }: BoardSpec) {
       .query(query)
       .definition(query)
       .regex(regex ?? '')
-      // On every change of the time range, so that a new device is found without a reload.
+      // Refreshes on every change of the time range, so that a new device is found without a reload.
       .refresh(VariableRefresh.OnTimeRangeChanged)
       .sort(VariableSort.AlphabeticalCaseInsensitiveAsc);
   const pickers = [

@@ -70,7 +70,7 @@ export async function checkPanels(query: RunQuery, options: CheckOptions): Promi
       const labels = { dashboard: dashboard.title ?? '', panel: `$${variable.name}`, refId: '', statement };
       const { result, series } = await run(query, labels);
       const choices = choicesOf(textsOf(series), variable.regex);
-      // Hidden variables probe which data the store has, and may be empty.
+      // Skips the results of hidden variables unless they fail: they probe which data the store has, and may be empty.
       if (!variable.hide || result.fault !== undefined) results.push({ ...result, values: choices.length });
       const preferred = [options.choices?.[variable.name], String(variable.current?.value)];
       values[variable.name] = preferred.find((choice) => choices.includes(choice ?? '')) ?? choices[0] ?? '';

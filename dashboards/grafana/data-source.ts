@@ -11,7 +11,7 @@ export const DATA_SOURCES = {
 
 export type Language = keyof typeof DATA_SOURCES;
 
-/** Health is reported every 5 s, so a shorter interval would only show gaps. */
+/** The shortest query interval. Health is reported every 5 s, so a shorter one would only show gaps. */
 export const INTERVAL_MIN = '10s';
 
 /** Panels, variables and annotations follow the dashboard's data source variable. */

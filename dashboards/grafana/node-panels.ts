@@ -27,7 +27,7 @@ export function nodePanels<Field extends string>(dialect: Dialect, measurement: 
     ),
   });
   return {
-    // Over the whole range, a node that is down would keep showing its last value.
+    // Looks only at the last minute; over the whole range, a node that is down would keep showing its last value.
     last: (title, field, width, unit = 'none') =>
       stat({ title, unit, width, targets: [dialect.total('last', of(field))] }).timeFrom('1m'),
     level: (title, fields, options = {}) => chart({ title, ...lines('mean', fields), ...options }),

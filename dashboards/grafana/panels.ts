@@ -65,11 +65,11 @@ function described<T extends AnyPanel>(panel: T, spec: PanelSpec, height = CHART
 
 function queryOf(target: Target, index: number): Builder<Dataquery> {
   const refId = String.fromCharCode('A'.charCodeAt(0) + index);
-  // The SDK's query type needs a marker method that plain JSON lacks.
+  // Casts the query, since the SDK's type needs a marker method that plain JSON lacks.
   return { build: () => ({ refId, ...target }) as unknown as Dataquery };
 }
 
-/** The SDK leaves legends hidden. */
+/** A visible legend below the chart; the SDK hides legends by default. */
 const legend = (): VizLegendOptionsBuilder =>
   new VizLegendOptionsBuilder().showLegend(true).displayMode(LegendDisplayMode.List).placement(LegendPlacement.Bottom);
 

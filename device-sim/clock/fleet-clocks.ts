@@ -30,7 +30,7 @@ export class FleetClocks {
   readonly #clock: Clock;
   readonly #time: FleetClocksOptions['time'];
   readonly #own = new Map<string, FaultyClock>();
-  /** Time sync clients, by the device that carries their messages. */
+  /** Time sync clients, keyed by the device whose MQTT connection they use. */
   readonly #followers = new Map<string, MqttTime>();
   #shared: MqttTime | undefined;
 

@@ -6,7 +6,7 @@ import type { Fault } from './schema.ts';
 export type Delivery =
   | 'once'
   | 'twice'
-  /** After the next reading. */
+  /** The reading is sent after the next one. */
   | 'late'
   /** The reading is skipped. */
   | 'never'
@@ -56,7 +56,7 @@ export class DeviceFaults {
     let delivery: Delivery = 'once';
     for (const track of this.#tracks) {
       const episode = track.episodes.at(elapsedMs);
-      // A dead battery does not recover.
+      // The device stays dead once its battery-death episode has ended.
       if (track.fault.kind === 'battery-death' && track.episode !== undefined && episode !== track.episode) {
         this.#isDead = true;
         return 'dead';

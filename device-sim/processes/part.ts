@@ -7,7 +7,7 @@ import type { FromWorker, ToWorker } from './messages.ts';
 /* A worker process that runs part of a fleet and exits with its parent. It ignores Ctrl-C, which the parent handles. */
 const COUNTS_INTERVAL_MS = 1_000;
 
-// As in run/live.ts.
+// Limits V8's heap growth to save memory; run/live.ts has the measurements.
 setFlagsFromString('--semi-space-growth-factor=1');
 setFlagsFromString('--heap-growing-percent=25');
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {});

@@ -8,7 +8,7 @@ export function shareOf(scenario: Scenario, { index, of }: Part): Scenario {
   return {
     ...scenario,
     connectConcurrencyMax: Math.max(1, Math.floor(connectConcurrencyMax / of)),
-    // The first workers take the remainder.
+    // Divides `afterReadings` among the workers; the first workers take the remainder.
     stop:
       afterReadings === undefined
         ? stop

@@ -10,7 +10,7 @@ import type { FromWorker, ToWorker } from './messages.ts';
 import { shareOf } from './share.ts';
 
 const PART = new URL('part.ts', import.meta.url);
-/** Longer than a healthy worker takes to stop. */
+/** How long to wait for a worker to stop; longer than a healthy one takes. */
 const STOP_TIMEOUT_MS = 3_800;
 
 type SharedDeps = Pick<FleetDeps, 'ca' | 'cert' | 'key' | 'isChecked' | 'onProblem' | 'onTruth'>;

@@ -10,7 +10,7 @@ export interface Recording {
   rows: number;
 }
 
-/** Rows times columns; a recording is held in memory. */
+/** The most cells (rows times columns) in a CSV file, since it is held in memory. */
 const CELLS_MAX = 20_000_000;
 const NS_PER_MS = 1e6;
 
@@ -48,7 +48,7 @@ function checkTable({ metrics, devices, rowCount }: Table, { device }: CsvReplay
 async function recordingOf(table: Table, { device, timeColumn }: CsvReplayFleet): Promise<Recording | undefined> {
   const metrics = new Map(table.metrics.map((name) => [name, new Float64Array(table.rowCount).fill(Number.NaN)]));
   const timesMs: number[] = [];
-  /** In the long format, the rows of one instant form one reading. */
+  /** Maps a timestamp to its reading's index: in long-format CSV (one row per metric), rows with the same time form one reading. */
   const rowAt = new Map<number, number>();
   let firstNs: bigint | undefined;
   let hasValues = false;

@@ -13,7 +13,7 @@ import { openTruthFile } from './truth-file.ts';
 
 /** Drain timeout after a normal end; long enough for a broker to restart. */
 const FINISHED_END_MS = 10_000;
-/** Drain timeout after a stop signal, which allows the process four seconds. */
+/** Drain timeout after a stop signal; the process must exit within four seconds of the signal. */
 const SIGNALLED_END_MS = 2_000;
 const EXIT_UNREACHABLE = 3;
 
@@ -45,7 +45,7 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
     tell(fleet.summary(), scenario, options);
     return code;
   } finally {
-    // After the summary, because disconnecting thousands of devices can outlast the stop deadline.
+    // Stops the fleet only after printing the summary, since disconnecting thousands of devices can outlast the stop deadline.
     await fleet.stop();
     truth.close();
   }

@@ -7,7 +7,7 @@ export class Problems {
   last: string | undefined;
   refusal: LatticeError | undefined;
 
-  /** Resolves on such a failure while `isFatal` is true; later ones may be transient. */
+  /** Resolves on an authentication or certificate failure while `isFatal` is true; later failures may be transient. */
   refused(isFatal: () => boolean): Promise<void> {
     this.#isFatal = isFatal;
     return this.#refused.promise;

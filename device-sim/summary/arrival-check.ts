@@ -14,7 +14,7 @@ interface InFlight {
 interface Source {
   boot: string;
   highestSeq: number;
-  /** For a dialect without sequence numbers: the payloads in flight, oldest first. */
+  /** For emulated firmware without sequence numbers: the payloads in flight, oldest first. */
   payloads?: Map<number, string>;
 }
 
@@ -83,7 +83,7 @@ export class ArrivalCheck {
   }
 }
 
-/** Undefined for a reading of another run or process; 0 for a payload that has arrived before. */
+/** A payload's sequence number. Undefined for a reading of another run or process; 0 for a payload that has arrived before. */
 function sequenceOf({ boot, payloads }: Source, payload: Uint8Array): number | undefined {
   if (payloads === undefined) {
     const identity = identityOf(payload);

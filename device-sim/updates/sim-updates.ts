@@ -31,7 +31,7 @@ const START_MS = 100;
 export class SimUpdates {
   readonly #options: SimUpdatesOptions;
   readonly #releases = new MemoryReleases();
-  /** Compared with a fault's `share`, so the same devices fail for every version. */
+  /** A fixed random number in [0, 1), compared with a fault's `share`, so that the same devices fail for every version. */
   readonly #luck: number;
   readonly #stopped = new AbortController();
   #updater: Updater | undefined;
@@ -55,7 +55,7 @@ export class SimUpdates {
     return this.#updater?.reported() ?? {};
   }
 
-  /** See Updater. Ignored during a restart; the shadow is delivered again afterwards. */
+  /** Passes the shadow's desired release to the Updater. Ignored during a restart; the shadow is delivered again afterwards. */
   desire(value: Json): Refusal[] {
     return this.#updater?.desire(value) ?? [];
   }

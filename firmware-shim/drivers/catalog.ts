@@ -29,7 +29,7 @@ const FACTORS = {
 };
 
 export type Quantity = readonly [metric: MetricName, unit: keyof typeof FACTORS | 'kPa or hPa'];
-/** By sysfs attribute, without `_input` or `_raw`. */
+/** The quantity that each sysfs attribute measures, keyed by its name without `_input` or `_raw`. */
 export type Channels = Readonly<Record<string, Quantity>>;
 
 export function toMetricUnit(value: number, [, unit]: Quantity): number {
@@ -47,11 +47,11 @@ export interface SensorModel {
   channels: Channels;
   /** I²C addresses, the overlay's default first. Empty for a sensor on a GPIO pin. */
   addresses: readonly number[];
-  /** Default: `i2c-sensor` with the model as its parameter. Null if there is none. */
+  /** The device tree overlay. Default: `i2c-sensor` with the model as its parameter. Null if there is none. */
   overlay?: string | null;
   /** Other values of the sysfs `name` attribute. */
   aliases?: readonly string[];
-  /** Each channel blocks until the chip's next measurement. */
+  /** True if reading a channel blocks until the chip's next measurement. */
   isSlow?: boolean;
   note?: string;
 }
@@ -93,7 +93,7 @@ const POWER_MONITOR: Channels = {
 const TWO_BAR_ONLY = 'The driver computes pressure for the 2 bar variant (02BA) only.';
 
 export const SENSOR_MODELS: Readonly<Record<string, SensorModel>> = {
-  // The overlay's default gain would clip the first input at 2.048 V.
+  // Sets the gain, since the overlay's default would clip the first input at 2.048 V.
   ads1015: iio('ti-ads1015', range(0x48, 0x4b), ADC, { overlay: 'ads1015,cha_gain=1' }),
   ads1115: iio('ti-ads1015', range(0x48, 0x4b), ADC, { overlay: 'ads1115,cha_enable' }),
   adt7410: hwmon('adt7410', range(0x48, 0x4b), THERMOMETER),
@@ -103,7 +103,7 @@ export const SENSOR_MODELS: Readonly<Record<string, SensorModel>> = {
   bme280: iio('bmp280', [0x76, 0x77], { ...BAROMETER, ...IIO_HYGROMETER }),
   bme680: iio('bme680', [0x76, 0x77], {
     in_temp: TEMPERATURE,
-    // hPa in kernels from before mid-2024.
+    // The driver reports hPa in kernels from before mid-2024, and kPa since.
     in_pressure: ['pressure', 'kPa or hPa'],
     in_humidityrelative: ['humidity', '%'],
     in_resistance: ['gas_resistance', 'Ω'],
@@ -173,7 +173,7 @@ export const SENSOR_MODELS: Readonly<Record<string, SensorModel>> = {
   veml6075: iio('veml6075', [0x10], UV),
 };
 
-/** The default of the overlays `dht11` and `w1-gpio`. */
+/** The default pin of the device tree overlays `dht11` and `w1-gpio`. */
 export const DEFAULT_GPIO = 4;
 
 /** The text after `dtoverlay=`; undefined if the model is unknown or has no overlay. */

@@ -3,7 +3,7 @@ import type { ReadKind } from '../read-scheduler.ts';
 import type { SensorFs } from '../sensor-fs.ts';
 import type { Quantity } from './catalog.ts';
 
-/** A sensor that does not respond gives no sample, never a stale one. */
+/** One measured value. A sensor that does not respond gives no sample, never a stale one. */
 export interface Sample {
   /** A stable id, as long as the sensor is plugged in at the same place. */
   sensor: string;

@@ -22,16 +22,16 @@ const BUILT_IN: [chip: RegExp, types: Channels][] = [
   [/^rp1_adc$/, { temp: ['board_temperature', 'm°C'], in: ['board_voltage', 'mV'] }],
 ];
 
-/** Mirrors of 1-Wire and IIO devices. The overlay `dht11` adds one, named after its node: `iio_hwmon@4`. */
+/** hwmon chips that duplicate 1-Wire and IIO devices, and are skipped. The `dht11` overlay adds one named `iio_hwmon@4`. */
 const MIRROR = /^(w1_slave_temp$|iio[_-]hwmon)/;
-/** A battery's voltage and current, which power_supply_hwmon.c mirrors. */
+/** The hwmon channels that duplicate a battery's voltage and current (power_supply_hwmon.c). */
 const BATTERY_CHANNELS = ['in0', 'curr1'];
 
 const hwmonName = (name: string): string => name.replaceAll('-', '_');
 
 /** Hardware monitoring chips, without the channels that another driver reads. */
 export const scanHwmon: DeviceScanner = async (fs) => {
-  // thermal_hwmon.c mirrors each thermal zone.
+  // Chips named after a thermal zone are skipped, since thermal_hwmon.c duplicates each zone in hwmon.
   const zones = (await thermalZones(fs)).map(({ type }) => hwmonName(type));
   const batteries = (await batteryNames(fs)).map(hwmonName);
   const devices: Device[] = [];

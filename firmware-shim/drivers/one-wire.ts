@@ -27,11 +27,11 @@ async function readMilliCel(fs: SensorFs, id: string): Promise<number | undefine
   const { milliCel, scratchpad } =
     text === undefined ? { milliCel: await readNumber(fs, `${FOLDER}/${id}/temperature`) } : parseSlaveFile(text);
   if (milliCel === undefined) return undefined;
-  // A data line that is stuck low reads as zeros, whose CRC is valid.
+  // Rejects an all-zero scratchpad: a data line that is stuck low reads as zeros, whose CRC is valid.
   if (scratchpad?.every((byte) => byte === '00')) return undefined;
-  // Byte 6 is 0x0c at power-on, and 0x10 after a conversion that gave a whole degree.
+  // Accepts 85 °C only after a real conversion: byte 6 is 0x0c at power-on, and 0x10 after converting a whole degree.
   if (milliCel === POWER_UP_MILLI_CEL && scratchpad?.[6] !== '10') return undefined;
-  // Family 3b includes the MAX31850 thermocouple converter, whose range is far wider.
+  // Family 3b is exempt from the range check: it includes the MAX31850 thermocouple converter, whose range is far wider.
   const isInRange = id.startsWith('3b') || (milliCel >= -55_000 && milliCel <= 125_000);
   return isInRange && milliCel !== BROWNOUT_MILLI_CEL ? milliCel : undefined;
 }

@@ -12,7 +12,7 @@ const NAMES = [
   ...['cmdline.txt', 'config.txt', 'issue.txt', I2C_OVERLAY_PATH],
   ...['user-data', 'meta-data', 'network-config', 'firstrun.sh', 'rpi-preseed.toml'],
 ];
-/** Only 32-bit Raspberry Pi OS has these. It has kernel8.img too, so that file proves nothing. */
+/** Kernel files that identify 32-bit Raspberry Pi OS. It also ships kernel8.img, so that file does not prove a 64-bit image. */
 const KERNEL_32_BIT = /^kernel(7l?)?\.img$/i;
 
 export interface BootFiles {

@@ -24,7 +24,7 @@ export function cardTls(
       throw new LatticeError('USAGE', '--no-tls cannot be combined with --ca-file, mqtts:// or wss://.');
     return { brokers, ca };
   }
-  // A forwarded MQTT port passes TLS through; an HTTP proxy does not.
+  // Whether a URL can be upgraded to TLS: a forwarded MQTT port passes TLS through, but an HTTP proxy does not.
   const takesTls = (url: string): boolean =>
     mesh?.ca !== undefined && (!url.startsWith('ws:') || mesh.brokers.some(({ wsPort }) => wsPort === portOf(url)));
   const plain = brokers.find((url) => !isTlsUrl(url) && !takesTls(url));

@@ -91,7 +91,7 @@ async function addFiles(input: CardInput, about: Pick<Manifest, 'image' | 'rest'
   const { node, site, instance } = identity;
   const digests = new Map(files.map(({ path, content }) => [path, sha256(content)]));
   const manifest = await using(target.path, writing(target), async (file) => {
-    // An existing image file may be world-readable, and now gets secrets. chmod fails on FAT, which is ignored.
+    // Makes an image file private, since it is about to hold secrets. chmod fails on FAT, which is ignored.
     if (!target.isDevice) await file.chmod(0o600).catch(() => {});
     const volume = await FatVolume.open(file.fd, partition);
     volume.write(UNFINISHED_PATH, Buffer.from(node));

@@ -8,7 +8,7 @@ import { brokerUrlFor, type TlsConfig } from '../../../core/tls/index.ts';
 
 /** Subscribed at QoS 0: the next message replaces a lost one, and history is in the store. */
 const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'deadletter', 'removed'];
-/** These come with every reading, so the console subscribes only while it is in use. */
+/** These topics carry every reading, so the console subscribes to them only while it is in use. */
 const READING_KINDS: readonly TopicKind[] = ['state', 'decoded'];
 const RECONNECT_MS = 2_000;
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -57,7 +57,7 @@ export class BrokerFeed {
         username: 'console',
         password: this.#options.password,
         clean: true,
-        // Only the active connection subscribes.
+        // Disables automatic resubscription, since only the active connection may subscribe.
         resubscribe: false,
         reconnectPeriod: RECONNECT_MS,
         connectTimeout: CONNECT_TIMEOUT_MS,
@@ -67,7 +67,8 @@ export class BrokerFeed {
       const line: Line = { id, client, up: undefined };
       readPublishes(client, {
         take: (topic, payload, isRetained) => {
-          // A retained reading may be of any age; the gateways know when it arrived.
+          // Ignores retained readings, which may be of any age; the last reading and its time are fetched from the gateways
+          // instead.
           if (isRetained && topic.endsWith('/state')) return undefined;
           if (line === this.#active) this.#options.events.message(topic, payload);
           return undefined;
@@ -88,7 +89,7 @@ export class BrokerFeed {
     this.#wantsReadings = isWanted;
     const client = this.#active?.client;
     const filters = this.#filters(READING_KINDS);
-    // A connection that fails is replaced, and the next one subscribes according to #wantsReadings.
+    // Errors are ignored: a failed connection is replaced, and the next one subscribes according to #wantsReadings.
     await (isWanted ? client?.subscribeAsync(filters, { qos: 0 }) : client?.unsubscribeAsync(filters))?.catch(() => {});
   }
 

@@ -2,7 +2,7 @@ import type { Clock } from '../../../core/time/index.ts';
 
 const WINDOW_MS = 500;
 const READINGS_PER_WINDOW = 1_000;
-/** At this many devices the window's readings are delivered early. */
+/** Once readings of this many devices are held back, they are delivered without waiting for the window to end. */
 const HELD_MAX = 20_000;
 
 type Deliver = (topic: string, payload: Uint8Array, count: number) => void;
@@ -25,7 +25,7 @@ export class Conflator {
       if (this.#held.size >= HELD_MAX) this.#flush();
       return;
     }
-    // A held reading must not bring a removed device back.
+    // Delivers held readings before a removal, so that they cannot bring the removed device back.
     if (topic.endsWith('/removed')) this.#flush();
     this.#deliver(topic, payload, 1);
   }

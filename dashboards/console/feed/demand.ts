@@ -1,8 +1,8 @@
 import { type Clock, type Timer, waitAtMost } from '../../../core/time/index.ts';
 
-/** A page that reloads, or a script that polls, finds the feeds still running. */
+/** How long feeds keep running after their last use, so that a page reload or a polling script does not restart them. */
 export const LINGER_MS = 60_000;
-/** A part that is offline must not hold up the page that reports it. */
+/** Limits the wait for the feeds' first data, so that an offline broker or gateway does not delay the page. */
 const READY_TIMEOUT_MS = 2_000;
 
 export interface Running {

@@ -42,7 +42,7 @@ export class GatewayClient {
       if (!(await responds(http))) return undefined;
       const response = await this.#sendTo(http, request);
       if (response.status !== 503) return response;
-      // This gateway is cut off from the quorum, and the next may not be.
+      // Tries the next gateway after a 503: this one is cut off from the quorum, but the next may not be.
       unavailable = new Response(await response.arrayBuffer(), response);
       throw new LatticeError('UNREACHABLE', `${http} is unavailable.`);
     }).catch((error: unknown) => unavailable ?? Promise.reject(error));

@@ -23,7 +23,7 @@ export function followImported(
   const poll = async (): Promise<void> => {
     if (++polls % POLLS_PER_REFRESH === 0) asked.clear();
     const isWanted = (id: string): boolean => !asked.has(id) && !devices.hasReading(id) && Boolean(asked.add(id));
-    // The overview reports a store that is down.
+    // Store errors are ignored here, since the overview page already reports a store that is down.
     for (const each of (await store.imported(site, isWanted).catch(() => asked.clear())) ?? [])
       if (isListed(each.device)) devices.imported(each, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
   };

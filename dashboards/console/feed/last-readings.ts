@@ -6,7 +6,7 @@ import type { DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const RETRY_MS = 1_000;
-/** Polling repeats because a gateway may still be catching up. The pause doubles, as each response holds the whole fleet. */
+/** The pause between polls doubles, as each response holds the whole fleet. Polls repeat since a gateway may be catching up. */
 const PAUSE_MS_MIN = 5_000;
 const PAUSE_MS_MAX = 600_000;
 
@@ -27,7 +27,7 @@ export interface LastReadingsOptions {
   clock: Clock;
 }
 
-/** Restores last readings from the gateways until the timer is cancelled. `ready` resolves after the first attempt. */
+/** Polls the gateways for each device's last reading until the timer is cancelled. `ready` resolves after the first attempt. */
 export function followLastReadings(options: LastReadingsOptions): Timer & { ready: Promise<void> } {
   const { clock } = options;
   let dueMs = Number.NEGATIVE_INFINITY;
@@ -41,17 +41,17 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
   return { ready, ...repeat(clock, RETRY_MS, () => ready.then(attempt)) };
 }
 
-/** Returns false if a retry is needed. */
+/** Copies the gateways' last readings into the device table. Returns false if a retry is needed. */
 async function restore({ site, directory, gateways, devices, clock }: LastReadingsOptions): Promise<boolean> {
   const { removals } = devices;
   const entries = await gateways.read('/devices?all=true').catch(() => undefined);
-  // The response may hold a device that was removed meanwhile.
+  // Retries if a device was removed during the request, since the response may still contain it.
   if (!Array.isArray(entries) || devices.removals !== removals) return false;
   const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
   for (const each of entries) {
     const entry = entrySchema.safeParse(each).data;
     if (entry?.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
-    // Of the devices without a reading, only decoded ones need restoring: the others have retained topics.
+    // Skips a device with neither a reading nor an input decoder: its state arrives in retained MQTT messages.
     if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
     devices.restore(entry.device, { ...entry, values: entry.metrics }, now);
   }

@@ -29,7 +29,7 @@ export class DeviceRoster {
   start(): void {
     const { directory, devices } = this.#options;
     directory.onChange((name, isRemoved) => {
-      // The message on the device's `removed` topic is not retained, and may have been missed.
+      // Also removes the device here, since the message on its `removed` topic is not retained and may have been missed.
       if (isRemoved && this.#applied.delete(name)) devices.remove(name);
       else this.#describe(name);
     });
@@ -44,7 +44,7 @@ export class DeviceRoster {
     const { gateways } = this.#options;
     if (this.#isPolling) return;
     this.#isPolling = true;
-    // Without a quorum the known labels stay; the overview reports the cause.
+    // If the request fails, as without a quorum, the previous labels stay; the overview page reports the cause.
     const response = await gateways.read(`/device-labels?revision=${this.#revision}`).catch(() => undefined);
     this.#isPolling = false;
     const { revision, labels } = deviceLabelsSchema.safeParse(response).data ?? {};

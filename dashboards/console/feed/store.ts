@@ -16,7 +16,7 @@ import type { History } from '../model/types.ts';
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;
 
-/** Round bucket widths for a time axis. */
+/** Bucket widths, in seconds, that give round numbers on a time axis. */
 const BUCKETS_S = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 43_200, 86_400];
 
 export function bucketMsOf(spanMs: number, points: number): number {
@@ -65,7 +65,7 @@ export class StoreReader {
     }
   }
 
-  /** Means and counts of raw readings. Throws as `history` does. */
+  /** The mean and count of raw readings in each time bucket. Throws as `history` does. */
   async buckets(range: Omit<MetricRange, 'measurement'>, bucketMs: number): Promise<Bucket[]> {
     const reader = createReader(this.#stores[this.#current]!.target, { clock });
     try {
@@ -75,7 +75,7 @@ export class StoreReader {
     }
   }
 
-  /** Throws as `history` does. */
+  /** Lists the site's devices that have imported history. Throws as `history` does. */
   async imported(site: string, isWanted: (device: string) => boolean): Promise<ImportedDevice[]> {
     const reader = createReader(this.#stores[this.#current]!.target, { clock });
     return importedDevices(async (text) => reader.query?.(text) ?? [], site, isWanted).finally(() => reader.close());

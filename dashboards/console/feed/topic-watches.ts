@@ -41,7 +41,7 @@ export interface TopicsView {
 }
 
 export interface TopicWatchesOptions {
-  /** URLs. */
+  /** The brokers' URLs. */
   brokers: readonly string[];
   password: string;
   gateways: Pick<GatewayClient, 'read'>;
@@ -164,12 +164,12 @@ class Watch {
     });
     client.on('connect', () => {
       this.isConnected = true;
-      // The retained messages would use up the budget again.
+      // While rate-limited, skips retained messages on resubscribing (rh: 2), since they would exhaust the budget again.
       client.subscribe(filter, { qos: 0, rh: this.isSampled ? 2 : 0 }, (error) => {
         this.refusal = error && client.connected ? messageOf(error) : undefined;
       });
     });
-    // 'close' follows.
+    // Errors are handled by the 'close' event that follows them.
     client.on('error', () => {});
     client.on('close', () => {
       this.isConnected = false;

@@ -2,13 +2,13 @@ import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 import type { StoreReader } from './store.ts';
 
-/** The first range covers a sparkline; the second suits devices that report less than every few minutes. */
+/** Time ranges to query in turn: the first covers a sparkline; the second suits devices that report less often. */
 const RANGES = [
   { spanMs: 480_000, bucketMs: 1_000 },
   { spanMs: 86_400_000, bucketMs: 60_000 },
 ];
 const BUCKETS_MIN = 3;
-/** Trends that take longer reach the page through its stream. */
+/** How long a request waits for the store. Sparklines that load later reach the page through its event stream. */
 const WAIT_MS = 1_000;
 
 export interface TrendsOptions {
@@ -27,18 +27,18 @@ export class Trends {
     this.#options = options;
   }
 
-  /** Call it when the console has missed readings. */
+  /** Makes every device's sparkline load again. Call it when the console has missed readings. */
   reset(): void {
     this.#requested.clear();
   }
 
-  /** Never rejects. */
+  /** Loads the sparklines of these devices from the store, waiting at most WAIT_MS. Never rejects. */
   async load(ids: readonly string[]): Promise<void> {
     const { devices, clock } = this.#options;
     const wanted = ids.filter((id) => !this.#requested.has(id) && devices.trendSource(id) !== undefined);
     if (wanted.length === 0) return;
     for (const id of wanted) this.#requested.add(id);
-    // Without a store, live readings build the trends. The overview reports the outage.
+    // Store errors are ignored: live readings then build the sparklines, and the overview page reports the outage.
     await waitAtMost(clock, WAIT_MS, this.#read(wanted)).catch(() => {});
   }
 
@@ -48,7 +48,7 @@ export class Trends {
       const source = devices.trendSource(device);
       if (source === undefined) continue;
       for (const { spanMs, bucketMs } of RANGES) {
-        // The end of a range is exclusive.
+        // Adds 1 ms to include the last reading, since a range's end is exclusive.
         const toMs = Math.floor(source.lastSeenMs) + 1;
         const range = { site, device, metric: source.metric, fromMs: Math.max(0, toMs - spanMs), toMs };
         const buckets = await store.buckets(range, bucketMs);

@@ -31,7 +31,7 @@ export function loadAssets(): Map<string, Asset> {
   const built = prebuilt('console-assets.json');
   if (built !== undefined) return new Map(JSON.parse(built));
   const read = (file: string): string => readFileSync(join(WEB_DIR, file), 'utf8');
-  // Later sheets win: the base, then the shared components, then the pages.
+  // Stylesheets in cascade order: the base, then the shared components, then the pages.
   const sheets = ['style.css', '{chart,components}/*.css', 'pages/**/*.css'].flatMap((pattern) =>
     globSync(pattern, { cwd: WEB_DIR }).sort(),
   );

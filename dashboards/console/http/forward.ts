@@ -46,7 +46,7 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
         try {
           const [user, url, body] = [delegationOf(request), path + target.search, request.body as Buffer | undefined];
           const response = await gateways.send({ user, method, url, gateway, body, signal: closed.signal });
-          // A 401 would tell the page that its own session has ended.
+          // A gateway's 401 becomes a 502, since a 401 would tell the page that its own session has ended.
           if (!response.ok)
             return reply.code(response.status === 401 ? 502 : response.status).send(await faultOf(response));
           reply.code(response.status).type(response.headers.get('content-type') ?? 'application/json');

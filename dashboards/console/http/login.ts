@@ -23,7 +23,7 @@ export function delegationOf({ user, ip, socket }: FastifyRequest): Delegation {
   return { ...(user as User), isLocal: isLoopback(ip) || ip === socket.localAddress };
 }
 
-/** Device and gateway accounts may not log in. */
+/** The roles that may log in to the console; device and gateway accounts may not. */
 const ROLES: readonly string[] = ['operator', 'reader', 'console'];
 
 const BUILT_IN_ROLES = new Map([

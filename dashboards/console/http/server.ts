@@ -31,7 +31,7 @@ import { StreamHub } from './stream.ts';
 const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
-/** Stores count time in 64-bit nanoseconds, which end in the year 2262. */
+/** The latest time that a query may name: stores count time in 64-bit nanoseconds, which end in the year 2262. */
 const HISTORY_MS_MAX = 9e12;
 
 /** The login page, its assets and the health check need no login. */
@@ -125,7 +125,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     }
     request.user = await login.userOf(request);
     if (request.user === undefined) throw new LatticeError('AUTH_REQUIRED', 'Log in first.');
-    // Logging out is a plain form, and takes no token.
+    // Every change needs a CSRF token except logout, which is a plain HTML form.
     const needsToken = isChange && pathOf(request) !== '/logout';
     if (needsToken && !equalSecrets(String(request.headers['x-csrf-token']), csrfTokenOf(request))) {
       throw new LatticeError('REFUSED_FOR_SAFETY', 'The x-csrf-token header is missing or outdated; reload the page.');

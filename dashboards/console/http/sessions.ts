@@ -5,7 +5,7 @@ import type { Clock } from '../../../core/time/index.ts';
 
 const SESSION_MS = 12 * 3_600_000;
 
-/** A browser lets no plain HTTP response replace a Secure cookie, so sessions over TLS have their own name. */
+/** Cookie name prefix for TLS sessions. They need their own name, as browsers let no HTTP response replace a Secure cookie. */
 const SECURE_PREFIX = '__Host-';
 
 const sessionSchema = z.object({ username: z.string(), expiresMs: z.number(), credential: z.string().optional() });
@@ -61,7 +61,7 @@ export class Sessions {
     return undefined;
   }
 
-  /** Tied to the user and, except with HTTP Basic, to the session. */
+  /** The CSRF token, tied to the user and, except with HTTP Basic, to the session. */
   csrfToken(username: string, cookieHeader: string | undefined): string {
     return this.#sign(`csrf ${this.#credentialOf(username)} ${this.#find(cookieHeader)?.mac ?? ''} ${username}`);
   }

@@ -9,9 +9,9 @@ export const STREAMS_MAX = 64;
 /** A stream with this much unread data is paused; after STALLED_MS_MAX it is closed and the page reconnects. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 const STALLED_MS_MAX = 30_000;
-/** Proxies close idle connections. */
+/** Heartbeats keep proxies from closing an idle stream. */
 const HEARTBEAT_MS = 15_000;
-/** A device can turn silent without any event. */
+/** How often device states are rechecked, since a device can turn silent without any event. */
 const RECHECK_MS = 2_000;
 
 export interface StreamView extends DeviceView {
@@ -58,7 +58,7 @@ export class StreamHub {
 
   /** Streams until the client disconnects. The headers must not have been sent. */
   open(response: ServerResponse, view: StreamView, headers: Record<string, string>): void {
-    // A client that disconnected during the password check emits no further `close`, and would leak its slot.
+    // Skips a client that disconnected during the password check: it emits no further `close`, and would leak its stream slot.
     if (response.destroyed) return;
     response.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' });
     const stream: Stream = {

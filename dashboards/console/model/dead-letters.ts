@@ -1,7 +1,7 @@
 import type { DeadLetter } from '../../../core/protocol/index.ts';
 import type { DeadLetterRow } from './types.ts';
 
-/** Older rows are dropped but stay in the total. */
+/** The most rows kept. Older rows are dropped, but still count toward the total. */
 const DEAD_LETTERS_MAX = 100;
 const PREVIEW_LENGTH_MAX = 160;
 

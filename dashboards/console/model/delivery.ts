@@ -3,7 +3,7 @@ import type { DeliveryRow } from './types.ts';
 
 const DEVICES_MAX = 10;
 
-/** From each gateway's last status; null until one reports the brokers' counts. */
+/** Sums the delivery counts in each gateway's last status; null until a gateway reports the brokers' counts. */
 export function deliveryOf(statuses: readonly Pick<GatewayStatus, 'delivery' | 'deadLetters'>[]): DeliveryRow | null {
   const delivery = meshDelivery(statuses);
   if (delivery === undefined) return null;

@@ -17,7 +17,7 @@ export const DEVICES_MAX = 20_000;
 /** A device is silent after SILENT_INTERVALS reporting intervals, and at least this long. */
 const SILENT_MS_MIN = 60_000;
 const SILENT_INTERVALS = 5;
-/** Until the interval is known: twice Tasmota's default of five minutes. */
+/** The silence threshold while a device's reporting interval is unknown: twice Tasmota's default of five minutes. */
 const SILENT_MS_UNKNOWN = 600_000;
 const INTERVAL_WEIGHT = 0.2;
 
@@ -54,10 +54,10 @@ interface Device {
   /** Whether an availability or meta message has arrived since that subscription. */
   hasLiveReport: boolean;
   values: Record<string, MetricValue | null>;
-  /** The values of the last reading alone. */
+  /** Only the values in the last reading, whereas `values` also keeps metrics from earlier readings. */
   lastValues: Decoded['values'];
   units?: Record<string, string>;
-  /** Shown until the device's first live reading. */
+  /** A summary of the device's imported history, shown until its first live reading. */
   imported?: ImportedDevice;
   sparkMetric: string | undefined;
   spark: Spark;
@@ -111,10 +111,10 @@ export class DeviceTable {
     if (readings === 0 && Object.keys(values).length === 0) return;
     const device = this.#device(id, now);
     mergeValues(device, values, units);
-    // A hub has changed a value without hearing from the device.
+    // Zero readings means that a hub changed a value without hearing from the device, so the device does not count as seen.
     if (readings === 0) return;
     this.#rate.add(now.monotonicMs, readings);
-    // The time since a restored reading may span readings that the console missed.
+    // Measures the interval only between live readings; the console may have missed some since a gateway's cached reading.
     if (device.seen !== undefined && device.liveMetrics !== undefined)
       device.intervalMs = meanInterval(device.intervalMs, now.monotonicMs - device.seen.monotonicMs);
     device.seen = now;
@@ -146,7 +146,7 @@ export class DeviceTable {
       device.lastValues = {};
     }
     device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
-    // A live reading may omit a metric that changed while the console was paused.
+    // Takes cached values for metrics with no live value yet, since they may have changed while the console was unsubscribed.
     const isOutdated = (name: string): boolean => (liveMetrics === undefined ? isNewer : !liveMetrics.has(name));
     const added = Object.entries(values).filter(([name]) => isOutdated(name) || !Object.hasOwn(device.values, name));
     mergeValues(device, Object.fromEntries(added), units);
@@ -184,7 +184,7 @@ export class DeviceTable {
     device.revision = ++this.#revision;
   }
 
-  /** Devices quiet for long enough that their interval decides whether they count as silent. */
+  /** The ids of devices that have not reported for SILENT_MS_MIN; their reporting interval decides whether they are silent. */
   quiet(now: Instant): string[] {
     const isQuiet = ({ availability, seen }: Device): boolean =>
       availability !== 'offline' && seen !== undefined && now.monotonicMs - seen.monotonicMs > SILENT_MS_MIN;
@@ -297,7 +297,7 @@ export class DeviceTable {
     const isBase = sort === 'id' && order === 'asc';
     const devices = isBase ? [...this.#devices.values()] : this.#inOrder('id', 'asc', now);
     const sorted = sortedBy(devices, (device) => SORT_KEYS[sort](device, now), order);
-    // Comparing text is slow, and these keys do not change with each reading.
+    // Caches the order for text keys, which are slow to compare and do not change with each reading.
     if (sort === 'id' || sort === 'name' || sort === 'location') this.#sorted.set(`${sort} ${order}`, sorted);
     return sorted;
   }
@@ -323,7 +323,7 @@ function mergeValues(device: Device, values: Decoded['values'], units: Decoded['
   }
 }
 
-/** Created on first use: it maps ICU's tables. */
+/** Created on first use, since a collator maps ICU's tables into memory. */
 let collator: Intl.Collator | undefined;
 const STATE_RANKS: Record<DeviceState, number> = { offline: 0, silent: 1, online: 2 };
 

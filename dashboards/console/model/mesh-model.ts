@@ -115,7 +115,7 @@ export class MeshModel {
     }
   }
 
-  /** Call it before subscribing to readings. */
+  /** Marks the device values and reading rate as stale. Call it before subscribing to readings. */
   resume(now: Instant): void {
     this.#resumedMs = now.monotonicMs;
     this.devices.resume();
@@ -192,12 +192,12 @@ export class MeshModel {
           return;
       }
     } catch {
-      // Only counted here: the gateways publish the dead letter.
+      // An unparsable message is only counted here, since the gateways publish the dead letter for it.
       this.#unreadable++;
     }
   }
 
-  /** Payloads that are not canonical arrive again under `decoded`, from the gateway that knows the site's settings. */
+  /** Takes only readings in Lattice's own format. A gateway decodes the others and republishes them on the `decoded` topic. */
   #state(topic: string, payload: Uint8Array, now: Instant, count: number): void {
     const message = { topic, payload, receivedMs: now.wallMs, account: '' };
     const [update] = decodeMessage(message, { site: this.#site, timeZone: 'UTC' });
@@ -242,7 +242,7 @@ export class MeshModel {
       receivedPerS: perS('receivedTotal'),
       storedPerS: perS('storedTotal'),
     };
-    // A recent status poll has more detail, but polling stops while the console is idle.
+    // Ignores the rest of the health report if a recent status poll gave more detail. Polling stops while the console is idle.
     if (now.monotonicMs - gateway.polledMs < HEALTH_INTERVAL_MS) return;
     this.clockOffsets.add(
       { id: health.node, kind: health.timeKind ?? 'none', behindMs: health.timeBehindMs ?? 0 },
@@ -341,7 +341,7 @@ function brokerRow(broker: Broker, now: Instant): BrokerRow {
           },
     links: (health?.links ?? []).map((link) => ({
       peer: link.peer,
-      // The link states of a stale or down broker are outdated.
+      // Shows every link of a stale or down broker as down, since its reported link states are outdated.
       state: fresh && state === 'up' ? link.state : 'down',
       roundTripMs: link.roundTripMs,
       backlogMessages: link.backlogMessages,

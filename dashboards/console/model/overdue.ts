@@ -1,7 +1,7 @@
 /** How long a reading may be in flight: a restored link delivers within seconds. */
 const WINDOW_MS = 15_000;
 
-/** Sliding-window minimum of the missing count, which excludes readings that are merely in flight. Times are monotonic ms. */
+/** Counts overdue readings as the sliding-window minimum of missing ones, which excludes those in flight. Times are monotonic ms. */
 export class Overdue {
   #samples: { atMs: number; count: number }[] = [];
 

@@ -87,7 +87,7 @@ export interface StoreRow {
 }
 
 export interface AccountRow extends ReadingAccount {
-  /** sent = stored + buffered + rejected + dropped, with nothing missing or lost. */
+  /** True if the counts balance: sent = stored + buffered + rejected + dropped, with nothing missing or lost. */
   closed: boolean;
   /** Readings missing for too long to be in flight. */
   overdue: number;
@@ -99,10 +99,10 @@ export interface AccountRow extends ReadingAccount {
 
 export interface DeliveryRow {
   counts: DeliveryCounts;
-  /** A journal is lost or unreachable, so more may have been received. */
+  /** True if a broker's journal is lost or unreachable, so that more readings may have been received than were counted. */
   unknown: boolean;
   unreachable: string[];
-  /** Unacknowledged losses, a sentence each. */
+  /** One sentence for each data loss that no operator has acknowledged yet. */
   openGaps: string[];
   hasDeadLetters: boolean;
   /** The devices with the most rejected, dropped or overwritten readings. */
@@ -167,7 +167,7 @@ export interface DeviceRow {
   name: string;
   /** The location, or else the area that the device reports. */
   area: string | null;
-  /** Set by an operator. */
+  /** The label and location are set by an operator. */
   label?: string;
   location?: string;
   model: string | null;

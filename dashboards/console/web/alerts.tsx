@@ -7,7 +7,7 @@ import { useOverview } from './live.ts';
 const REFRESH_MS = 4_000;
 const Alerts = createContext<Resource<AlertsView>>({ data: undefined, error: undefined, reload() {} });
 
-/** Polls the alerts once, for the header and for the page. */
+/** Polls the alerts in one place, shared by the header and the alerts page. */
 export function AlertsProvider({ children }: { children: ComponentChildren }) {
   const hasGateways = (useOverview()?.gateways.length ?? 0) > 0;
   const { data, error, reload } = useApi<AlertsView>(hasGateways ? '/api/gateway/alerts' : undefined, REFRESH_MS);

@@ -14,7 +14,7 @@ import { TopicsPage } from './pages/topics/index.tsx';
 import { startRouter, useUrl } from './router.ts';
 import { loadSession, useSession } from './session.ts';
 
-/** A page also gets the URLs below its own. The server lists the same paths in http/assets.ts. */
+/** Each page also handles the URLs below its path. The server lists the same paths in http/assets.ts. */
 const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
   { path: '/', label: 'Overview', View: OverviewPage },
   { path: '/devices', label: 'Devices', View: DevicesPage },
@@ -38,7 +38,7 @@ export function App() {
     loadSession();
     startLive();
   }, []);
-  // Like a document load, a new page starts at the top, for the keyboard and screen readers too.
+  // After navigation, scrolls to the top and focuses the heading, as a document load would for keyboards and screen readers.
   useLayoutEffect(() => {
     if (shownPath.current === pathname) return;
     shownPath.current = pathname;
@@ -121,7 +121,7 @@ function Logout() {
   );
 }
 
-/** A fault in one page leaves the navigation working. */
+/** An error boundary, so that an exception in one page leaves the navigation working. */
 function Boundary({ children }: { children: ComponentChildren }) {
   const [error] = useErrorBoundary(reportError);
   if (error === undefined) return children;

@@ -83,11 +83,11 @@ export function shown(metric: string, value: number | boolean | string | null, u
   const text = new Intl.NumberFormat('en', { minimumFractionDigits: decimals, maximumFractionDigits: decimals }).format(
     value,
   );
-  // For a metric named `constructor`, the units lookup returns a function.
+  // Checks the type of `unit`, since looking up a metric named `constructor` in the units object returns a function.
   return { label, text, symbol: row?.symbol ?? (typeof unit === 'string' ? unit : '') };
 }
 
-/** "21.5 °C" */
+/** Formats a value with its unit, such as "21.5 °C". */
 export function withUnit(metric: string, value: number | boolean | string | null, unit?: string): string {
   const { text, symbol } = shown(metric, value, unit);
   return `${text} ${symbol}`.trimEnd();

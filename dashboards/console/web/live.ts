@@ -13,7 +13,7 @@ export interface LiveDevices {
   matched: number;
   /** The row of the view's `device`, if the console knows it. */
   device: DeviceRow | undefined;
-  /** The rows still belong to the previous view, or there are none yet. */
+  /** True while the rows still belong to the previous view, or there are none yet. */
   isLoading: boolean;
 }
 
@@ -95,7 +95,7 @@ function connect(search: string): { source: EventSource; search: string } {
     isFirst = true;
     isLost.set(true);
     if (source.readyState !== EventSource.CLOSED) return;
-    // The browser does not retry after an HTTP error. If the session has expired, this opens the login page.
+    // EventSource does not retry after an HTTP error. This request opens the login page if the session has expired.
     await api('/api/devices?limit=1').catch(() => {});
     setTimeout(() => {
       if (stream?.source !== source) return;

@@ -57,7 +57,7 @@ export const ALERT_MEASUREMENT = 'alert';
 /** A lookahead that rejects a reading's header fields and its strings, which are all stored as `NAME_text`. */
 export const ONLY_METRICS = '(?!(?:seq|boot|tq|.*_text)$)';
 
-/** The metric comes last, where the unit overrides look for it. */
+/** Names a series `TAG: NAME`. The metric comes last, where Grafana's unit overrides look for it. */
 export function seriesName(tag: string | undefined, { name }: Pick<Selection, 'name'>): string {
   return [tag, name].filter((part) => part !== undefined).join(': ');
 }

@@ -23,7 +23,7 @@ const READING = `"${MEASUREMENTS.reading}"`;
 const LEVELS = [
   {
     from: `"$minutes".${READING}`,
-    // In shorter intervals, a minute's rollup would distort the raw readings around it.
+    // Uses minute rollups in intervals under a minute only if there are no raw readings, which a rollup would distort.
     when: `$__interval_ms < ${ROLLUP_BUCKET_MS['1h']} AND ($__interval_ms >= ${ROLLUP_BUCKET_MS['1m']} OR '$raw' = '')`,
   },
   { from: `"$hours".${READING}`, when: `$__interval_ms >= ${ROLLUP_BUCKET_MS['1h']}` },
@@ -32,7 +32,7 @@ const INTERVAL = 'time($__interval)';
 
 type Aggregate = 'mean' | 'min' | 'max' | 'last' | 'count';
 
-// Without a format, Grafana guesses from the slashes in a query whether to escape a value.
+// Quotes a field name. The `raw` format stops Grafana from guessing, by the slashes in a query, whether to escape the value.
 const quoted = (field: string): string => `"${field.replace(PICKED, '${metric:raw}')}"`;
 const matching = (scope: Scope): string[] => scope.map((tag) => `"${tag}" =~ /^\${${tag}:regex}$/`);
 const where = (scope: Scope, ...more: string[]): string =>
@@ -63,7 +63,7 @@ function sources(aggregates: Aggregate[], selection: Selection, grouping: string
   return [raw, ...rollups].map((select) => `(${select}${grouping})`).join(', ');
 }
 
-/** Merges the sources. For counts, the larger one is the complete one. */
+/** Merges the raw and rollup subqueries. Counts use max, since the larger count is the complete one. */
 const merged = (aggregate: Aggregate): string => `${aggregate === 'count' ? 'max' : aggregate}("${aggregate}")`;
 
 /** A subquery with one row per interval that has readings. */
@@ -112,7 +112,7 @@ export const influxql: Dialect = {
     target(`SELECT mean("last") FROM (${total('last', { ...selection, by: 'device' })})`, selection),
   readingRate(counted, rest) {
     const selection = { ...rest, measurement: MEASUREMENTS.reading, field: PICKED };
-    // Every raw reading has `tq`, but rollups count only metrics.
+    // Counts all raw readings by `tq` (time quality), a field that each one has. Rollups can only count the picked metric.
     const from = sources(['count'], selection, groupBy(selection, 'none'), counted === 'all' ? 'tq' : PICKED);
     const perMinute = `${merged('count')} * 60000 / $__interval_ms`;
     return target(`SELECT ${perMinute} FROM ${from} WHERE $timeFilter${groupBy(selection, '0')}`, selection);
@@ -156,7 +156,7 @@ export const influxql: Dialect = {
     { name: 'raw', query: `SELECT "tq" FROM ${READING} ${where(scope)} LIMIT 1`, usual: 'sync' },
   ],
   alerts(state, scope) {
-    // Selecting only tags returns no rows, hence `active`.
+    // Also selects the field `active`, since a query that selects only tags returns no rows.
     const from = `FROM "${ALERT_MEASUREMENT}" ${where(scope, `"state" = '${state}'`)}`;
     const query = `SELECT "rule", "device", "state", "active" ${from} ORDER BY time DESC LIMIT 1000`;
     const columns = { titleColumn: 'rule', textColumn: 'device', tagsColumn: 'state' };

@@ -16,7 +16,7 @@ import {
  * sample into an outage.
  */
 
-/** Grafana rounds a range's end down to the interval, so a window that looked back would miss the newest readings. */
+/** The window looks forward: Grafana rounds a range's end down to the interval, so looking back would miss the newest readings. */
 const INTERVAL = '[$__interval] offset -$__interval';
 const RANGE = '[$__range]';
 

@@ -8,7 +8,7 @@ export interface Series {
   metric: string;
 }
 
-/** The last `spanMs`, which follows the clock, or a fixed range in wall ms. */
+/** Either the last `spanMs` up to now, or a fixed range in wall ms. */
 export type TimeRange = { spanMs: number } | { fromMs: number; toMs: number };
 
 export interface Histories {
@@ -39,7 +39,7 @@ export async function fetchHistories(
   return { ...bounds, bucketMs: histories[0]!.bucketMs, histories };
 }
 
-/** Like fetchHistories. A range that follows the clock is refreshed. */
+/** Loads histories as fetchHistories does, and refreshes them periodically if the range ends at the current time. */
 export function useHistories(series: readonly Series[], range: TimeRange, points = 600): Resource<Histories> {
   const load = (signal: AbortSignal): Promise<Histories> => fetchHistories(series, range, points, signal);
   const refreshMs =

@@ -1,7 +1,7 @@
 import type uPlot from 'uplot';
 import { isolatedIndexes } from './gaps.ts';
 
-/** The style sheet has --series-0 to --series-7. */
+/** The number of line colors: the style sheet defines --series-0 to --series-7. */
 export const COLORS = 8;
 const DAY_MS = 86_400_000;
 

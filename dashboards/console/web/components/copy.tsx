@@ -35,7 +35,7 @@ async function copy(text: string): Promise<boolean> {
     await navigator.clipboard.writeText(text);
     return true;
   } catch {
-    // There is no clipboard API over plain HTTP, except on localhost.
+    // Falls back to execCommand, since the clipboard API is missing over plain HTTP, except on localhost.
     const fill = (event: ClipboardEvent): void => {
       event.clipboardData?.setData('text/plain', text);
       event.preventDefault();

@@ -23,7 +23,7 @@ interface TableProps<Row> {
   rows: readonly Row[];
   rowKey: (row: Row) => string | number;
   empty?: ComponentChildren;
-  /** The caller sorts the rows. */
+  /** The sort order to show in the headings; the caller sorts the rows itself. */
   sort?: Sort;
   onSort?: (sort: Sort) => void;
   /** Pages the rows in the browser. For paging on the server, use Pager. */

@@ -6,7 +6,7 @@ import { durationMsOf } from './duration.ts';
 
 type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
-/** Only the protocol's type is imported, which keeps its schemas out of the page. */
+/** The label and hint of each example condition. Only the protocol's type is imported, to keep its schemas out of the bundle. */
 const KINDS: Record<Example, [label: string, hint: string]> = {
   'temperature > -15': ['A threshold is crossed', 'A metric, a comparison (>, >=, <, <=, ==, !=) and a value.'],
   silent: ['A device goes silent', 'No readings arrive for the duration below.'],

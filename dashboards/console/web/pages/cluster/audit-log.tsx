@@ -6,7 +6,7 @@ import { useResource } from '../../hooks.ts';
 const REFRESH_MS = 5_000;
 const PAGE_SIZE = 25;
 const DETAIL_LENGTH_MAX = 200;
-/** Read from the KV store, because the audit route only exports the whole log, oldest first. */
+/** The KV key of the audit log's head. Entries are read from the KV store, since the audit route only exports the whole log. */
 const HEAD_KEY = 'lattice/ledger/head';
 const entryKey = (sequence: number): string => `lattice/ledger/entries/${String(sequence).padStart(16, '0')}`;
 

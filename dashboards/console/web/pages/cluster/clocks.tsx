@@ -5,7 +5,7 @@ import { fine, signedFine } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 
 const REFRESH_MS = 5_000;
-/** The sample spacing while no page is open, which must not show as a gap. */
+/** The spacing of clock samples while no page is open; the chart must not draw it as a gap. */
 const SAMPLE_MS_MAX = 30_000;
 const SOURCES = { none: 'nothing', relative: 'mesh time', absolute: 'UTC' } as const;
 

@@ -5,7 +5,7 @@ import { count } from '../../format.ts';
 import { useIsOperator } from '../../session.ts';
 import { eachGateway } from './each-gateway.ts';
 
-/** Unacknowledged losses; renders nothing if there are none. */
+/** Lists data losses that no operator has acknowledged; renders nothing if there are none. */
 export function Losses({ overview: { account, delivery, gateways } }: { overview: Overview }) {
   const isOperator = useIsOperator();
   const [isAsking, setAsking] = useState(false);

@@ -60,7 +60,7 @@ function State({ state, warnings }: NodeRow) {
   return warnings.length > 0 ? <Badge tone="warn">Degraded</Badge> : <Badge tone="ok">Up</Badge>;
 }
 
-/** The leader's view, or else that of the gateway with the newest term. */
+/** The Raft status as the leader reports it, or else as the gateway with the newest term does. */
 function consensusOf(gateways: readonly GatewayRow[]): Consensus | undefined {
   const rank = ({ role, leader }: Consensus): number => (role === 'leader' ? 2 : 0) + (leader === undefined ? 0 : 1);
   const views = gateways.flatMap(({ state, status }) =>

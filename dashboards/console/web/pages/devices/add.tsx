@@ -73,7 +73,7 @@ function AddForm({ site, onAdded }: { site: string; onAdded: (credentials: Crede
 
 function Added({ site, credentials }: { site: string; credentials: Credentials }) {
   const { device: name } = credentials;
-  // A hub's readings arrive under NAME.CHILD.
+  // Also watches devices named NAME.CHILD, under which a hub's readings arrive.
   const { device, rows } = useDevices({ device: name, query: `${name}.`.slice(0, 100), show: 'online', limit: 20 });
   const heard = [device ?? [], rows.filter(({ id }) => id.startsWith(`${name}.`))]
     .flat()

@@ -19,7 +19,7 @@ export interface Credentials {
   isLoopback: boolean;
 }
 
-/** From the decoders' descriptors; `bundleScript` defines it. */
+/** The display name of each firmware decoder, injected at build time by `bundleScript`. */
 declare const DECODER_TITLES: Record<Convention, string>;
 const KINDS: Record<Kind, string> = { '': 'Any MQTT client (Lattice topics)', ...DECODER_TITLES };
 

@@ -3,7 +3,7 @@ export function jsonObjectOf(field: string, text: string): Record<string, unknow
   let value: unknown;
   try {
     value = JSON.parse(text.trim() || '{}', (_key, item: unknown) => {
-      // Infinity would be sent as null, which deletes a setting.
+      // Rejects Infinity, which JSON would send as null, and null deletes a setting.
       if (typeof item === 'number' && !Number.isFinite(item)) throw new Error('a number is too large');
       return item;
     });

@@ -67,7 +67,7 @@ function EditDialog(props: { route: string; shadow: Shadow; onSaved: () => void;
   const [text, setText] = useState(JSON.stringify(before, null, 2));
   const save = async (): Promise<void> => {
     const desired = patchBetween(before, jsonObjectOf('The desired state', text));
-    // The version prevents overwriting a concurrent change.
+    // Sends the shadow's version, so that a concurrent change is not overwritten.
     if (Object.keys(desired).length > 0)
       await gateway(`${props.route}/shadow`, { body: { state: { desired }, version } });
     props.onSaved();

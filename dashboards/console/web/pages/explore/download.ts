@@ -4,7 +4,7 @@ import { shown } from '../../format.ts';
 import { csvOf } from './csv.ts';
 import type { View } from './view.ts';
 
-/** The per-series limit of /api/history. */
+/** The most points per series that /api/history returns. */
 const POINTS = 2_000;
 const REVOKE_MS = 60_000;
 

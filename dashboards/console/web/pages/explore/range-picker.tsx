@@ -85,7 +85,7 @@ function RangeDialog(props: { fromMs: number; toMs: number; onClose: () => void 
   );
 }
 
-/** The value of a datetime-local input. */
+/** Formats a wall time as the value of a datetime-local input. */
 function localTime(wallMs: number): string {
   return new Date(wallMs - new Date(wallMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }

@@ -3,7 +3,7 @@ import type { TimeRange } from '../../chart/index.ts';
 export const DEVICES_MAX = 8;
 export const METRICS_MAX = 6;
 const SPAN_MS_MIN = 10_000;
-/** The limit of /api/history. */
+/** The latest time that /api/history accepts. */
 const TIME_MS_MAX = 9e12;
 const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
 const DEFAULT_RANGE = '1h';
@@ -56,7 +56,7 @@ export function rangeParams(fromMs: number, toMs: number): { from: string; to: s
   return { from: iso(startMs), to: iso(endMs), range: undefined };
 }
 
-/** Date.parse alone would find a date in almost any text. */
+/** Parses an ISO date, or returns NaN. The pattern is needed because Date.parse would find a date in almost any text. */
 function timeOf(text: string | null): number {
   return text !== null && /^\d{4}-\d\d-\d\d(T|$)/.test(text) ? Date.parse(text) : Number.NaN;
 }

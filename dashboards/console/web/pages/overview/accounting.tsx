@@ -8,7 +8,7 @@ const CROSS = 'M6 6l8 8M14 6l-8 8';
 const DOTS = 'M5 10h.01M10 10h.01M15 10h.01';
 const TERMS = ['stored', 'queued', 'duplicates', 'rejected', 'dropped'] as const;
 
-/** The delivery equation and its verdict, with the affected devices and losses. */
+/** Shows how received readings divide into stored, queued, duplicate, rejected and dropped, with the affected devices. */
 export function Accounting({ overview }: { overview: Overview }) {
   const { account, delivery } = overview;
   const { tone, words, icon } = verdictOf(overview);

@@ -100,7 +100,7 @@ export function linksOf(brokers: readonly BrokerRow[]): Link[] {
       if (!stateOf.has(link.peer)) continue;
       const [a, b] = [broker.id, link.peer].sort() as [string, string];
       const pair = pairs.get(`${a} ${b}`) ?? { a, b, ends: [] };
-      // The survivor may not have noticed yet that its peer is gone.
+      // Shows the link to a down broker as down, since the reporting broker may not have noticed yet.
       pair.ends.push(stateOf.get(link.peer) === 'down' ? { ...link, state: 'down' } : link);
       pairs.set(`${a} ${b}`, pair);
     }

@@ -11,7 +11,7 @@ interface Selection {
   onSelect: (topic: string) => void;
 }
 
-/** Larger branches start closed. */
+/** Branches with more topics than this start collapsed. */
 const OPEN_TOPICS_MAX = 12;
 
 export function Branches({ branches, ...selection }: Selection & { branches: Branch<Topic>[] }) {

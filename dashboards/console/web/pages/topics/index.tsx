@@ -32,7 +32,7 @@ export function TopicsPage() {
   const select = (selected: string): void => {
     setParams({ topic: selected }, { replace: true });
     resource.reload();
-    // On a phone the message is below the tree.
+    // Scrolls the message into view, since on a phone it is below the topic tree.
     detail.current?.scrollIntoView({ block: 'nearest' });
   };
   const submit = (event: Event): void => {

@@ -10,7 +10,7 @@ import { Explained } from './message.tsx';
 
 const REFRESH_MS = 5_000;
 
-/** Topics that no input reads, optionally for one account, and with `hasRules` the added rules. Empty cards are omitted. */
+/** Lists topics that no decoder or rule reads, optionally for one account, and with `hasRules` the rules that users added. */
 export function Inputs({ account, hasRules }: { account?: string; hasRules?: boolean }) {
   const { data, reload } = useApi<InputsView>('/api/gateway/inputs', REFRESH_MS);
   const isOperator = useIsOperator();
