@@ -60,7 +60,7 @@ async function compare(folder: string): Promise<void> {
   const chosen = CASES.filter(({ name, isQuick }) => options.case?.includes(name) ?? (!options.quick || isQuick));
   const settings = settingsOf(rounds, extent);
   for (const line of settings) process.stdout.write(`${line}\n`);
-  // Some cases run a proxy in this process.
+  // Pin this process to the load generator's core, because some cases run a proxy in it.
   pin(process.pid, LOAD_CORE);
   const done: CaseRounds[] = [];
   const endMs = options.quick ? QUICK_MS_MAX : Number.POSITIVE_INFINITY;

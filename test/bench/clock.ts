@@ -60,7 +60,7 @@ checkCases(
   [...PATH_CASES, ...PEER_CASES, SIMULATOR].map(({ name }) => name),
 );
 if (!isInstalled('chronyd')) refuse('chrony is missing: apt-get install chrony');
-// Each child process adds a listener that stops it on exit.
+// Raise the listener limit, because each child process adds an exit listener that stops it.
 process.setMaxListeners(100);
 await runIn(tmpdir(), 'bench-clock', (folder) => measureAll({ ...usual, measureMs }, folder));
 

@@ -16,7 +16,7 @@ import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 const PUBACK_GOAL_MS = 500;
 const ALERT_GOAL_MS = 3_000;
 const PROBE_INTERVAL_MS = 250;
-/** Ten alerts of a rule would be grouped into one notification. */
+/** Fewer than ten, because ten alerts of one rule would be grouped into a single notification. */
 const ALERTS = 9;
 const ALERT_WAIT_MS = 40_000;
 const STORE_QUIET_MS = 10_000;
@@ -69,7 +69,7 @@ async function measureLattice(folder: string, qos: 0 | 1): Promise<OwnFigure[]> 
   const { sentMs, pubacksMs, flooded } = await probe(target, victim, site, qos);
   const deadlineMs = performance.now() + ALERT_WAIT_MS;
   while (alertedMs.size < sentMs.size && performance.now() < deadlineMs) await delay(systemClock, PROBE_INTERVAL_MS);
-  // A missing alert counts with the time spent waiting for it.
+  // For an alert that never arrived, use the time spent waiting for it as its latency.
   const alertsMs = [...sentMs].map(([device, atMs]) => (alertedMs.get(device) ?? performance.now()) - atMs);
   const stored = await settledCount(side, 'level', 0, flooded, STORE_QUIET_MS);
   await victim.endAsync();

@@ -26,7 +26,7 @@ interface Case {
   /** Target for CPU, as a share of the peer's. */
   cpuShareMax?: number;
   pssMbMax?: number;
-  /** For the first start, in an empty folder. */
+  /** Target for the time until the system is ready, on its first start in an empty folder. */
   readyMsMax?: number;
 }
 

@@ -21,7 +21,7 @@ import { checkCases, FLAG, readOptions, refuse, runIn, TEXT, TEXTS, wholeNumber 
 /* Measures readings per second from devices into the store on one machine, for Lattice and a typical stack. See --help. */
 const DEVICES = 1_000;
 const CONNECTIONS = 20;
-/** Starting rates that each side is sure to sustain. */
+/** Starting rates, in readings/s, that Lattice and the peer are sure to sustain. */
 const FIRST = { ours: 4_000, peer: 250 };
 const FIRST_QUICK = { ours: 16_000, peer: 1_000 };
 const WHOLE: Extent & { halvings: number } = { warmUpMs: 2_000, measureMs: 10_000, quietMs: 20_000, halvings: 2 };

@@ -11,7 +11,7 @@ import { figureOf, tellFigures } from './tell.ts';
 /* Measures completeness, latency and memory of a local mesh with a thousand devices. See --help. */
 const DEVICES = 1_000;
 const DURATION_S = { whole: 60, quick: 15 };
-/** Devices start gradually. */
+/** Seconds allowed for the devices to start, which they do gradually. */
 const START_S = 12;
 const STORED_MS_MAX = 2_000;
 const START_MS_MAX = 20_000;

@@ -17,7 +17,7 @@ const PEAK_GOAL_MB = 450;
 const PROBE_INTERVAL_MS = 100;
 const SELECT = 'SELECT * FROM sample';
 const OPEN_BRACKET = 0x5b;
-/** The opening brackets of results, series, columns and values. */
+/** The number of `[` in a response that do not start a row: those of results, series, columns and values. */
 const OTHER_BRACKETS = 4;
 
 const HELP = `npm run bench:queries [-- OPTIONS]
@@ -39,7 +39,7 @@ interface Target {
   pid: number;
   url: string;
   db: string;
-  /** Authorization headers. */
+  /** The Authorization header values of the writer and the reader. */
   writer: string;
   reader: string;
   peakGoalMb?: number;
@@ -92,7 +92,7 @@ async function measure(target: Target): Promise<OwnFigure[]> {
   return figures;
 }
 
-/** Every device reports every ten seconds, until now. */
+/** Writes the test data: one point per device every ten seconds, ending now. */
 async function load(target: Target): Promise<void> {
   const startMs = Date.now() - Math.ceil(POINTS / devices) * 10_000;
   for (let from = 0; from < POINTS; from += LINES_PER_WRITE) {
@@ -108,7 +108,7 @@ async function load(target: Target): Promise<void> {
     });
     if (response.status !== 204) throw new Error(`${target.name} refused a write: ${await response.text()}`);
   }
-  // The first login hashes the password.
+  // Run one query now, so that the slow password hash of the reader's first login is not measured.
   await countRows(target, `${SELECT} LIMIT 1`);
 }
 

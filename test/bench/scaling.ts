@@ -124,10 +124,10 @@ async function measure(site: Site, { title, driver, hasEtcd }: Engines, size: nu
     ]);
     say('counting');
     await assertStored(site, sent);
-    // influxd compacts only while nothing is written, and a gateway keeps writing its health.
+    // Stop the mesh first: influxd compacts only while nothing is written, and a gateway keeps writing its health.
     if (driver !== 'embedded') await site.mesh.interrupt();
     if (!hasEtcd) say('writing the history');
-    // etcd does not affect the history.
+    // Skip the history measurement in the etcd case, since etcd does not affect it.
     const history = hasEtcd ? {} : await measureHistory(site, devices, sent);
     return { ...all, storeCpuPercent: store.cpuPercent, storePssMb: store.pssMb, ...history };
   } finally {
@@ -135,7 +135,7 @@ async function measure(site: Site, { title, driver, hasEtcd }: Engines, size: nu
   }
 }
 
-/** A site that drops readings would look cheap. */
+/** Throws unless the store has every reading, since a site that drops readings would look cheap. */
 async function assertStored({ store: { config } }: Site, sent: number): Promise<void> {
   const reader = createReader(config, { clock: systemClock });
   const check = async (): Promise<void> => {

@@ -65,7 +65,7 @@ async function run(quick: boolean, kills: number, json: boolean): Promise<void> 
     const handOvers: HandOver[] = [];
     // performance.now() counts from the start of this process.
     const hasTimeUntil = (atMs: number): boolean => !quick || performance.now() < atMs;
-    // Losing two of three gateways would lose the quorum.
+    // Kill the next gateway only once the last one is back, since losing two of three would lose the quorum.
     const isWhole = (): boolean => handOvers.at(-1)?.backMs !== undefined && hasTimeUntil(QUICK_MS.lastKill);
     while (handOvers.length < kills && (handOvers.length === 0 || isWhole())) {
       const gateway = `gateway-${(handOvers.length % 3) + 1}`;

@@ -94,7 +94,7 @@ async function apartFigures(rounds: number, merges: number): Promise<StateFigure
   for (let round = 0; round < rounds; round++) {
     for (const updates of UPDATES) {
       for (const library of LIBRARIES) {
-        // This case alone takes a minute.
+        // With --quick, run Automerge only with the fewest updates, since the larger case alone takes a minute.
         if (options.quick && library === 'automerge' && updates !== UPDATES[0]) continue;
         const name = `${library} ${updates}`;
         const result = await child<ApartResult>('apart.ts', [

@@ -90,7 +90,7 @@ async function compare(contenders: readonly Contender[], folder: string): Promis
   if (hasPart('victoria')) {
     const pair = [contenders[0] as Contender, await startVictoriaMetrics(folder)];
     process.stdout.write(`\n${''.padEnd(52)}${'Lattice'.padStart(12)}${'Victoria'.padStart(12)}\n`);
-    // A round of the usual size lasts a fraction of a second.
+    // Write three times as many points, because a round of the usual size lasts only a fraction of a second.
     const speeds = await measureWrites(TWO_CONNECTIONS, pair, 3 * scale);
     const isFast = (ours: number, peer: number): boolean => ours >= VICTORIA_GOAL * peer;
     const name = 'write, 2 connections, against VictoriaMetrics';

@@ -168,14 +168,14 @@ describe('signals', () => {
   });
 
   test.each(['on', 'once'])('Ctrl-C reaches a process.%s listener once', async (listen) => {
-    // Timers are frozen, so load cannot close the window. SIGUSR2 is forwarded after the duplicate.
+    // Freeze timers, so that the window for ignoring duplicate signals cannot expire. SIGUSR2 is forwarded after the duplicate.
     const { child, ended, printed } = launch(`globalThis.setTimeout = () => ({ unref() {} });
       process.${listen}('SIGINT', () => console.log('stop'));
       process.on('SIGUSR2', () => setImmediate(() => process.exit(3))); ${WAIT}`);
     await printed();
     process.kill(-(child.pid as number), 'SIGINT');
     await printed();
-    // The copy that npm forwards.
+    // Send the second SIGINT that npm would forward.
     child.kill('SIGINT');
     child.kill('SIGUSR2');
     expect(await ended).toMatchObject({ code: 3, stdout: 'ready\nstop\n' });

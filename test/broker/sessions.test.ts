@@ -174,7 +174,7 @@ describe('the end of a kept session', () => {
     const rounds = 25;
     for (let round = 0; round < rounds; round++) {
       clock.advance(60_000);
-      // Let each sweep finish before the next is due.
+      // A connect gives each session expiry sweep time to finish before the next is due.
       await connect(port);
     }
     // The session's end is journaled before this message, however slow the disk is.
@@ -199,7 +199,7 @@ describe('the clock of a computer that has none of its own', () => {
     await client.mqtt.endAsync();
     leapMs = 56 * 365 * 86_400_000;
     clock.advance(60_000);
-    // Let the sweep finish.
+    // A connect gives the session expiry sweep time to finish.
     await connect(port);
     expect((await connect(port, KEPT)).sessionPresent).toBe(true);
   });

@@ -9,14 +9,14 @@ import type { Route, Running, Side } from './side.ts';
 /** A broker setup to measure. */
 export interface Contender {
   label: string;
-  /** Default: 4. */
+  /** MQTT protocol level: 4 (MQTT 3.1.1, the default) or 5. */
   protocolVersion?: 4 | 5 | undefined;
   /** Starts fresh brokers in an empty folder. */
   open(folder: string, route: Route): Promise<Running>;
 }
 
 export interface Case {
-  /** For --case. */
+  /** The name by which --case selects this case. */
   name: string;
   title: string;
   /** A steady load, a fixed number of messages whose bytes are counted, or a backlog behind a link that is down. */

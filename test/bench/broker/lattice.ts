@@ -12,7 +12,7 @@ import { BROKER_CORE, pin } from './pin.ts';
 import { ACCOUNT, type Route, type Running, runningOf, type Side, type Started } from './side.ts';
 
 const ENTRY = fileURLToPath(new URL('../../../lattice.ts', import.meta.url));
-/** No graceful stop is needed, since the data folder is deleted. */
+/** Kill the broker at once: its data folder is deleted afterwards, so it needs no graceful stop. */
 const STOP_TIMEOUT_MS = 0;
 const SITE_KEY = randomBytes(16).toString('hex');
 
@@ -28,7 +28,7 @@ export const latticeSide: Side = {
     return runningOf(broker, broker);
   },
   link: async (folder, route) => {
-    // b dials a dummy port, so the only link is the one that a opens through the route.
+    // Broker b dials a dummy port, so the only link is the one that broker a opens through `route`.
     const peers = [{ id: 'a', host: '127.0.0.1', port: 1 }];
     const second = await start(folder, 'b', { listen: { port: 0 }, peers });
     const port = await route(second.linkPort);

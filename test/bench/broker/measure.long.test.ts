@@ -17,7 +17,7 @@ describeWithPeers('measure', ['mosquitto'], () => {
     const the = caseOf('link-wire');
     const { sample } = await measure(the, the[who], EXTENT, tmpdir());
     expect(sample.lost).toBe(0);
-    // Compression can bring this below the payload size; acknowledgements at most double it.
+    // Compression can bring the bytes per message below the payload size; acknowledgements at most double them.
     expect(sample.wireBytes).toBeGreaterThan(5);
     expect(sample.wireBytes).toBeLessThan(300);
   });

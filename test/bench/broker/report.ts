@@ -49,7 +49,7 @@ export function caseText(rounds: CaseRounds): string {
     .concat('\n');
 }
 
-/** Only for steady cases, because the other kinds' proxy would count as foreign CPU use. */
+/** Caveats about CPU contention. Only steady cases get them: the other kinds' proxy would count as another program's CPU use. */
 function doubts({ the, ours, peers }: CaseRounds): string[] {
   if (the.kind !== 'steady') return [];
   const notes: string[] = [];

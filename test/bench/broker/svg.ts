@@ -2,7 +2,7 @@
 export interface Bar {
   group: string;
   label: string;
-  /** All three are positive. */
+  /** The median, worst and best ratio to the peer. All three must be positive. */
   times: number;
   min: number;
   max: number;

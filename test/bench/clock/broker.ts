@@ -7,7 +7,7 @@ import { endWithParent } from '../processes.ts';
 import { SITE, SITE_KEY } from './member-spec.ts';
 
 const ENTRY = fileURLToPath(new URL('../../../lattice.ts', import.meta.url));
-/** No graceful stop is needed, since the data folder is deleted. */
+/** Kill the broker at once: its data folder is deleted afterwards, so it needs no graceful stop. */
 const STOP_TIMEOUT_MS = 0;
 
 /** Starts a Lattice broker in a child process. */

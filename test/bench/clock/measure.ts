@@ -8,7 +8,7 @@ import type { ClockFaults } from './member-spec.ts';
 import { ClockSite } from './site.ts';
 
 export interface Extent {
-  /** Counted from when all members are synchronised. */
+  /** Time to wait before measuring, counted from when all members are synchronised. */
   settleMs: number;
   measureMs: number;
 }
@@ -20,7 +20,7 @@ export interface PathResult {
   faults: ClockFaults[];
 }
 
-/** Members report their samples once a second. */
+/** Time to wait for the last samples, which members report once a second. */
 const TOLD_MS = 1_100;
 const MASTER = 'gw-1';
 /** Slightly wrong wall clocks, as on unsynchronised machines. */

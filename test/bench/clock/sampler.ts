@@ -2,7 +2,7 @@ import { SLEW_DEFAULTS } from '../../../core/clock-sync/mesh-time/index.ts';
 import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 import { type ClockFaults, SAMPLE_MS, type Sample } from './member-spec.ts';
 
-/** A double resolves current dates to about 0.25 µs. */
+/** Tolerance for rounding errors: a double resolves current dates to about 0.25 µs. */
 const ROUNDING_MS = 0.001;
 
 /**

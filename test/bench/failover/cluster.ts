@@ -10,7 +10,7 @@ import { type Contender, type Place, placesIn } from './places.ts';
 const HEAL_TIMEOUT_MS = 60_000;
 const STATUS_TIMEOUT_MS = 1_000;
 const ENVIRONMENT = { ...process.env, PATH: PEER_PATH };
-/** Survivors log heavily about a killed member. */
+/** Discard the members' stderr by default, because survivors log heavily about a killed member. */
 const STDERR = process.env['LATTICE_BENCH_LOG'] === undefined ? 'ignore' : 'inherit';
 
 /** A member in a child process. */

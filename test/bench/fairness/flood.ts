@@ -10,9 +10,9 @@ export interface FloodSpec {
   topic: string;
   qos: 0 | 1;
   protocolVersion?: 4 | 5;
-  /** Pads each payload. */
+  /** The size to which each payload is padded. */
   payloadBytes?: number;
-  /** Default: until it is stopped. */
+  /** The number of messages to publish. By default the flood goes on until stop() is called. */
   messagesMax?: number;
 }
 

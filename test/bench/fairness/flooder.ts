@@ -42,7 +42,7 @@ while (!isStopped && counts.sent < (spec.messagesMax ?? Number.POSITIVE_INFINITY
   if (connection.socket.write(packets)) await new Promise(setImmediate);
   else await once(connection.socket, 'drain');
 }
-// Its PUBACK shows that the broker has read all QoS 0 messages too.
+// End with a QoS 1 message, whose PUBACK shows that the broker has read all earlier QoS 0 messages too.
 connection.socket.write(packet(0, 1));
 counts.sent += 1;
 expected = qos === 0 ? 1 : counts.sent;

@@ -2,7 +2,7 @@ import { median, rounded } from '../figures.ts';
 import { figureOf, type OwnFigure } from '../tell.ts';
 import type { Cost } from './measure.ts';
 
-/** By load, then by system. */
+/** Measured costs, keyed by load name and then by the system under test. */
 export type Results = Record<string, Record<string, Cost>>;
 
 const LIMITS = { slow: { memoryMb: 320, diskBytes: 1_024 }, home: { memoryMb: 140, diskBytes: 4_096 } };
@@ -13,7 +13,7 @@ const atMost = (name: string, value: number, unit: string, max: number): OwnFigu
 const atLeast = (name: string, value: number, unit: string, min: number): OwnFigure =>
   figureOf(name, rounded(value, 2), unit, `>= ${min}`, value >= min);
 
-/** The goals that the runs in `results` can show. `busyPerS` is the rate offered in the busy load. */
+/** Checks each goal for which `results` has the necessary runs. `busyPerS` is the rate offered in the `busy` load. */
 export function goalsOf(results: Results, busyPerS: number): OwnFigure[] {
   const figures: OwnFigure[] = [];
   const peaks = Object.entries(results).filter(([load]) => load.startsWith('peak') || load === 'overload');

@@ -15,7 +15,7 @@ export interface Fleet {
 const TICK_MS = 2;
 const CONNECTS_AT_ONCE = 50;
 const VARIANTS = 4;
-/** A connection with this much unsent is skipped, so that an overload costs the generator no memory. */
+/** The generator skips a connection with this many unsent bytes, so that an overload costs it no memory. */
 const UNSENT_BYTES_MAX = 256 * 1024;
 const TIME_MARK = '0000-00-00T00:00:00';
 

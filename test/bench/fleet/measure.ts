@@ -16,7 +16,7 @@ import { type Fleet, Load } from './load.ts';
 export interface Run extends Fleet {
   warmUpS: number;
   measureS: number;
-  /** Measures latency for this long afterwards, since its queries would distort the CPU figure. */
+  /** Seconds of latency measurement. It runs after the CPU measurement, which its queries would distort. */
   latencyS?: number;
 }
 
@@ -24,9 +24,9 @@ export interface Cost {
   storedPerS: number;
   cpuUsEach: number;
   cpuPercent: number;
-  /** PSS at the end. */
+  /** Proportional set size (PSS) at the end of the run. */
   memoryMb: number;
-  /** Samples at even intervals. */
+  /** Memory use, sampled at even intervals during the run. */
   memoriesMb: number[];
   diskBytesEach: number;
   connectS: number;
@@ -39,7 +39,7 @@ const MEMORY_SAMPLES = 20;
 const PROBE_MS = 50;
 const QUIET_MS = 8_000;
 
-/** `folder` is on the disk that the side writes to. */
+/** Runs the load against one system and returns its resource use. `folder` must be on the disk that the system writes to. */
 export async function measure(side: Side, run: Run, folder: string, isDrained: boolean): Promise<Cost> {
   await untilStored(side);
   const load = new Load(run);
@@ -51,7 +51,7 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
     return { stored: Number(series?.values[0]?.[1] ?? 0), atMs, cpuMs: sum(cpuMs), bytes: await writtenBytes(folder) };
   };
   try {
-    // Earlier runs' writes must not count in this one.
+    // Flush the file system first, so that the writes of earlier runs do not count in this one.
     execFileSync('sync', ['--file-system', folder]);
     const openMs = clock.monotonicMs();
     await load.open(side);

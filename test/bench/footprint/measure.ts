@@ -21,7 +21,7 @@ export interface Footprint {
 interface Load {
   /** A folder on the disk that the side writes to. */
   folder: string;
-  /** Each has its own connection and publishes once a second. */
+  /** The number of devices. Each has its own connection and publishes once a second. */
   devices: number;
   warmUpMs: number;
   measureMs: number;
@@ -50,7 +50,7 @@ async function publish({ ports, username, password }: Side, load: Load): Promise
   }
 }
 
-/** Measures the processes and their children. */
+/** Measures the memory, CPU use and disk writes of the given processes and their children. */
 export async function sample(
   side: Pick<Side, 'pids'>,
   { folder, warmUpMs, measureMs }: Omit<Load, 'devices'>,
@@ -61,7 +61,7 @@ export async function sample(
     .filter((pid) => pid > 0 && (side.pids.includes(pid) || side.pids.includes(parentOf(pid))));
   const sum = (read: (pid: number) => number): number => pids.reduce((total, pid) => total + read(pid), 0);
   const counters = async (): Promise<{ bytes: number; cpuMs: number; atMs: number }> => {
-    // Unsynced writes count in the interval that made them.
+    // Flush the file system first, so that cached writes count in the interval that made them.
     execFileSync('sync', ['--file-system', folder]);
     return { bytes: await writtenBytes(folder), cpuMs: sum(cpuMs), atMs: systemClock.monotonicMs() };
   };
@@ -80,7 +80,7 @@ export function pssBytes(pid: number): number {
   return Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'))?.[1]) * 1024;
 }
 
-/** 0 for a process that has exited. */
+/** The parent's PID, or 0 if the process has exited. */
 function parentOf(pid: number): number {
   try {
     return Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1]);

@@ -61,7 +61,7 @@ export async function startLattice(
   };
 }
 
-/** Profiles are written only on a clean exit, which takes longer than `lattice up` waits. */
+/** Stops the processes and waits for a clean exit, which writes their profiles but takes longer than `lattice up` would wait. */
 async function endAll(pids: readonly number[]): Promise<void> {
   for (const pid of pids) process.kill(pid, 'SIGTERM');
   await eventually(() => {

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Pinned here instead of in package.json, so that only users of this benchmark install them. */
+/** The versions are pinned here instead of in package.json, so that only users of this benchmark install these packages. */
 const PACKAGES = { 'node-red': '5.0.7', 'node-red-contrib-influxdb': '0.7.0' };
 export const CACHE = join('.artifacts', 'bench-ingest');
 const NAME = Object.entries(PACKAGES)

@@ -25,7 +25,7 @@ interface Seen {
 export class Observer {
   readonly sightings: Sighting[] = [];
   readonly #store: Store;
-  /** Keeps its connection, or the store would spend its time on TLS handshakes. */
+  /** A keep-alive client, since the store would otherwise spend its time on TLS handshakes. */
   readonly #http: HttpClient;
   readonly #clock: Clock;
   readonly #seen: Map<string, Seen>;

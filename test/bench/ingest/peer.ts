@@ -12,7 +12,7 @@ import type { Side } from './side.ts';
 
 const DATABASE = 'readings';
 const GLUE = join(import.meta.dirname, '../fleet/glue.js');
-/** Without these, Mosquitto drops what the glue has not read after 1,000 messages. */
+/** Mosquitto settings for the lean stack. Without them, it drops messages once the glue script is 1,000 behind. */
 const LEAN = ['max_queued_messages 0', 'max_inflight_messages 1000', 'set_tcp_nodelay true'];
 
 /**

@@ -7,7 +7,7 @@ import { type Figure, median, rounded } from '../figures.ts';
 const COST_PERCENT_MAX = 5;
 const CONDITIONS = ['temperature >', 'humidity >', 'battery >', 'temperature <'];
 
-/** Thresholds that the load never breaches: 50% for one device, 25% for a pattern, 24% for all; and 1% `silent` rules. */
+/** Adds alert rules that never fire: 50% for one device, 25% for a name pattern, 24% for all devices, and 1% `silent` rules. */
 export async function addRules(endpoints: Endpoints, count: number, devices: readonly string[]): Promise<void> {
   for (let at = 0; at < count; at++) {
     const name = devices[at % devices.length] as string;

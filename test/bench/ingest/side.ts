@@ -12,7 +12,7 @@ export interface Side extends Store {
   ports: readonly number[];
   /** Clients use TLS, and trust this CA. */
   ca?: string | undefined;
-  /** Its processes, without their children. */
+  /** The PIDs of the pipeline's processes, without their children. */
   pids: number[];
   stop(): Promise<void>;
 }

@@ -45,7 +45,7 @@ export async function tryRate(
   { warmUpMs, measureMs, quietMs, isPlain }: Extent & { isPlain: boolean },
 ): Promise<Trial> {
   const startMs = Math.ceil(systemClock.wallMs()) + LEAD_MS;
-  // Plain readings are timestamped by the receiver, whose clock may be slightly behind.
+  // Look for readings from slightly earlier: plain ones are timestamped by the receiver, whose clock may be a little behind.
   const sinceMs = startMs - LEAD_MS / 2;
   const observer = new Observer(to, systemClock, observedOf(devices, perSecond), sinceMs, isPlain);
   const durationMs = warmUpMs + measureMs;

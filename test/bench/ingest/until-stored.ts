@@ -6,7 +6,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import type { Side } from './side.ts';
 
-/** Node-RED loads all its nodes at startup, and gateways must find each other. */
+/** A generous startup timeout: Node-RED loads all its nodes at startup, and gateways must find each other. */
 const START_MS_MAX = 60_000;
 const RETRY_MS = 200;
 

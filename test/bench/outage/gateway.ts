@@ -14,7 +14,7 @@ import { Readings } from '../../../gateway/wiring/index.ts';
 
 /* The part of a gateway that replicates a full buffer to the store. It runs in its own process to measure its memory. */
 
-/** One process writes the outage's readings, and another replicates them. */
+/** The `fill` process writes the outage's readings to the buffer, and the `copy` process replicates them to the store. */
 export type Phase = 'fill' | 'copy';
 
 export interface GatewaySetUp {
@@ -120,7 +120,7 @@ async function drain(): Promise<GatewayReport> {
     residentBytesMax = Math.max(residentBytesMax, process.memoryUsage.rss());
     if (replicator.position >= setUp.backlog) drainMs = performance.now() - fromMs;
   }
-  // Readings still waiting count with their current age.
+  // For readings that are not stored yet, use their current age as the latency.
   for (const { sinceMs } of waiting) liveLatenciesMs.push(performance.now() - sinceMs);
   await buffer.waitBeyond(appended - 1);
   for (let tries = 0; tries < 500 && replicator.position < appended; tries++) await delay(systemClock, STEP_MS);

@@ -26,7 +26,7 @@ export async function measureHistory({ store }: Site, devices: readonly string[]
     if (status >= 300) throw new Error(`${config.driver} answered ${request.path} with HTTP ${status}: ${body}`);
     return body;
   };
-  // Before the live readings, and outside VictoriaMetrics' -search.latencyOffset.
+  // End the history three minutes ago: before the live readings, and outside VictoriaMetrics' -search.latencyOffset.
   const toMs = (Math.floor(systemClock.wallMs() / 60_000) - 3) * 60_000;
   const fromMs = toMs - TICKS * INTERVAL_MS;
   const timeOf = async (device?: string): Promise<number> => {

@@ -12,9 +12,9 @@ export interface HandOver {
   gateway: string;
   wasLeader: boolean;
   shards: number;
-  /** Until another gateway uses a map in which the dead one owns no shards. */
+  /** Time until another gateway uses a shard map in which the killed gateway owns no shards. */
   mapMs: number;
-  /** Until the store has the first reading of one of its devices that was published after the kill. */
+  /** Time until the store has a reading that one of the killed gateway's devices published after the kill. */
   storedMs: number;
   /** From the restart until the gateway has its shards back. Undefined if not awaited. */
   backMs?: number;

@@ -74,7 +74,7 @@ export async function startLattice(folder: string): Promise<Contender> {
 
 const SETTLE_POLL_MS = 500;
 const LOG_BYTES_PACKED = 64 * 1024;
-/** The size is final after this many equal polls. */
+/** The size on disk counts as final once this many polls in a row have returned the same value. */
 const SETTLED_POLLS = 6;
 
 /** influxd with its documented settings and every write synced, but compacting immediately instead of after hours. */
@@ -168,7 +168,7 @@ function sizeOf(folder: string): number {
   let bytes = 0;
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
     const stats = entry.isFile() ? statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false }) : undefined;
-    // influxd's series files are sparse, 32 MB from the start.
+    // Count only allocated blocks, because influxd's series files are sparse and 32 MB long from the start.
     if (stats !== undefined) bytes += Math.min(stats.size, stats.blocks * 512);
   }
   return bytes;

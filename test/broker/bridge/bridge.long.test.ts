@@ -147,7 +147,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     const folder = await newFolder();
     const alone = await startBroker({}, {}, folder);
     const early = await connect(alone.port);
-    // More than Mosquitto's in-flight limit.
+    // Use 60 topics, which is more than Mosquitto's in-flight limit.
     const topics = Array.from({ length: 60 }, (_, at) => `mesh/v1/home/d${at}/meta`);
     for (const [at, topic] of topics.entries()) {
       await there.mqtt.publishAsync(topic, 'theirs', { qos: 1, retain: true });

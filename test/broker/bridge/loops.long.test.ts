@@ -114,7 +114,7 @@ describeWithPeers('the loop guard of bridges', ['mosquitto'], () => {
         await Promise.all(clients.map((client, at) => publish(client, names[at] as string, qos)));
       }
       const crossed = (await quiet(a, b)) - before;
-      // Duplicates occur, which is why only one broker per mesh should run a bridge, but their number is limited.
+      // Duplicates occur (which is why only one broker per mesh should run a bridge), but their number is bounded.
       expect(crossed).toBeLessThan(2 * 3 * COUNT * 40);
       for (const client of clients) {
         for (const name of names) expect(Math.min(...copies(client, name))).toBeGreaterThanOrEqual(1);

@@ -31,11 +31,11 @@ interface Pair {
   dataDirOfA: string;
 }
 
-/** Two processes; a dials b. */
+/** Starts two linked broker processes. Broker a dials broker b. */
 async function startPair(journal: Record<string, number> = {}): Promise<Pair> {
   const [folderOfA, folderOfB] = [await newFolder(), await newFolder()];
   const host = '127.0.0.1';
-  // Nothing dials a, so its port is a dummy.
+  // No broker dials broker a, so b is given a dummy port for it.
   const b = await startProcess(folderOfB, {
     id: 'b',
     links: { listen: { port: 0 }, peers: [{ id: 'a', host, port: 1 }] },
@@ -158,7 +158,7 @@ describe(`${MESSAGES} messages behind a broker that stands still`, () => {
     await gaps.mqtt.subscribeAsync(meshTopic(SITE, 'a', 'linkgap'), { qos: 1 });
     const { growthBytes, diskBytesMax } = await pileUp(pair);
     expect(growthBytes).toBeLessThan(GROWTH_BYTES_MAX);
-    // The margin covers the checkpoint, and briefly its successor.
+    // The 25% margin covers the checkpoint file, and the brief time in which the next checkpoint exists beside it.
     expect(diskBytesMax).toBeLessThan(1.25 * bytesMax);
     await eventually(() => expect(Number(subscriber.delivered.at(-1)?.payload)).toBe(MESSAGES - 1));
     const numbers = numbersOf(subscriber);

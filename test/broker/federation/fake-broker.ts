@@ -17,7 +17,7 @@ interface StoredRecord {
   messages: StoredMessage[];
   /** Set for a batch from another broker. */
   source?: BatchSource;
-  /** Set for retained messages merged by a comparison. */
+  /** Set for retained messages that were merged by retained-message sync. */
   merged?: true;
 }
 
@@ -44,7 +44,7 @@ export class FakeBroker implements FederationPort {
   accepted = 0;
   /** Number of batches that did not advance the position, which the federation should have deduplicated. */
   duplicates = 0;
-  /** Number of retained messages that a comparison added or replaced. */
+  /** Number of retained messages that retained-message sync added or replaced. */
   merges = 0;
   /** Number of upcoming batches to reject with a disk-full error. */
   rejections = 0;

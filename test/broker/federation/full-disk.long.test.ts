@@ -9,7 +9,7 @@ describe('a broker whose disk is full for long', () => {
     const { a, b, proxy, fa, fb } = await pair(bench, { limits });
     b.subscribe('t');
     await interestKnown(fb);
-    // The response takes longer than the minimum retry delay.
+    // Delay the link, so that a response takes longer than the minimum retry delay.
     proxy.impair({ delayMs: 30 });
     b.rejections = Number.POSITIVE_INFINITY;
     const before = proxy.bytesOf('toTarget');

@@ -37,7 +37,7 @@ import {
 const bench = newBench();
 
 interface Scene {
-  /** Linked to c. The test plays its other peer, a. */
+  /** Broker b is linked to broker c. The test itself acts as b's other peer, a. */
   b: FakeBroker;
   c: FakeBroker;
   fb: LinkFederation;

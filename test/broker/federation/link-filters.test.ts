@@ -61,12 +61,12 @@ describe('the filters of a link', () => {
     await linked(fa, fb);
     const comparisons = 10;
     for (let round = 1; round <= comparisons; round++) {
-      // The entry bypasses the streams, so only a comparison can deliver it.
+      // This entry bypasses the message streams, so only retained-message sync can deliver it.
       await a.mergeRetained([entry('mesh/x', round, `round ${round}`)]);
       await eventually(() => expect(b.retainedText()).toEqual([expect.stringContaining(`round ${round}`)]));
     }
     expect(b.merges).toBe(comparisons);
-    // Otherwise each comparison would send the 100 KB that b's import filter rejects.
+    // Broker a must not send the 100 KB that b's import filter rejects in every round of retained-message sync.
     expect(linkOf(fa, 'b').bytesSent).toBeLessThan(100_000);
     // The other direction is unfiltered.
     await b.mergeRetained([{ ...entry('other/y', 1, 'from b'), stampBroker: 'b' }]);

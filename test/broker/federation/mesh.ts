@@ -144,7 +144,7 @@ export class Mesh {
   static async start(bench: Bench, { edges, brokers = [], ...options }: MeshOptions): Promise<Mesh> {
     const mesh = new Mesh();
     for (const broker of brokers) mesh.brokers.set(broker.brokerId, broker);
-    // The smaller id dials, so start the greater ids first.
+    // The broker with the smaller id dials the other, so start the greater ids first.
     const ids = [...new Set(edges.flat())].sort().toReversed();
     for (const id of ids) {
       if (!mesh.brokers.has(id)) mesh.brokers.set(id, await bench.broker(id));

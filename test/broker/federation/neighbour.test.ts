@@ -130,7 +130,7 @@ describe('the end of a link on a virtual clock', () => {
     const { a, b, pass } = joined();
     pass(100);
     const fates = Array.from({ length: 25 }, () => a.neighbour.data(frame(1_000)));
-    // 10 go out on 10,000 bytes of credit, 4 wait within 5,000 bytes, the rest is refused.
+    // 10 frames go out on 10,000 bytes of credit, 4 fit into the 5,000-byte queue, and the rest are refused.
     expect(fates.filter(Boolean)).toHaveLength(14);
     expect(a.neighbour.queuedBytes).toBeLessThanOrEqual(5_000);
     expect(a.neighbour.hasRoom).toBe(false);

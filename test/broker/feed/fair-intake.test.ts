@@ -53,7 +53,7 @@ class Site {
     return client;
   }
 
-  /** Returns the journal's peak length. */
+  /** Simulates this many seconds, and returns the journal's peak length. */
   run(seconds: number): number {
     let longest = 0;
     for (let ms = STEP_MS; ms <= seconds * 1_000; ms += STEP_MS) {
@@ -107,7 +107,7 @@ describe('fair intake', () => {
     const loops = Array.from({ length: flooders }, (_, at) => site.add(`loop-${at}`, FLOOD_PER_S, { bytes }));
     const sensor = site.add('sensor', 1);
     expect(site.run(2)).toBeLessThan(2 * capacity);
-    // The first loop had the empty window to itself.
+    // Leave out what was sent so far, because the first flooder had the whole intake window to itself.
     const head = loops.map((loop) => loop.sent);
     expect(site.run(10)).toBeLessThan(2 * capacity);
     expect(sensor).toMatchObject({ sent: expect.toSatisfy((sent) => sent >= 11), pauses: 0 });
@@ -132,7 +132,7 @@ describe('fair intake', () => {
   it('does not pause a fleet that the gateway keeps up with', () => {
     const site = new Site(32_000);
     const fleet = Array.from({ length: 20 }, (_, at) => site.add(`hub-${at}`, 1_500, { shard: at % 2 }));
-    // The window grows to the fleet's rate first.
+    // Run for two seconds first, so that the intake window grows to the fleet's rate.
     site.run(2);
     const pauses = site.intake.pauses;
     site.run(5);

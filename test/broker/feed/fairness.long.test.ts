@@ -64,8 +64,8 @@ describe('a greedy client of lattice serve', () => {
     const { sent } = await flood.done;
     await eventually(async () => expect(await flooded()).toBe(sent), WAIT_MS, 500);
 
-    // The window never exceeds what the gateway has fetched so far. Without throttling, several times as many messages would
-    // precede the victim's.
+    // The intake window never exceeds what the gateway has fetched so far. Without throttling, several times as many of the
+    // flooder's messages would precede the other client's.
     const [victimTime] = await row('SELECT temperature FROM reading');
     const ahead = (await flooded(`WHERE time < ${victimTime}ms`)) - storedBefore;
     expect(ahead).toBeLessThan(storedBefore + 20_000);

@@ -16,7 +16,7 @@ async function segmentsOf(dataDir: string): Promise<string[]> {
 async function corruptReading(dataDir: string, payload: string): Promise<void> {
   const [path] = (await segmentsOf(dataDir)) as [string];
   const bytes = await readFile(path);
-  // An earlier match can be a random packet id before a shorter number, as in "2" and "50".
+  // Damage the last match: an earlier one can be a random packet id followed by a shorter payload, such as "2" and "50".
   bytes.write('!', bytes.lastIndexOf(payload));
   await writeFile(path, bytes);
 }

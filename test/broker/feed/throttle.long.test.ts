@@ -9,7 +9,7 @@ import { Consumer, stateTopic } from './consumer.ts';
 
 const FLOOD = 6_000;
 const PAYLOAD_BYTES = 500;
-/** The window holds 800 such messages, and the slow path reads ahead by a few chunks. */
+/** Limit on flood messages ahead of another client's: the intake window holds 800, and the slow path reads a few chunks ahead. */
 const AHEAD_MAX = 2_000;
 
 interface Kind {

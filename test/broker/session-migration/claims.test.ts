@@ -235,7 +235,7 @@ describe('claims', () => {
       await run(clock, 1_000);
       const wrongMs = place('a').claims.stampOf('x') as number;
       place('a').clock.aheadMs = 0;
-      // The clock is checked only when a new claim needs a timestamp.
+      // Connect another client, because a broker checks its clock only when a new claim needs a timestamp.
       void connect('a', 'z');
       await run(clock, 1_000);
       expect(wrongMs - (place('a').claims.stampOf('x') as number)).toBeGreaterThan(HOUR_MS - 60_000);

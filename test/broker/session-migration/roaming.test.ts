@@ -157,7 +157,7 @@ describe('a client that connects to another broker', () => {
   it('waits no longer than the deadline for a broker that does not answer, and gets what is here', async () => {
     const clock = new SteppedClock();
     const { nodes, network } = await startMesh(['a', 'b'], { claimTimeoutMs: 100, transferTimeoutMs: 300 }, clock);
-    // The first login runs scrypt, in real time.
+    // Log in once before the timed part, because the first login runs scrypt in real time.
     await connect(at(nodes, 1).port);
     network.faults = { delayMsMax: 1, loss: 1, duplication: 0 };
     const client = await clock.within(2_000, () => connect(at(nodes, 1).port, KEPT));

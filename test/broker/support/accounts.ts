@@ -8,7 +8,7 @@ import {
 } from '../../../core/auth/index.ts';
 import { connect, SITE_KEY } from './harness.ts';
 
-/** Revokes the device's passwords up to issue 1, and returns the password of a card flashed afterwards. */
+/** Revokes the device's passwords issued up to time 1, and returns a newer one, as on an SD card flashed afterwards. */
 export async function removeDevice(port: number, device: string): Promise<string> {
   await (await accountWriter(port))(device, { issuedSince: 2, isRemoved: true });
   return issuedPassword(SITE_KEY, device, 2);

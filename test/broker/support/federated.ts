@@ -6,7 +6,7 @@ import { connect, startBroker, type TestBroker } from './harness.ts';
 export async function startLinked(ids: readonly string[], parts: Record<string, unknown> = {}): Promise<TestBroker[]> {
   const brokers: TestBroker[] = [];
   const ports = new Map<string, number>();
-  // The smaller id dials, so start the greatest id first. Peers with smaller ids get a dummy port.
+  // The broker with the smaller id dials, so start the greatest id first. Peers with smaller ids get a dummy port.
   for (const id of [...ids].sort().reverse()) {
     const peers = ids
       .filter((other) => other !== id)

@@ -18,7 +18,7 @@ export const OPERATOR = { username: 'olga', password: 'correct horse' };
 /** Number of federated brokers that replace a single broker in the tests. */
 const BROKERS = Number(process.env['LATTICE_TEST_BROKERS'] ?? 1);
 
-/** For tests of a single broker's own counters, limits and reports. */
+/** Like `it`, but skipped on federated brokers. For tests of a single broker's own counters, limits and reports. */
 export const itOfOneBroker = BROKERS > 1 ? it.skip : it;
 
 type MachineRole = 'device' | 'gateway' | 'console';
@@ -40,7 +40,7 @@ export function cleanup(action: () => Promise<unknown> | unknown): void {
   });
 }
 
-/** The broker suites run once with the hot path and once without. */
+/** Whether the publish fast path is on. The broker suites run once with it and once without. */
 const HOT_PATH = process.env['LATTICE_TEST_HOT_PATH'] !== '0';
 
 let clientIds = 0;

@@ -8,7 +8,7 @@ export interface ConnectionOptions {
   clientId: string;
   username: string;
   password: string;
-  /** Default: 4. */
+  /** MQTT protocol level: 4 (MQTT 3.1.1, the default) or 5. */
   protocolVersion?: 4 | 5 | undefined;
   /** Connects with TLS, and trusts this CA. */
   ca?: string | undefined;

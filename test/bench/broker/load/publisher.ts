@@ -5,7 +5,7 @@ export interface PublisherOptions
   extends Pick<ConnectionOptions, 'port' | 'clientId' | 'username' | 'password' | 'protocolVersion' | 'ca'> {
   sheet: Omit<SheetOptions, 'slots'>;
   window: number;
-  /** Called when the window may have room again. */
+  /** Called when in-flight messages have completed, so that the publisher may be able to send more. */
   onRoom(): void;
   onClose(reason: string): void;
 }

@@ -8,7 +8,7 @@ const MEMORY_INTERVAL_MS = 100;
 const US_PER_MS = 1_000;
 /** After this long without a delivery, the remaining messages count as lost. */
 const GIVE_UP_MS = 3_000;
-/** Long enough for a bridge to reconnect. */
+/** How long a backlog run waits for a delivery before giving up. Long enough for a bridge to reconnect. */
 const BACKLOG_GIVE_UP_MS = 40_000;
 
 /** Reports a phase to the parent process and waits for its go-ahead. */

@@ -6,7 +6,7 @@ export interface SheetOptions {
   /** All must have the same length. */
   topics: readonly string[];
   qos: 0 | 1;
-  /** Default: 4. */
+  /** MQTT protocol level: 4 (MQTT 3.1.1, the default) or 5. */
   protocolVersion?: 4 | 5 | undefined;
   payloadBytes: number;
   slots: number;

@@ -5,7 +5,7 @@ export interface LoadSpec {
   subscribePort: number;
   username: string;
   password: string;
-  /** Default: 4. */
+  /** MQTT protocol level: 4 (MQTT 3.1.1, the default) or 5. */
   protocolVersion?: 4 | 5 | undefined;
   /** If set, clients use TLS. */
   ca?: string | undefined;

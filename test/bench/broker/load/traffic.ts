@@ -6,7 +6,7 @@ import { Subscriber } from './subscriber.ts';
 import { telemetry } from './telemetry.ts';
 
 const FILTER = 'mesh/v1/bench/+/state';
-/** A prime, so that sampling does not align with the windows. */
+/** Latency is sampled from every nth message. A prime, so that sampling does not align with the publishers' in-flight windows. */
 const SAMPLE_EVERY = 17;
 /**
  * Limit on undelivered messages. A broker that acknowledges faster than it delivers is thus measured by its delivery rate, not by

@@ -5,7 +5,7 @@ import { publishPacket } from './packet.ts';
 import type { FleetSpec, Published, Stretch } from './spec.ts';
 
 const TICK_MS = 5;
-/** Per connection. Further readings wait for an acknowledgement and keep their timestamps. */
+/** Limit on unacknowledged readings per connection. Further readings wait, and keep their original timestamps. */
 const IN_FLIGHT_MAX = 1_000;
 const PACKET_IDS = 65_535;
 /** Time to wait for acknowledgements after the last reading. */
@@ -80,7 +80,7 @@ export class Fleet {
     return { sent, acknowledged: this.#acknowledged - before };
   }
 
-  /** Sends readings `sent` to `due` as the windows allow. Returns the next reading's number. */
+  /** Sends the readings numbered `sent` to `due`, as far as the in-flight limit allows. Returns the next reading's number. */
   #sendUntil(due: number, sent: number, { boot, startMs, perSecond }: Stretch): number {
     let nth = sent;
     for (; nth < due; nth++) {

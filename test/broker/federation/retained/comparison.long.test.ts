@@ -20,7 +20,7 @@ function digestOf(messages: Iterable<RetainedMessage>): RetainedDigest {
   return digest;
 }
 
-/** Runs a comparison. Returns the entries that `b` pushes to `a`, and all frames exchanged. */
+/** Runs one round of retained-message sync. Returns the entries that `b` pushes to `a`, and all frames exchanged. */
 function exchange(a: RetainedMessage[], b: RetainedMessage[], ofA = digestOf(a), ofB = digestOf(b)) {
   const frames = [beginComparison(ofA)];
   const level1 = onDigest((frames[0] as Buffer).subarray(5), ofB, () => b);

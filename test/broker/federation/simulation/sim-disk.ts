@@ -8,7 +8,7 @@ const SYNC_MS = 1;
 export class SimDisk {
   readonly records: Uint8Array[] = [];
   readonly cursors = new Map<string, number>();
-  /** Earlier positions were dropped at the size limit. */
+  /** The oldest position still in the log. Earlier records were dropped at the size limit. */
   firstPosition = 0;
 }
 

@@ -7,7 +7,7 @@ import { PacketClient, publishPacket } from '../../support/packet-client.ts';
 const topicOf = (device: number): string => `mesh/v1/home/d${device}/state`;
 const V4 = { protocolVersion: 4 } as const;
 
-/** A broker on a frozen clock that has just synced, with three sensors that published a second ago. */
+/** A broker on a frozen clock that has just synced its journal, with three sensors that published a second ago. */
 async function fleet() {
   const clock = new VirtualClock();
   const journal = new MemoryLog();

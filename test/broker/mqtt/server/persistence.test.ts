@@ -35,7 +35,7 @@ function nodeTest(name: string, body: (t: NodeTestContext) => Promise<void>): vo
   });
 }
 
-/** The suite stores QoS 2 messages of clients that have no session, which a broker never does. */
+/** Creates the session first, because Aedes' suite stores QoS 2 messages of clients without one, which a broker never does. */
 class SuitePersistence extends DurablePersistence {
   override async incomingStorePacket(
     client: { id: string },

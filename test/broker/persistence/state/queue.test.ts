@@ -137,7 +137,7 @@ describe('retained messages', () => {
       ['later than that', HOUR_MS + 100_001],
     ]);
     expect(changes).toEqual(['3630000/b 30000/own', '3690000/a 90000/own']);
-    // Happens when a journal is replayed over a newer checkpoint.
+    // Apply the same change again, as happens when a journal is replayed over a newer checkpoint.
     store.putBack(putBack, 'own');
     expect(changes).toHaveLength(2);
     expect(store.wins(entry('deleted', 90_001))).toBe(true);
