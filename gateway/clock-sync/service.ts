@@ -33,16 +33,16 @@ export interface ClockServiceOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** See SystemClockWatch. */
+  /** Time since the machine booted, including suspend; used to detect a suspend. Default: the system's uptime. */
   uptimeMs?: SystemClockWatchOptions['uptimeMs'];
-  /** Called at every step of `wallMs`. */
+  /** Called whenever the time that `wallMs` returns is stepped. */
   onStep?: (step: ClockStep) => void;
 }
 
 /** A reading of mesh time and what it is synchronised to. */
 export interface MeshReading {
   ms: number;
-  /** Infinite while the kind is none. */
+  /** Maximum error of `ms`; infinite while there is no mesh time (kind `none`). */
   uncertaintyMs: number;
   kind: TimeKind;
 }
@@ -109,7 +109,7 @@ export class ClockService {
         this.#do({ type: 'exchange', peer, boot, path, exchange }),
       ),
       this.#carrier.onMessage((from, message) => {
-        // Report a suspend to the node before the new system time.
+        // Check the system clock first, so that the node learns of a suspend before it applies the master's correction.
         if (message?.type === 'adjust') this.#system.look();
         this.#do({ type: 'message', from, message });
       }),
@@ -178,7 +178,7 @@ export class ClockService {
     return node === undefined || node.clock.kind === 'none' ? this.#system.wallMs() : node.at(clock.monotonicMs()).ms;
   }
 
-  /** Why `wallMs` may be wrong; a recent step is not considered. */
+  /** Why `wallMs` may be wrong; undefined if it is trusted. Does not take a recent clock step into account. */
   doubt(): TimeDoubt | undefined {
     return this.#node === undefined ? 'unsynchronized' : this.#node.doubt(this.#options.clock.monotonicMs());
   }
@@ -288,7 +288,7 @@ export class ClockService {
     const { clock } = this.#options;
     this.#timer?.cancel();
     if (this.#isStopped || this.#node === undefined) return;
-    // Timers count whole milliseconds and may fire one early, which would cost a second wakeup.
+    // Add 1 ms: timers count whole milliseconds and may fire one early, which would cost a second wakeup.
     this.#timer = clock.setTimer(Math.max(0, Math.ceil(this.#node.nextDueMs - nowMs)) + 1, () => {
       this.#do({ type: 'tick' });
       this.#arm(clock.monotonicMs());
@@ -322,7 +322,10 @@ export class ClockService {
       .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the clock state'));
   }
 
-  /** A device is better off without a time than with one in 1970: it keeps its own, or timestamps its readings later. */
+  /**
+   * The time served to clients. An implausible time, such as 1970, is served as "no time": a device then keeps its own, or
+   * timestamps its readings later.
+   */
   #servedAt(monotonicMs: number): MeshReading {
     const reading = this.meshAt(monotonicMs);
     if (this.#node?.doubt(monotonicMs) !== 'implausible') return reading;

@@ -6,7 +6,7 @@
  * may be wrong. It averages the clocks within gamma of the median of the trusted hosts (of all hosts if none are named).
  */
 
-/** The master's reading of one clock, which may be its own. */
+/** The master's measurement of one gateway's clock, possibly of its own. */
 export interface ClockReading {
   name: string;
   /** This clock minus the master's clock. */

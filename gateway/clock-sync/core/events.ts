@@ -14,13 +14,16 @@ export type ClockEvent =
   | { type: 'message'; from: string; message: ClockMessage | undefined }
   /** A sample from the external reference: UTC was utcMs at monotonic time atMs. */
   | { type: 'reference'; atMs: number; utcMs: number; uncertaintyMs: number }
-  /** An operator sets mesh time on the master. A relative time overrides the system clocks, unless it was taken from one. */
+  /**
+   * An operator sets mesh time on the master. A `relative` (not UTC-referenced) time overrides the system clocks unless
+   * `isSystemTime`.
+   */
   | { type: 'set'; shownMs: number; uncertaintyMs: number; kind: 'relative' | 'absolute'; isSystemTime?: boolean }
   /** The system clock has jumped to wallMs. */
   | { type: 'system'; wallMs: number; isSuspend: boolean }
   /** The machine was suspended for forMs, during which its monotonic clock did not advance. */
   | { type: 'slept'; forMs: number }
-  /** `nextDueMs` was reached. */
+  /** The timer for the node's `nextDueMs` has fired. */
   | { type: 'tick' };
 
 export type ClockEffect =

@@ -83,7 +83,7 @@ export class Master {
   readonly #views = new Map<string, MemberView>();
   /** Mesh time as a function of our monotonic clock; undefined until the first round establishes it. */
   #time: Line | undefined;
-  /** The quality of `#time` as of atMs. */
+  /** The kind and uncertainty of the mesh time in `#time`, as they were at monotonic time atMs. */
   #basis: { atMs: number; quality: Quality } | undefined;
   #isSettled: boolean;
   #settledRounds = 0;
@@ -91,7 +91,7 @@ export class Master {
   #stepCause: StepCause | undefined;
   /** Whether an operator set the time. */
   isPinned: boolean;
-  /** Why the system clocks did not confirm mesh time in the last round. */
+  /** Why the members' system clocks did not confirm mesh time in the last round; undefined if they did. */
   doubt: Adjust['doubt'];
   #outvotedRounds = 0;
   epoch: string | undefined;
@@ -156,7 +156,7 @@ export class Master {
     this.#time = reanchored(this.#time as Line, nowMs);
     const isJustSet = this.round <= this.#setInRound + SET_ROUNDS;
     const reference = isJustSet ? undefined : this.#freshReference(nowMs);
-    // A large offset from the reference is left to `dueStep`, unless mesh time is only now being established.
+    // Follow a reference that is far from mesh time only while mesh time is being established. Later, `dueStep` steps to it.
     const isBeginning = this.#own.kind === 'none' && !this.isPinned;
     const isFollowed = reference !== undefined && (isBeginning || !this.#isFar(reference, this.#time.shownMs));
     if (isFollowed) this.#followReference(reference, isFirst);
@@ -169,7 +169,7 @@ export class Master {
   set({ shownMs, uncertaintyMs, kind, cause }: Step, nowMs: number): void {
     this.stepCount += 1;
     this.#stepCause = cause;
-    // A new epoch, so that members that have not stepped yet are not compared with the new time.
+    // Start a new epoch (the id of a time origin), so that members that have not stepped yet are not compared with the new time.
     this.epoch = `${this.#options.name} ${this.#options.boot} ${this.term} ${this.stepCount}`;
     this.#outvotedRounds = 0;
     this.#setInRound = this.round;
@@ -216,7 +216,10 @@ export class Master {
     return [own, ...others];
   }
 
-  /** In a two-member site, one member decides alone while the other is offline, because no majority can form. */
+  /**
+   * The members whose system clocks vote on mesh time. Of two members, one votes alone while the other is offline, as no majority
+   * can form.
+   */
   #electorate(nowMs: number) {
     const { name, average, trusted, roundMs } = this.#options;
     const { views } = this;
@@ -243,7 +246,7 @@ export class Master {
     const own = this.#own.at(nowMs);
     const { rate } = this.#own.target;
     if (this.#own.kind !== 'none') {
-      // Continue the time followed as a member, and inherit its uncertainty.
+      // This gateway was synchronised as a member: continue that mesh time, and inherit its uncertainty.
       const target = reanchored(this.#own.target, nowMs);
       const uncertaintyMs = this.#own.targetUncertaintyMs(nowMs);
       this.#time = target;
@@ -285,7 +288,7 @@ export class Master {
     return credible.length > 0 ? credible : all;
   }
 
-  /** The largest group of members that follow the same epoch. */
+  /** The largest group of already synchronised members whose mesh times have the same origin (epoch). */
   #runningOf(clocks: Measured[]): Measured[] {
     const byEpoch = Map.groupBy(
       clocks.filter(({ clock }) => clock !== undefined && clock.kind !== 'none'),
@@ -325,7 +328,7 @@ export class Master {
       view.behindMs = time.shownMs - clock.shownMs;
       if (averaged !== undefined && !averaged.accepted.includes(view.name)) view.verdict = 'apart';
     }
-    // Without a majority, the others may be following another master, so let the uncertainty keep growing.
+    // Without a majority, the others may be following another master, so return without resetting the growing uncertainty.
     if ((running.length + 1) * 2 <= this.#views.size + 1) return;
     // A time once synchronised to UTC stays in holdover and is not pulled by the average.
     if (this.#basis?.quality.kind !== 'relative') return;
@@ -410,7 +413,7 @@ export class Master {
     return { kind: 'relative', uncertaintyMs: 0, growthPpm, wanderPpmPerS: RATE_WANDER_PPM_PER_S };
   }
 
-  /** Includes a margin, so that every member that follows mesh time is far enough off to step too. */
+  /** Whether the reference is so far from mesh time that a step is needed. The margin makes every member far enough off to step too. */
   #isFar({ line, uncertaintyMs }: Estimate, meshMs: number): boolean {
     return Math.abs(line.shownMs - meshMs) > SLEWED_MS_MAX + uncertaintyMs + this.#options.gammaMs;
   }
@@ -421,7 +424,10 @@ export class Master {
   }
 }
 
-/** The median, but never halfway between two clocks that are far apart: then the earlier, since a time ahead expires data. */
+/**
+ * The median offset. If it falls between two distant clocks, returns the earlier clock, since a time in the future expires stored
+ * data.
+ */
 function middleOf(readings: readonly ClockReading[]): number {
   const offsets = readings.map(({ offsetMs }) => offsetMs).sort((a, b) => a - b);
   const lowerMs = offsets[(offsets.length - 1) >> 1] as number;

@@ -88,7 +88,7 @@ export class MemberView {
     return { name: this.name, offsetMs: estimate.line.shownMs + aheadMs - meshMs, isSuspect };
   }
 
-  /** The rate of mesh time over the member's monotonic clock, as learned from its masters; undefined while it follows none. */
+  /** The rate of mesh time relative to the member's monotonic clock, as it last reported it; undefined while it is unsynchronised. */
   knownRate(): number | undefined {
     return this.#report === undefined || this.#report.kind === 'none' ? undefined : this.#report.stretch.rate;
   }

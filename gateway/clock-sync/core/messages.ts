@@ -22,7 +22,7 @@ const epoch = z.string().min(1).max(200);
 
 const askSchema = z.object({ type: z.literal('ask'), term, round });
 
-/** A member's mesh clock as a function of its monotonic clock: see SlewedClock.stretch. */
+/** A member's report to the master: its mesh clock as a function of its monotonic clock (see SlewedClock.stretch). */
 const reportSchema = z.object({
   type: z.literal('report'),
   term,
@@ -47,7 +47,7 @@ const reportSchema = z.object({
   isPinned: z.boolean().optional(),
 });
 
-/** Mesh time in terms of the receiving member's monotonic clock, so the message may safely arrive late or twice. */
+/** The master's correction: mesh time as a function of the member's monotonic clock, so it may safely arrive late or twice. */
 const adjustSchema = z.object({
   type: z.literal('adjust'),
   term,
@@ -66,13 +66,13 @@ const adjustSchema = z.object({
   isSettled: z.boolean(),
   /** How far the member's clock was behind when it reported. For display only. */
   correctionMs: finite.optional(),
-  /** Counts the steps of mesh time. */
+  /** How often mesh time has been stepped (set abruptly instead of slewed). */
   stepCount: z.int().min(0),
   /** Cause of the last step. Absent in 0.2.0, like the fields below. */
   stepCause: z.enum(STEP_CAUSES).optional().catch(undefined),
-  /** Whether an operator set the time, which the system clocks then do not move. */
+  /** Whether an operator set the time. If so, mesh time is not corrected towards the members' system clocks. */
   isPinned: z.boolean().optional(),
-  /** Why the system clocks do not confirm the time. */
+  /** Why the members' system clocks do not confirm mesh time; absent if they do. */
   doubt: z.enum(['behind', 'disagrees']).optional().catch(undefined),
 });
 

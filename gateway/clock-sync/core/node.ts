@@ -45,7 +45,7 @@ export class ClockNode {
   #correctionMs: number | undefined;
   #epoch: string | undefined;
   #isSettled: boolean;
-  /** The master's step count; -1 before the first adjust. */
+  /** How often the master has stepped mesh time; -1 before its first `adjust` message. */
   #stepCount = -1;
   /** Length of the last suspend, and the number of rounds for which the master may still use measurements from before it. */
   #slept = { forMs: 0, rounds: 0 };
@@ -123,7 +123,7 @@ export class ClockNode {
     return this.#epoch;
   }
 
-  /** Why the time may be wrong; a recent step is not considered. */
+  /** Why this gateway's time may be wrong; undefined if it is trusted. Does not take a recent clock step into account. */
   doubt(nowMs: number): TimeDoubt | undefined {
     const { kind } = this.clock;
     const isChosen = kind === 'absolute' || (kind === 'relative' && this.#isPinned);
@@ -251,7 +251,7 @@ export class ClockNode {
       this.#note({ kind: 'refused', from, reason });
       return;
     }
-    // A term has one leader, and its messages may arrive before the election result does.
+    // Treat the sender of a newer term as the leader: its messages may arrive before the election result does.
     if (message !== undefined && message.term > this.#term) this.#leader = from;
     switch (message?.type) {
       case 'ask':
@@ -307,7 +307,7 @@ export class ClockNode {
     this.#stepCount = rest.stepCount;
     const toMs = shownAt(target, nowMs);
     const isOffSystem = Math.abs(toMs - this.#system.at(nowMs)) > DISAGREEMENT_MS;
-    // A 0.2.0 master does not judge the system clocks, and steps away from them only for an operator.
+    // A 0.2.0 master sends no `isPinned` or `doubt`, so infer both. It steps away from the system clocks only for an operator.
     const isOldMaster = rest.isPinned === undefined;
     this.#isPinned = rest.isPinned ?? (isNewStep ? isOffSystem && quality.kind === 'relative' : this.#isPinned);
     this.#systemDoubt = isOldMaster && isOffSystem ? 'disagrees' : rest.doubt;
@@ -323,8 +323,8 @@ export class ClockNode {
   }
 
   /**
-   * Undefined if the member should slew instead. A member that kept running while the others restarted may not share the error
-   * they corrected.
+   * Why this member must step its clock; undefined to slew instead. It skips the master's automatic step if it is already close,
+   * since it may not share the error of members that restarted.
    */
   #causeToStep(target: Line, uncertaintyMs: number, told: StepCause | undefined, nowMs: number): StepCause | undefined {
     if (this.#isBehindBySleep(target, nowMs)) return 'suspend';
@@ -412,7 +412,8 @@ export class ClockNode {
     if (this.clock.kind === 'none') return;
     const isSettled = this.#master?.isSettled ?? this.#isSettled;
     const { ms } = this.clock.at(nowMs);
-    // Keep the later saved time, so that a lagging system clock is still detected after another restart.
+    // While the time is in doubt, keep a later saved time, so that a lagging system clock is still detected after another
+    // restart.
     const lastMs = (this.doubt(nowMs) === undefined ? undefined : this.#system.recordAheadMs(nowMs)) ?? Math.round(ms);
     const saved: SavedClock = { version: 1, frequencyPpm: this.clock.frequencyPpm, isSettled, lastMs };
     if (this.#isPinned) saved.pin = { aheadMs: ms - this.#system.at(nowMs), systemAheadMs: this.#system.aheadMs };

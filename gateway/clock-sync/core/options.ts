@@ -21,9 +21,9 @@ export interface ClockNodeOptions {
   gammaMs: number;
   /** Members whose clocks define the `median`. */
   trusted: readonly string[];
-  /** Greater uncertainty raises an alarm. */
+  /** An alarm is raised while the uncertainty of mesh time exceeds this. */
   uncertaintyMsMax: number;
-  /** A system clock that shows an earlier time has no vote. */
+  /** A system clock that shows a time before this is evidently wrong, and is left out of the vote on mesh time. */
   plausibleSinceMs: number;
   slew: SlewOptions;
   tracker: TrackerOptions;
@@ -42,7 +42,10 @@ export const CLOCK_NODE_DEFAULTS: Omit<ClockNodeOptions, 'name' | 'boot'> = {
   tracker: TRACKER_DEFAULTS,
 };
 
-/** References are polled rarely. Samples are kept for six minutes, during which a crystal may warm up and drift. */
+/**
+ * Tracker settings for the rarely polled external reference. It keeps six minutes of samples, in which a crystal may warm up and
+ * drift.
+ */
 export const REFERENCE_TRACKER = { slotMs: 16_000, slots: 24, wanderPpm: 2 };
 /** The clock enters holdover when the external reference has been silent this long. */
 export const REFERENCE_STALE_MS = 300_000;
@@ -59,22 +62,22 @@ export const COLD_ROUNDS = 3;
  * this drift.
  */
 export const PULL_PPM_MAX = 10;
-/** The drift to allow for before the rate has settled: the difference between two crystals. */
+/** The drift to assume until the rate of mesh time has stabilised: the difference between two crystals. */
 export const UNSETTLED_PPM = 200;
-/** Limits how fast a settled rate changes, so that a member in holdover can bound its error. */
+/** Limits how fast the rate of mesh time changes once it is stable, so that a member in holdover can bound its error. */
 export const RATE_WANDER_PPM_PER_S = 0.002;
-/** A member's rate enters the average once its uncertainty is within this. */
+/** A member's clock rate counts towards the average rate once its uncertainty is at most this. */
 export const RATE_KNOWN_PPM = 5;
-/** A member is sent its measured rate once the uncertainty is within this, or after RATE_SLOTS_MIN slots of measurement. */
+/** The master sends a member its measured clock rate once its uncertainty is at most this, or after RATE_SLOTS_MIN measurement slots. */
 export const RATE_UNKNOWN_PPM = 50;
 export const RATE_SLOTS_MIN = 16;
 /** A clock further than this from its master or reference is stepped: slewing one second takes half an hour. */
 export const SLEWED_MS_MAX = 1_000;
-/** The system clocks must outvote mesh time in this many consecutive rounds. */
+/** Mesh time is stepped once a majority of system clocks has disagreed with it for this many consecutive rounds. */
 export const OUTVOTED_ROUNDS = 3;
 /** After a step, the reference is ignored for this many rounds, so that all members receive the new time first. */
 export const SET_ROUNDS = 3;
-/** The rate is settled after this many rounds in which a majority's rates were known. */
+/** The rate of mesh time counts as stable after this many rounds in which the clock rates of most members were known. */
 export const SETTLED_ROUNDS = 30;
 /** Fraction of the offset from the reference that is corrected per round. References are noisier than mesh time. */
 export const REFERENCE_GAIN = 0.1;

@@ -1,7 +1,7 @@
 import type { SavedClock } from './saved-clock.ts';
 import { SYSTEM_TOLERANCE_MS } from './system-clocks.ts';
 
-/** A system clock may start this much before the recorded time. */
+/** The system clock is suspect if it is more than this behind the time saved by the previous run. */
 const BEHIND_MS_MIN = 60_000;
 /** A saved time further ahead than this probably comes from a run with a wrong clock, and is ignored. */
 const BEHIND_MS_MAX = 30 * 86_400_000;
@@ -24,7 +24,7 @@ export class OwnSystemClock {
     return monotonicMs + this.aheadMs;
   }
 
-  /** The time recorded before the start, while this clock is behind it. */
+  /** The time saved by the previous run, if the system clock is still well behind it; otherwise undefined. */
   recordAheadMs(monotonicMs: number): number | undefined {
     const recordedMs = this.#recordedMs;
     return recordedMs !== undefined && recordedMs - this.at(monotonicMs) > BEHIND_MS_MIN ? recordedMs : undefined;
@@ -39,7 +39,7 @@ export class OwnSystemClock {
     this.#recordedMs = undefined;
   }
 
-  /** How far a saved operator's time is ahead of this clock. It holds until the machine reboots or its clock is set. */
+  /** The saved offset of an operator-set time from the system clock. Undefined once the machine has rebooted or its clock was set. */
   pinnedAheadMs(saved: SavedClock | undefined): number | undefined {
     const pin = saved?.pin;
     return pin && Math.abs(pin.systemAheadMs - this.aheadMs) <= SYSTEM_TOLERANCE_MS ? pin.aheadMs : undefined;

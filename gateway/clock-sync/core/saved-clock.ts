@@ -5,11 +5,11 @@ export const savedClockSchema = z.object({
   version: z.literal(1),
   /** How much faster mesh time runs than the monotonic clock. */
   frequencyPpm: z.number().min(-1_000).max(1_000),
-  /** Whether the mesh's frequency had settled. */
+  /** Whether the rate of mesh time had been averaged long enough to be stable. */
   isSettled: z.boolean(),
   /** The mesh time of the last save. A system clock that starts before it is suspect. */
   lastMs: z.number().optional(),
-  /** A time that an operator set: how far it is ahead of the system clock, and that clock's lead over the monotonic one. */
+  /** Present if an operator set the time. `aheadMs`: that time minus system time. `systemAheadMs`: system time minus monotonic time. */
   pin: z.object({ aheadMs: z.number(), systemAheadMs: z.number() }).optional(),
 });
 export type SavedClock = z.infer<typeof savedClockSchema>;

@@ -11,7 +11,7 @@ export interface ClockNodeStatus {
   term: number;
   round: number;
   frequencyPpm: number;
-  /** How far the clock lags its target. */
+  /** How far the clock lags the mesh time that it is slewing towards. */
   behindMs: number;
   correctionMs: number | undefined;
   steps: number;
@@ -20,7 +20,7 @@ export interface ClockNodeStatus {
   /** Whether an operator set the time. */
   isPinned: boolean;
   refused: Record<RefusalReason, number>;
-  /** Filled only on the master. */
+  /** The status of each member's clock; empty unless this node is the master. */
   members: ClockMemberStatus[];
   disagreements: number;
 }

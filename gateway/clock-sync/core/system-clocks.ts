@@ -11,17 +11,17 @@ export const SYSTEM_TOLERANCE_MS = 2_000;
 
 /** A system clock. Its offset is against mesh time. */
 export interface SystemClock extends ClockReading {
-  /** The clock shows a time before this release, or before the last time that its node saved. */
+  /** Whether the clock is evidently wrong: it shows a time before this release, or before the last time that its node saved. */
   isSuspect: boolean;
 }
 
 export interface Electorate extends Pick<AverageOptions, 'trusted'> {
   average: AverageName;
-  /** Every member that counts, whether it has reported its clock or not. */
+  /** Names of all members that count towards the majority, including those that have not reported their system clock. */
   members: readonly string[];
 }
 
-/** How far the winning time is ahead of mesh time, in ms; undefined without a majority. */
+/** How far the time that most system clocks agree on is ahead of mesh time, in ms; undefined without a majority. */
 export function votedOffsetMs(clocks: readonly SystemClock[], electorate: Electorate): number | undefined {
   const suspects = clocks.filter(({ isSuspect }) => isSuspect).map(({ name }) => name);
   const voters = votersOf(electorate).filter((name) => !suspects.includes(name));
@@ -43,7 +43,7 @@ export function systemDoubt(
   return clocks.some((clock) => isNear(clock) && !clock.isSuspect) ? undefined : 'behind';
 }
 
-/** With `time.average: median`, only the trusted members, if any are named. */
+/** The members whose system clocks vote: the trusted ones if `time.average` is `median` and any are named, otherwise all. */
 function votersOf({ average, trusted, members }: Electorate): readonly string[] {
   const named = average === 'median' ? members.filter((name) => trusted.includes(name)) : [];
   return named.length > 0 ? named : members;

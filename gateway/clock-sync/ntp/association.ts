@@ -23,12 +23,12 @@ export interface AssociationOptions {
   nonce(): bigint;
   /** Default: 4. */
   version: 3 | 4;
-  /** Requests at the start that do not wait for the poll interval (iburst). */
+  /** Number of initial requests that do not wait for the poll interval (iburst). */
   burstPackets: number;
   burstSpacingMs: number;
   /** Poll interval, until the server requests a longer one. */
   pollMs: number;
-  /** Samples and estimates that may be further from UTC are not used (RFC 5905, MAXDIST). */
+  /** Samples and estimates whose maximum error from UTC exceeds this are discarded (RFC 5905, MAXDIST). */
   rootDistanceMsMax: number;
   /** Maximum frequency error of the monotonic clock (RFC 5905, PHI). */
   frequencyTolerancePpm: number;
@@ -116,7 +116,7 @@ export class Association {
     return this.isInBurst ? this.#options.burstSpacingMs : this.#pollMs;
   }
 
-  /** The last kiss code, until a sample is taken. */
+  /** The code of the server's last kiss-o'-death packet; cleared by the next valid sample. */
   get kissCode(): string | undefined {
     return this.#kissCode;
   }

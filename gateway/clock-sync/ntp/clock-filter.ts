@@ -1,4 +1,4 @@
-/** RFC 5905, NSTAGE. */
+/** Number of samples that the clock filter keeps (RFC 5905, NSTAGE). */
 const SAMPLES_MAX = 8;
 
 /** One exchange with a server. */

@@ -1,6 +1,6 @@
 import { shortOfMs, shortToMs } from './timestamp.ts';
 
-/** Without extension fields and without a MAC (RFC 5905, section 7.3). */
+/** Size of an NTP packet without extension fields or a MAC (RFC 5905, section 7.3). */
 export const PACKET_BYTES = 48;
 
 export const LEAP_UNSYNCHRONISED = 3;
@@ -13,7 +13,7 @@ const VERSION_MIN = 1;
 const VERSION_MAX = 4;
 
 export interface NtpPacket {
-  /** 0 none, 1 and 2 a leap second is near, 3 not synchronised. */
+  /** Leap indicator: 0 means no warning, 1 or 2 an upcoming leap second, 3 not synchronised. */
   leap: number;
   /** 1 to 4. */
   version: number;

@@ -1,4 +1,4 @@
-/** More than can be in flight, because late replies to recent requests are still valid, if imprecise, samples. */
+/** Requests to remember. More than can be in flight, because a late reply to a recent request is still a valid, if imprecise, sample. */
 const REQUESTS_MAX = 8;
 
 interface Question {
@@ -19,7 +19,7 @@ export class PendingRequests {
     this.#asked = [...this.#asked, { nonce, sentMonotonicMs, isAnswered: false }].slice(-REQUESTS_MAX);
   }
 
-  /** Also true if nothing was sent yet. */
+  /** Whether the latest request got a reply. Also true if nothing was sent yet. */
   get isLastAnswered(): boolean {
     return this.#asked.at(-1)?.isAnswered ?? true;
   }

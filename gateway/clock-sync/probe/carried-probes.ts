@@ -8,7 +8,7 @@ import type { ProbeCounters, ProbePathName, ProbePeer, ProbeSource, Refusal } fr
 /** A shared channel that delivers packets to peers by name. */
 export interface Carrier {
   path: ProbePathName;
-  /** False when it was not sent. */
+  /** Returns false if the packet was not sent. */
   send(peer: string, bytes: Buffer): boolean;
   /** `bearer` is the peer that delivered the packet, if known. */
   onPacket(listener: (packet: { bytes: Buffer; address: string; bearer?: string }) => void): Unsubscribe;
@@ -70,7 +70,7 @@ export abstract class CarriedProbes implements ProbeSource {
     return this.#driver.counters();
   }
 
-  /** The latest rejection of each kind, newest first. */
+  /** The latest rejected packet for each combination of reason, address and sender, newest first. */
   refusals(): Refusal[] {
     return this.#driver.refusals();
   }

@@ -41,7 +41,7 @@ export interface ProbeDriverOptions extends ProbeEndOptions {
 
 export interface Arrival {
   bytes: Buffer;
-  /** For logs and status output. */
+  /** The packet's source address, for logs and status output. */
   address: string;
   /** The peer that delivered the packet, if the path identifies it. */
   bearer?: string;
@@ -130,7 +130,7 @@ export class ProbeDriver {
     return { ...this.#counters, refused: this.#refusals.counts() };
   }
 
-  /** The latest rejection of each kind, newest first. */
+  /** The latest rejected packet for each combination of reason, address and sender, newest first. */
   refusals(): Refusal[] {
     return this.#refusals.last();
   }

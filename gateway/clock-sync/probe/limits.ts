@@ -1,5 +1,5 @@
 export interface ProbeLimits {
-  /** Later replies are discarded. */
+  /** Time to wait for a probe's reply; a later reply is discarded. */
   timeoutMs: number;
   /** Maximum probes awaiting a reply, across all peers; further probes are not sent. */
   outstandingMax: number;
@@ -16,7 +16,7 @@ export interface ProbeLimits {
    * a limit of 1 rejects a few percent of probes sent 2 ms apart, and a third of those sent 1 ms apart.
    */
   lagMsMax: number;
-  /** Kinds of rejection kept for the status page; the oldest is evicted. */
+  /** How many distinct rejections (by reason, address and sender) are kept for the status page; the oldest is evicted. */
   refusalsKeptMax: number;
 }
 

@@ -70,7 +70,7 @@ export interface Reply extends Head {
   kind: 'reply';
   t2Ms: number;
   t3Ms: number;
-  /** The probe may have waited before t2 was taken. */
+  /** Whether the probe may have waited for the responder's event loop before its receive time, t2, was taken. */
   isLate: boolean;
 }
 

@@ -3,7 +3,7 @@ import { ProbeListeners } from './listeners.ts';
 import type { Exchange, ProbePathName, ProbePeer, ProbeSource, Unanswered } from './types.ts';
 
 export interface ProbePathsOptions {
-  /** In order of preference. */
+  /** The probe source of each network path, in order of preference. */
   sources: readonly { path: ProbePathName; source: ProbeSource }[];
   clock: Clock;
   /** Consecutive unanswered probes before switching to the next path. */

@@ -37,7 +37,7 @@ export type Settled = { stamps: Stamps } | { refusal: RefusalReason };
 export class Prober {
   readonly #options: ProberOptions;
   readonly #sequences = new Map<string, number>();
-  /** By nonce, in send order. */
+  /** Probes awaiting a reply, by nonce, in send order. */
   readonly #outstanding = new Map<string, Outstanding>();
   /** How probes ended, by nonce. */
   readonly #settled = new Map<string, 'answered' | 'timedOut'>();

@@ -15,7 +15,7 @@ interface Allowance {
 export class Responder {
   readonly #limits: ProbeLimits;
   #peers: ReadonlySet<string> = new Set();
-  /** By peer and boot id, most recently used last. */
+  /** Replay detection windows, by peer and boot id, most recently used last. */
   readonly #windows = new Map<string, ReplayWindow>();
   readonly #allowances = new Map<string, Allowance>();
 

@@ -63,12 +63,12 @@ export interface Refusal {
   lastMs: number;
 }
 
-/** Counted since the start. */
+/** Probe totals since startup. */
 export interface ProbeCounters {
   probesSent: number;
   /** Probes not sent: unknown peer, no address, no connection, or too many in flight. */
   notSent: number;
-  /** Replies that gave an exchange. */
+  /** Replies that yielded a clock measurement (an Exchange). */
   exchanges: number;
   unanswered: number;
   /** Incoming probes that were answered. */

@@ -28,11 +28,11 @@ export type Intersection =
       truechimers: string[];
       falsetickers: string[];
     }
-  /** No point is covered by a majority. */
+  /** The sources disagree: no point in time lies within a majority of their intervals. */
   | { kind: 'disagreement' }
   | { kind: 'nothing' };
 
-/** A single source is accepted as is; two sources must overlap. */
+/** Finds the offset on which most sources agree. A single source is accepted as is; two sources must overlap. */
 export function intersectionOf(intervals: readonly Interval[]): Intersection {
   if (intervals.length === 0) return { kind: 'nothing' };
   const bound = boundOf(intervals);

@@ -97,7 +97,7 @@ export class NtpReference implements TimeReference {
   }
 
   #onChange(): void {
-    // The last server that we were waiting for may just have failed, which allows the first sample.
+    // Try for the first sample now: the last server that it was waiting for may just have failed.
     if (this.#listeners.last === undefined) this.#onSample();
     else this.#warn(this.#verdict(this.#options.clock.monotonicMs()));
   }

@@ -6,7 +6,7 @@ import type { RunCommand } from './run-command.ts';
 const KERNEL_UNCERTAINTY_MS = 16_000;
 /** Assumed drift of an uncorrected crystal. */
 const DRIFT_PPM = 100;
-/** Touched at each synchronisation, see systemd-timesyncd.service(8). */
+/** The file that timesyncd touches at each synchronisation; see systemd-timesyncd.service(8). */
 const SYNCHRONISED_FILE = '/run/systemd/timesync/synchronized';
 
 const UNIT_MS: Record<string, number> = {

@@ -57,7 +57,7 @@ export type Audited =
 
 const APPEND_TIMEOUT_MS = 15_000;
 const REQUEST_TIMEOUT_MS = 2_000;
-/** Retry interval while a cross-site transaction has locked the head. */
+/** Retry interval while a cross-site transaction has locked the audit log's head key. */
 const HELD_RETRY_MS = 100;
 
 /**
@@ -140,7 +140,7 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
       compare: [
         headComparison(head),
         authorComparison(author),
-        // The same key may be enrolled under two names and revoked under the other.
+        // Check the key as well as the name: the same key may be enrolled under two names and revoked under the other.
         notRevoked(author.key.publicKey),
         ...unlocked([HEAD_KEY]),
         ...compare,

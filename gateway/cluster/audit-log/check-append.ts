@@ -51,10 +51,10 @@ function entryOf(operation: Operation | undefined): AuditEntry {
   if (operation?.op === 'put') {
     try {
       const json = JSON.parse(operation.value) as Json;
-      // An entry may wrap a request that was itself up to the limit.
+      // Allow twice the nesting limit, because an entry may wrap a request that is itself nested up to the limit.
       assertNesting(json, 'NESTING_TOO_DEEP', 'The entry', 2 * NESTING_MAX);
       const entry = entrySchema.parse(json);
-      // Schema parsing drops `__proto__` members, which the hash would then not cover.
+      // Require the parsed entry to equal the raw text: parsing drops `__proto__` members, which the hash would then not cover.
       if (operation.key === entryKey(entry.sequence) && canonicalJson(entry) === operation.value) return entry;
     } catch (cause) {
       throw new LatticeError('COORDINATION_REJECTED', 'Invalid audit log entry.', { cause });

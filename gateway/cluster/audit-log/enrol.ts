@@ -34,14 +34,14 @@ export async function enrolAuthor(
   if (known?.value === key.publicKey) return;
   const options: AuditLogOptions = { group, clock, author: { name: ROOT_AUTHOR, key: siteRootKey(siteKey) } };
   if (name === options.author.name) {
-    // This would overwrite the root key, after which no author could be enrolled.
+    // Refuse the root's name: enrolling it would overwrite the root key, after which no author could be enrolled.
     throw new LatticeError('COORDINATION_REJECTED', `The name ${name} is reserved for the audit log root.`);
   }
   if ((await group.get(authorKey(ROOT_AUTHOR)))?.value !== options.author.key.publicKey) await beginAuditLog(options);
   await addAuditAuthor(options, name, key.publicKey);
 }
 
-/** The author, able to enrol itself with the site's keys. */
+/** Returns the author with an `enrol` function, which adds it to the audit log using the root key derived from the site key. */
 export function selfEnrolling(
   log: Omit<AuditLogOptions, 'author'>,
   keys: SiteKeyRing,
@@ -70,7 +70,7 @@ export async function replaceAuditRoot(
       .find((key) => key.publicKey === standing);
     if (previous === undefined) return;
     await addAuditAuthor(as(previous), ROOT_AUTHOR, publicKey).catch(async (error: unknown) => {
-      // Another gateway may have done it first.
+      // Ignore the error if another gateway has already enrolled the new root key.
       if ((await group.get(authorKey(ROOT_AUTHOR)))?.value !== publicKey) throw error;
     });
   }

@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { AuditVerifier, type Trust, type Verdict } from './verify.ts';
 
-/** Larger than any value in the KV store, and so than any entry. */
+/** Line length limit. It exceeds the largest value in the KV store, and so any audit log entry. */
 const LINE_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Verifies an exported audit log (NDJSON, from auditLogLines) line by line. Rejects with DATA_UNUSABLE if the file cannot be read. */

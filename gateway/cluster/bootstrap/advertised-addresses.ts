@@ -69,7 +69,7 @@ export class AdvertisedAddresses {
     const options = { timeoutMs: POLL_TIMEOUT_MS };
     const { keyValues } = await coordinator.range({ prefix: PREFIX }, options);
     this.#known = new Map(keyValues.map(({ key, value }) => [key.slice(PREFIX.length), value]));
-    // The port may have changed since a restart.
+    // Publish our address if the stored one differs, e.g. because the port changed in a restart.
     if (this.#known.get(own) !== address) await coordinator.put(`${PREFIX}${own}`, address, options);
     for (const name of members) {
       const told = this.#known.get(name);

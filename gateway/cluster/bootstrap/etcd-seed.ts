@@ -4,7 +4,10 @@ import { readSnapshot } from '../coordination/state/index.ts';
 import { readSeed, removeSeed } from './seed.ts';
 import type { ConsensusOptions } from './types.ts';
 
-/** Holds the seed's hash while it is being loaded, so that several gateways and a restart can share the work. */
+/**
+ * Holds the hash of the backup's keys while they are loaded into etcd, so that other gateways, or this one after a restart, can
+ * continue.
+ */
 const LOADING_KEY = 'lattice/gateways-seed';
 const KEYS_IN_FLIGHT = 64;
 

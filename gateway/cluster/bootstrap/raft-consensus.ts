@@ -181,7 +181,7 @@ export class RaftConsensus implements Consensus {
 
   #onFailed(error: unknown): void {
     this.#failure = error;
-    // Forces the disk id to be registered again after recovery.
+    // Clear the member id, so that the disk id is registered again after recovery.
     this.#memberId = undefined;
     this.#leadership.set(undefined);
     this.#options.log.error(

@@ -15,8 +15,8 @@ type Options = Pick<ConsensusOptions, 'dataDir' | 'name' | 'clock' | 'log'> & {
 };
 
 /**
- * For a site's only gateway: if its Raft storage is damaged beyond its mirrors, keeps the keys that can be rebuilt, and records the
- * loss. Leases end, as in a restore. Never rejects; storage that is still damaged keeps the gateway out of consensus.
+ * Rebuilds the Raft storage of a site's only gateway if it and its mirror copies are damaged: keeps the recoverable keys and
+ * records the loss. Leases end, as in a restore. Never rejects; storage that is still damaged keeps the gateway out of consensus.
  */
 export async function salvageConsensus({ dataDir, name, address, gone, clock, log }: Options): Promise<void> {
   const directory = join(dataDir, 'consensus');

@@ -7,7 +7,7 @@ import { snapshotPieces } from '../coordination/state/index.ts';
 /* A seed is the KV state with which a new Raft group starts. Every initial member needs the same one. */
 const seedPath = (dataDir: string): string => join(dataDir, 'kv-seed');
 
-/** Revisions are fencing tokens, so they skip those that the site may have issued after its backup. */
+/** Added to the backup's revision. Revisions are fencing tokens, so any issued after the backup must not be issued again. */
 const REVISION_BUMP = 100_000_000;
 
 export function writeSeed(dataDir: string, settled: readonly KeyValue[], backupRevision: number): Promise<void> {
@@ -25,7 +25,7 @@ export function readSeed(dataDir: string): Buffer | undefined {
   return existsSync(seedPath(dataDir)) ? readProtectedFileSync(seedPath(dataDir)) : undefined;
 }
 
-/** Call once the group's first snapshot is durable. That snapshot overrides a seed which could not be removed. */
+/** Deletes the seed file once the group's first snapshot is durable. A failure is harmless, since the snapshot takes precedence. */
 export function removeSeed(dataDir: string): Promise<void> {
   return removeIfThere(seedPath(dataDir)).catch(() => {});
 }

@@ -16,7 +16,7 @@ export type ToWorker =
   | { type: 'peers'; peers: readonly ProbePeer[] }
   | { type: 'probe'; peer: string; count: number; spacingMs: number };
 
-/** The backlog for a busy main thread is bounded: one message per requested probe, plus one report a second. */
+/** Messages from the socket thread. Their backlog is bounded: one per requested probe, plus one report a second. */
 export type FromWorker =
   | { type: 'listening'; port: number }
   | { type: 'listenFailed'; errno: string | undefined; reason: string }

@@ -77,12 +77,12 @@ export class ProbeSocket implements ProbeSource {
   onExchange: ProbeSource['onExchange'] = (listener) => this.#listeners.onExchange(listener);
   onUnanswered: ProbeSource['onUnanswered'] = (listener) => this.#listeners.onUnanswered(listener);
 
-  /** Up to a second old. */
+  /** The probe counters. They may be a second old, since the socket thread reports once a second. */
   counters(): ProbeCounters {
     return addCounters(this.#countedBefore, this.#reported.counters);
   }
 
-  /** The latest rejection of each kind, newest first. */
+  /** The latest rejected packet for each combination of reason, address and sender, newest first. */
   refusals(): Refusal[] {
     return this.#reported.refusals;
   }
@@ -159,7 +159,7 @@ export class ProbeSocket implements ProbeSource {
     log.warn({ err, delayMs }, 'clock probe thread exited; restarting');
     this.#restartTimer = clock.setTimer(delayMs, () => {
       this.#restarts += 1;
-      // A failed launch comes back through this exit handler.
+      // Ignore the rejection: a failed launch also ends the thread, which calls this exit handler again.
       this.#launch().catch(() => {});
     });
   }

@@ -35,7 +35,10 @@ export interface BootOptions {
   initialMembers: GroupNodeOptions['initialMembers'];
   /** Peers to query instead of `initialMembers`: the rest of the group that this member was just removed from. */
   others?: readonly Member[] | undefined;
-  /** The member was active before its disk came back empty, so it must not bootstrap the group again. */
+  /**
+   * Whether the member was active earlier in this process. If so, an empty disk means data loss, and it must not bootstrap the
+   * group.
+   */
   wasMember: boolean;
   clock: Clock;
   transport: Transport;
@@ -194,7 +197,7 @@ export class Boot {
     const { membersNow, hasRecovered } = this.#options;
     const id = (membersNow() ?? this.members).find(({ name }) => name === peer)?.id;
     const knownDisk = id === undefined ? undefined : this.#options.diskOf(id);
-    // "No disk on record" is reliable only after the whole log is applied.
+    // Do not answer yet: "no disk on record" is reliable only after the whole log is applied.
     if (this.#isReady && knownDisk === undefined && !hasRecovered()) return;
     const members = membersNow()?.map(({ match: _, ...member }) => member);
     const answer = { kind: 'boot-answer', hasBegun: this.#isReady, memberId: id, knownDisk, members };
@@ -234,7 +237,10 @@ export class Boot {
   }
 }
 
-/** A removed id, for a member that its own snapshot no longer lists. No peer sends to it, and the member's next id will be greater. */
+/**
+ * The lowest unused id, for a member that its own snapshot no longer lists. No peer sends to that id, and the member's next id
+ * will be greater.
+ */
 function idWithout(members: readonly Member[]): NodeId {
   for (let id = 1; ; id++) if (!members.some((member) => member.id === id)) return id;
 }

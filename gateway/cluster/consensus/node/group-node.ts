@@ -23,8 +23,8 @@ const RETRY_MS = 2_000;
 const TAKEOVER_POLL_MS = 50;
 
 /**
- * One gateway's participation in a Raft group. It starts a new incarnation after a disk failure, and rejoins under a new member
- * id after being removed.
+ * One gateway's participation in a Raft group. It reopens its storage (a new MemberIncarnation) after a disk failure, and rejoins
+ * under a new member id after being removed.
  */
 export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   readonly #options: GroupNodeOptions;
@@ -34,9 +34,9 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
   readonly #calls = new Calls();
   readonly #stopping = new AbortController();
   #incarnation: MemberIncarnation | undefined;
-  /** Whether an earlier incarnation in this process was an active member. */
+  /** Whether this gateway has been an active Raft member at any time since the process started. */
   #wasMember = false;
-  /** The transition to the next incarnation, if one is in progress. */
+  /** Resolves when the current start or restart of the Raft member has finished. */
   #changing: Promise<void> = Promise.resolve();
   #proposed: ProposedRequest[] = [];
   #proposedBytes = 0;
@@ -252,7 +252,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     this.emit('members', others);
   }
 
-  /** The only other member has damaged storage, and the group cannot commit without it. */
+  /** Restarts this member as the only voter, because its only peer has damaged storage and the group cannot commit without that peer. */
   async #takeOver(peer: string): Promise<void> {
     const { directory, name } = this.#options;
     this.#restart(`The storage of ${peer} is damaged.`, async () => {

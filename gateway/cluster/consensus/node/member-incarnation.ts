@@ -170,7 +170,7 @@ export class MemberIncarnation {
     if (this.#isOver) return;
     const isLeaderless = this.#replica?.hasLeader === false;
     if (isLeaderless) this.#boot?.keepAsking();
-    // An election after a crash, a new member or a new lease must not wait for a long tick to end.
+    // Restart a long tick, so that an election after a crash, a new member or a new lease does not wait for it to end.
     if ((this.#isSteadyTick && isLeaderless) || (this.#isIdleTick && this.#wasActive)) this.#armTick();
   }
 
@@ -192,15 +192,15 @@ export class MemberIncarnation {
     const onLog = (level: string, line: string): void => {
       if (level !== 'debug') log.debug({ raft: level }, line);
     };
-    // Use a seed unique to this incarnation. A fork of the same name repeats its numbers, so a response to the previous
-    // incarnation could be mistaken for one to this.
+    // Seed the random stream uniquely for this run of the member. With a repeated seed, a response to the previous run could be
+    // mistaken for a response to this one.
     const own = random.fork(`raft ${id} ${random.next()}`);
     this.#replica = new Replica(
       { id, electionTicks, heartbeatTicks, leaseReads, checkpointEntries },
       { machine, duties, random: own, tickMs, ...(log.isLevelEnabled('debug') ? { onLog } : {}) },
       boot.recovered,
     );
-    // The snapshot may be ahead of the previous incarnation's state.
+    // Report the snapshot as restored, since it may be ahead of the state that this process had before reopening the storage.
     const { snapshot } = boot.recovered;
     if (snapshot !== undefined) notify({ type: 'restored', index: snapshot.metadata.index });
     const { members } = this.#replica.status;
@@ -268,7 +268,7 @@ export class MemberIncarnation {
         this.step({ type: 'checkpointed', index: snapshot.metadata.index });
         return;
       } catch (error) {
-        // The log keeps working, and grows until a snapshot succeeds.
+        // Log and retry: the Raft log keeps working, and grows until a snapshot succeeds.
         log.warn({ code: codeOf(error), reason: messageOf(error) }, 'failed to write a Raft snapshot');
         await delay(clock, CHECKPOINT_AGAIN_MS, this.#ending.signal);
       }

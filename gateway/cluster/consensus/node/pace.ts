@@ -8,7 +8,7 @@ const HALF_LIFE_MS = 5_000;
 /** Messages that count as heartbeats between a leader and its followers. */
 const HEARTBEAT_TYPES = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'MsgHeartbeatResp', 'MsgAppResp']);
 
-/** A gateway's tick while a leader is known. The 2 s election timeout outlasts a full garbage collection on a saturated machine. */
+/** The Raft tick length while a leader is known. The resulting 2 s election timeout outlasts a full garbage collection under load. */
 export const STEADY_TICK_MS = 200;
 
 export interface Tick {
@@ -36,11 +36,11 @@ export class Pace {
   readonly #slackMs: number;
   readonly #heartbeatSlackMs: number;
   #term = 0;
-  /** When each peer was last heard in this term, in tick time. */
+  /** When each peer was last heard in this term, measured in elapsed tick lengths so that stalls of this process do not count. */
   readonly #heardAtMs = new Map<NodeId, number>();
   #countedMs = 0;
   #tick = { startMs: 0, lengthMs: 0 };
-  /** The two longest gaps, after decay. */
+  /** The two longest recent gaps between a peer's messages. Both decay with HALF_LIFE_MS. */
   #longestMs = 0;
   #secondMs = 0;
   #fadedMs = 0;

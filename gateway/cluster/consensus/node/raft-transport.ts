@@ -131,7 +131,8 @@ export class RaftTransport {
   }
 
   #nameOf(id: NodeId): string | undefined {
-    // Until its first snapshot, a new member numbers the others by its configuration, which is wrong after a removal.
+    // Prefer the peer that sent from this id: until its first snapshot, a new member takes ids from its configuration, which is
+    // wrong after a removal.
     return this.#heard.get(id) ?? this.#members.find((member) => member.id === id)?.name;
   }
 }

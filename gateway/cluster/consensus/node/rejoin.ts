@@ -29,7 +29,7 @@ export interface RejoinOptions {
   name: string;
   deps: Pick<GroupNodeDeps, 'clock' | 'random' | 'log' | 'transport' | 'onTakeover'>;
   group: Pick<Group, 'status' | 'changeMembers'>;
-  /** Whether the configuration names no third gateway, which the group could have added unknown to this member. */
+  /** Whether `peer` is the only other configured gateway. A third one might have joined the group without this member knowing. */
   isOnlyPeer: (peer: string) => boolean;
   /** Restarts this member as the only voter. */
   takeOver: (peer: string) => Promise<void>;
@@ -37,7 +37,7 @@ export interface RejoinOptions {
 
 export class Rejoin {
   readonly #options: RejoinOptions;
-  /** The last replacement of each peer. */
+  /** The last `replaced` response for each peer whose storage was damaged, by peer name. */
   readonly #replaced = new Map<string, Replaced>();
   #isReplacing = false;
   #asking: { incident: number; answer: (formerId: NodeId) => void } | undefined;
@@ -100,7 +100,7 @@ export class Rejoin {
       await takeOver(peer);
     } else await group.changeMembers([{ change: 'remove', name: peer }], CHANGE_TIMEOUT_MS);
     const { id: formerId, address } = damaged;
-    // Under `lattice serve`, the node may have added it already.
+    // Add the peer again under a new id. Under `lattice serve` the node may have done so already, which is not an error.
     await group
       .changeMembers(
         [{ change: 'add', name: peer, address, role: isTakeover ? 'learner' : damaged.role }],

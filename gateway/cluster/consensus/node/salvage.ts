@@ -12,21 +12,21 @@ import {
 import { type IntactParts, openRaftStorage, readIntactParts, replaceRaftStorage } from '../storage/index.ts';
 import { readOwnId } from './boot.ts';
 
-/** Terms are fencing tokens, so they skip those that the lost records may have had. */
+/** Added to the term after a salvage. Terms are fencing tokens, so any used in the lost records must not be used again. */
 const TERM_BUMP = 1_000;
 
 export interface SalvageOptions {
   directory: string;
   name: string;
   address: string;
-  /** Former members that never run again. */
+  /** Names of former members that will never run again. */
   gone: readonly string[];
   clock: Clock;
   /** An empty state machine, into which the intact commands are replayed. */
   machine: Pick<StateMachine, 'restore' | 'apply'>;
-  /** The snapshot of the machine to continue with. */
+  /** Returns the state machine snapshot from which the rebuilt storage starts. */
   state: () => Uint8Array;
-  /** Awaited before any file is replaced. */
+  /** Reports what was lost. Awaited before any file is replaced. */
   onLoss: (loss: { entries: number; hasSnapshot: boolean; mayLackTail: boolean }) => Promise<void>;
 }
 

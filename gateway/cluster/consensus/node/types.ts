@@ -19,17 +19,17 @@ export interface GroupNodeOptions {
   initialMembers: { name: string; address: string; role?: 'voter' | 'learner' }[];
   /** Overrides the members' replicated addresses, by name. */
   addresses?: ReadonlyMap<string, string>;
-  /** Default 15: elections after 150 to 285 ms of silence, heartbeats every 30 ms. */
+  /** Length of a Raft tick. Default 15, which gives elections after 150 to 285 ms of silence and heartbeats every 30 ms. */
   tickMs?: number;
   /** Length of a tick while a leader is known. Default and minimum: `tickMs`. */
   steadyTickMs?: number;
-  /** Default 10. */
+  /** Minimum ticks without a leader before an election. Default 10. */
   electionTicks?: number;
-  /** Default 2. */
+  /** Ticks between the leader's heartbeats. Default 2. */
   heartbeatTicks?: number;
-  /** See ReplicaOptions. Default false. */
+  /** Lets the leader serve reads locally while its lease is valid; see ReplicaOptions. Default false. */
   leaseReads?: boolean;
-  /** See ReplicaOptions. Default 10,000. */
+  /** Log entries between two snapshots. Default 10,000. */
   checkpointEntries?: number;
 }
 
@@ -42,7 +42,7 @@ export interface GroupNodeDeps {
   duties: LeaderDuties;
   /** The disk id recorded for a member in the replicated state; see boot-check.ts. */
   diskOf: (id: NodeId) => string | undefined;
-  /** Rebuilds damaged storage, for a member that has no peers to heal from. Never rejects. */
+  /** Rebuilds damaged storage, for a member that has no peers to copy the state from. Never rejects. */
   salvage?: () => Promise<void>;
   /** This learner has replaced the only voter, whose storage was damaged; entries that it had not received are lost. */
   onTakeover?: (peer: string) => Promise<void>;

@@ -19,7 +19,7 @@ export function hup(raft: Raft, type: CampaignType): void {
     raft.onLog?.('warn', `${raft.id} is unpromotable and cannot campaign`);
     return;
   }
-  // Votes would be counted against an outdated configuration.
+  // Do not campaign yet, or votes would be counted against an outdated configuration.
   if (hasUnappliedConfChange(raft)) {
     raft.onLog?.('warn', `${raft.id} cannot campaign at term ${raft.term}: a membership change is yet to be applied`);
     return;

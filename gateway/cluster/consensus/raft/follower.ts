@@ -56,7 +56,7 @@ function handToLeader(raft: Raft, message: Message): void {
   raft.send({ ...message, to: raft.lead });
 }
 
-/** Not allowed with lease-based reads, which rely on followers staying loyal for the whole lease. */
+/** Forgets the current leader, except with lease-based reads, which need followers to vote for no other during the whole lease. */
 function forgetLeader(raft: Raft): void {
   if (raft.config.readOnlyOption === 'ReadOnlyLeaseBased') {
     raft.onLog?.('error', `${raft.id} does not forget its leader, since reads are lease based`);

@@ -40,7 +40,7 @@ function stepAboutMember(raft: Raft, message: Message, progress: Progress): void
     case 'MsgHeartbeatResp':
       progress.recentActive = true;
       progress.msgAppFlowPaused = false;
-      // Send an empty append even if the window is full. It also lets a probed follower return to streaming.
+      // Send an append, empty if the in-flight window is full. Its response also lets a probed follower return to streaming.
       if (progress.match < raft.log.lastIndex() || progress.state === 'StateProbe') sendAppend(raft, message.from);
       acknowledgeRead(raft, message);
       return;
@@ -48,7 +48,7 @@ function stepAboutMember(raft: Raft, message: Message, progress: Progress): void
       handleSnapshotStatus(raft, message, progress);
       return;
     case 'MsgUnreachable':
-      // An append was probably lost, so the follower would reject further streamed ones.
+      // Fall back to probing: an append was probably lost, so the follower would reject further streamed ones.
       if (progress.state === 'StateReplicate') progress.becomeProbe();
       raft.onLog?.('debug', `${raft.id} cannot reach ${message.from} [${progress}]`);
       return;
@@ -88,7 +88,7 @@ function handleAppendAccepted(raft: Raft, message: Message, progress: Progress):
     sendAppend(raft, from);
   }
   if (!isOther) return;
-  // The window may have opened for more than one message.
+  // Keep sending, since the acknowledgement may have freed room for several messages in the in-flight window.
   while (maybeSendAppend(raft, from, false));
   if (from === raft.leadTransferee && progress.match === raft.log.lastIndex()) sendTimeoutNow(raft, from);
 }

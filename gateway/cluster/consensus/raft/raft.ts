@@ -35,9 +35,9 @@ export class Raft {
   /** Ticks, in [electionTick, 2 * electionTick). */
   randomizedElectionTimeout = 0;
 
-  /** To be sent at once. */
+  /** Outgoing messages that can be sent without waiting for a disk write. */
   messages: Message[] = [];
-  /** Sent only once the current unstable state is durable, because they acknowledge it. */
+  /** Outgoing messages that are held until the pending log entries and vote are durable, because they acknowledge them. */
   messagesAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
   /** Reads waiting for the term's first commit, before which the leader does not know the commit index. */
@@ -125,7 +125,7 @@ export class Raft {
     return this.tracker.progress.get(this.id)?.isLearner === false && this.log.unstable.snapshot === undefined;
   }
 
-  /** Until this is true, a new leader may not know the full commit index: Raft, section 8. */
+  /** Whether an entry of this term is committed. Until then, a new leader may not know the full commit index (Raft, section 8). */
   get committedInCurrentTerm(): boolean {
     return this.log.matchTerm(this.log.committed, this.term);
   }

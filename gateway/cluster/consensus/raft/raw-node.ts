@@ -194,7 +194,7 @@ export class RawNode {
     for (const message of steps) step(this.#raft, message);
   }
 
-  /** With the members' progress, as copies. basicStatus() and withProgress() are cheaper. */
+  /** The full status, with copies of the members' progress. basicStatus() and withProgress() are cheaper. */
   status(): Status {
     return status(this.#raft);
   }

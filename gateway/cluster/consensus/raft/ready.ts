@@ -13,7 +13,7 @@ import type { Entry, HardState, Message, ReadState, Snapshot, SoftState } from '
 export interface Ready {
   /** The leader and this member's role, if they changed. Need not be persisted. */
   softState?: SoftState;
-  /** Present if it changed. */
+  /** The term, vote and commit index, if they changed. */
   hardState?: HardState;
   /** Reads that may be answered once the application has applied their index. */
   readStates: ReadState[];

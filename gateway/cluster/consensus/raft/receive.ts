@@ -60,7 +60,7 @@ function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot.metadata;
   if (index <= raft.log.committed) return false;
   if (raft.role !== 'StateFollower') throw new RaftInvariantError(`a snapshot came to ${raft.id} in ${raft.role}`);
-  // Much of the code assumes that a member is in its own configuration. learnersNext is a subset of votersOutgoing.
+  // Reject a snapshot that does not list this member, which much of the code assumes. votersOutgoing includes learnersNext.
   const isMember = [confState.voters, confState.learners, confState.votersOutgoing].some((ids) =>
     ids.includes(raft.id),
   );

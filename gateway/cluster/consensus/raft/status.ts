@@ -14,7 +14,7 @@ export interface BasicStatus {
 
 export interface Status extends BasicStatus {
   config: TrackerConfig;
-  /** Copies. Filled only at the leader. */
+  /** A copy of each member's replication progress; empty unless this member is the leader. */
   progress: Map<NodeId, Progress>;
 }
 

@@ -74,8 +74,8 @@ function isInLease(raft: Raft): boolean {
 function meetLowerTerm(raft: Raft, message: Message): void {
   const { type, term, from } = message;
   if ((raft.config.checkQuorum || raft.config.preVote) && (type === 'MsgHeartbeat' || type === 'MsgApp')) {
-    // Our term is ahead because of an election that we could not win. With these options our vote requests are ignored, so we
-    // would stay shut out. This response makes the leader step down.
+    // Respond, so that the stale leader steps down. Our term is ahead after an election that we could not win, and with
+    // checkQuorum or preVote our vote requests are ignored, so we would otherwise stay shut out.
     raft.send(newMessage('MsgAppResp', from));
   } else if (type === 'MsgPreVote') {
     // Reject explicitly, or a group could deadlock when the member with the higher term has the shorter log, e.g. after enabling
@@ -85,7 +85,7 @@ function meetLowerTerm(raft: Raft, message: Message): void {
     response.reject = true;
     raft.send(response);
   } else if (type === 'MsgStorageAppendResp' && message.snapshot !== undefined) {
-    // The entries may have been overwritten since (see storage-messages.ts), but a snapshot is committed in any term.
+    // Accept only the snapshot, which is committed in any term. The entries may have been overwritten (see storage-messages.ts).
     snapshotApplied(raft, message.snapshot);
   } else {
     raft.onLog?.('info', `${raft.id} at term ${raft.term} ignored ${type} of lower term ${term} from ${from}`);

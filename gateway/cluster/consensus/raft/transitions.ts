@@ -43,9 +43,9 @@ export function becomeLeader(raft: Raft): void {
   const own = raft.tracker.progress.get(raft.id)!;
   own.becomeReplicate();
   own.recentActive = true;
-  // The unapplied entries may contain a membership change. Waiting for all of them is cheaper than scanning.
+  // Assume that the unapplied entries contain a membership change. Waiting for all of them is cheaper than scanning them.
   raft.pendingConfIndex = raft.log.lastIndex();
-  // A leader can commit entries of earlier terms only through one of its own: Raft, section 5.4.2.
+  // Append an empty entry: a leader can commit entries of earlier terms only through one of its own (Raft, section 5.4.2).
   if (!appendEntries(raft, FIRST_OF_TERM)) throw new RaftInvariantError('the empty entry of a new term was refused');
   raft.onLog?.('info', `${raft.id} became leader at term ${raft.term}`);
 }

@@ -67,7 +67,7 @@ export type ConfChangeType =
 export interface ConfChange {
   type: ConfChangeType;
   nodeId: NodeId;
-  /** Free for the application, for example a member's name and address. */
+  /** Opaque data for the application, for example a member's name and address. */
   context: Uint8Array;
 }
 

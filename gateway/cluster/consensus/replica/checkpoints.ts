@@ -12,8 +12,8 @@ const PIECES_PER_STEP = 16;
 /** Size limit for the entries kept before a checkpoint. They stay in memory, and each may be as large as a message. */
 const TRAILING_BYTES_MAX = 32 * 1024 * 1024;
 /**
- * The limit while a member is catching up. It needs the entries after the snapshot it received, or it would need new snapshots
- * forever.
+ * Size limit for the retained log entries while a member is catching up. Without the entries after its snapshot, it would need
+ * new snapshots forever.
  */
 const AWAITED_BYTES_MAX = 4 * TRAILING_BYTES_MAX;
 /** A member that is catching up holds back compaction by at most this many checkpoint intervals. */
@@ -97,7 +97,7 @@ export class Checkpoints {
     const snapshot = this.#writing;
     if (snapshot?.metadata.index !== index) throw new Error(`No checkpoint at ${index} was being written.`);
     this.#writing = undefined;
-    // A leader's snapshot may have replaced everything meanwhile.
+    // Skip the compaction if a snapshot from the leader has replaced the log meanwhile.
     if (index <= this.#storage.snapshotIndex) return;
     this.#storage.createSnapshot(index, snapshot.metadata.confState, snapshot.data);
     const { trailingEntries, checkpointEntries } = this.#policy;

@@ -1,6 +1,6 @@
-/** Limit on the ticks by which a slow vote write extends the timeout, since the disk may be full. */
+/** A slow write of a vote extends the election timeout for at most this many ticks, since the disk may be full. */
 const TICKS_MAX = 200;
-/** A candidate waits up to 2 ** 4 times as long for its votes. */
+/** A candidate doubles its election timeout after each failed election, at most this many times. */
 const DOUBLINGS_MAX = 4;
 
 /**

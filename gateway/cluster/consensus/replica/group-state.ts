@@ -88,7 +88,7 @@ export class GroupState {
     }
     this.#book.apply(context, this.#confState);
     if (context !== undefined && context.added.length > 0) {
-      // A new member starts from a snapshot, and rejects one that does not list it.
+      // Take a new snapshot: a new member starts from a snapshot, and rejects one that does not list it.
       this.#storage.sentFromIndex = entry.index;
       this.#checkpoints.demand();
     }

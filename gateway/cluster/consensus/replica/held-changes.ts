@@ -1,7 +1,7 @@
 import { decodeConfChange, encodeConfChange, type Message, NONE, type RawNode } from '../raft/index.ts';
 import { decodeContext, encodeContext, voidContext } from './member-registry.ts';
 
-/** Further changes are dropped. */
+/** Maximum number of queued membership changes; further ones are dropped. */
 const HELD_MAX = 16;
 
 /**

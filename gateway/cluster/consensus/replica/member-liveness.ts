@@ -1,6 +1,6 @@
 import type { NodeId, RawNode } from '../raft/index.ts';
 
-/** A member silent for longer than this catches up by snapshot. Restoring a large snapshot can keep a member busy this long. */
+/** Log entries are kept for a lagging member until it has been silent this long. Restoring a large snapshot can take as long. */
 const AWAITED_TICKS = 200;
 
 /** Tracks which members are alive, even if lagging. Raft's own record is reset at every quorum check. */

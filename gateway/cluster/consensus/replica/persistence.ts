@@ -31,7 +31,8 @@ export class Persistence {
     const isNeeded = isVoteNew || entries.length > 0 || snapshot !== undefined;
     const last = this.#outstanding.at(-1);
     if (!isNeeded && !hasHardState && last !== undefined) {
-      // Deduplicate responses: the leader keeps retrying, and a disk may be full for days.
+      // Merge the responses into the pending write without duplicates: the leader keeps retrying, and a disk may be full for
+      // days.
       const { responses: waiting = [] } = last.message;
       const news = (message.responses ?? []).filter((response) => !waiting.some((other) => isSame(other, response)));
       if (news.length > 0) last.message.responses = [...waiting, ...news];

@@ -26,7 +26,7 @@ export class Reads {
   #nextRound = 1;
   #waiting: Read[] = [];
   #asked: Round | undefined;
-  /** Confirmed, and waiting for their index to be applied. */
+  /** Reads for which the leader has confirmed its leadership, waiting for their index to be applied. */
   #confirmed: { index: number; reads: Read[] }[] = [];
   #confirmedSinceMs = Number.NEGATIVE_INFINITY;
 
@@ -64,7 +64,7 @@ export class Reads {
     this.#confirmed.push({ index, reads: [read] });
   }
 
-  /** Starts a round without a read, to confirm leadership. */
+  /** Starts a round of heartbeats to confirm leadership, even though no read is waiting. */
   probe(tick: number, nowMs: number): void {
     if (this.#asked === undefined) this.#begin(tick, nowMs);
   }

@@ -86,7 +86,7 @@ export class Replica {
   #term: number;
   /** Whether this member leads and has applied all commits of earlier terms. */
   #isActiveLeader = false;
-  /** A transfer was requested in this term. The request may arrive arbitrarily late, and its votes override the lease. */
+  /** Whether a leadership transfer began in this term. If so, lease reads are unsafe: the target may be elected at any later time. */
   #mayBeSucceeded = false;
   /** Term of the last known leader. Elections since then have failed. */
   #settledTerm: number;
@@ -296,8 +296,8 @@ export class Replica {
     if (consistency === 'serializable') {
       this.#requests.readNow(id, query);
     } else if (consistency === 'lease' && this.#hasLease(nowMs)) {
-      // Wait for the commit index to be applied: followers may be ahead of a leader with a slow disk, so clients may have seen
-      // it.
+      // Wait until the commit index is applied here: followers may be ahead of a leader with a slow disk, and clients may have
+      // read from them.
       this.#requests.readAt(this.#raft.basicStatus().hardState.commit, id, query, deadlineMs);
     } else {
       this.#requests.read(id, query, deadlineMs, this.#tick, nowMs);
@@ -325,7 +325,8 @@ export class Replica {
     }
     const context = encodeContext({ requestId: id, added: planned.added });
     const change = { transition: 'ConfChangeTransitionAuto' as const, changes: planned.changes, context };
-    // Wait until earlier terms are applied. Without a leader, Raft rejects the proposal anyway.
+    // Propose only once this term's first entry is applied, or if there is no leader, in which case Raft rejects the proposal
+    // anyway.
     const isSettled = (): boolean => this.#lead === NONE || this.#group.applied.term === this.#term;
     this.#requests.proposeMembers(id, change, deadlineMs, this.#tick, isSettled);
   }

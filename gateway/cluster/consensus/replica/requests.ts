@@ -7,7 +7,7 @@ import type { ProposedRequest, ReplicaEffect, StateMachine } from './types.ts';
 export interface RequestsOptions {
   raft: RawNode;
   machine: StateMachine;
-  /** A number unique to this incarnation of this member. */
+  /** A number that identifies this run of this member, so that responses to the reads of an earlier run are ignored. */
   owner: number;
   /** An unanswered proposal or read is retried after this many ticks. */
   retryTicks: number;
@@ -54,7 +54,7 @@ export class Requests {
     if (this.#hasNoRoom(id)) return;
     let isProposed = false;
     const propose = (): boolean => {
-      // Report success, so that it is retried later without blocking other proposals.
+      // Not ready to propose yet. Return true, so that the change is retried later without blocking other proposals.
       if (!isSettled()) return true;
       isProposed ||= this.raftTakes((raft) => raft.proposeConfChange(change));
       return isProposed;

@@ -30,7 +30,7 @@ export interface LeaderDuties {
   end(): void;
   /** Commands to propose now. */
   due(nowMs: number): Uint8Array[];
-  /** True if nothing falls due until another command is applied. */
+  /** True if `due` will return no commands until another command is applied. */
   readonly isIdle?: boolean;
 }
 

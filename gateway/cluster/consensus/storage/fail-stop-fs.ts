@@ -11,7 +11,7 @@ const HELD = new WeakMap<LogFs, Map<string, () => Promise<void>>>();
 export class FailStopFs implements LogFs {
   readonly #fs: LogFs;
   failure: unknown;
-  /** The repair of mirrors must be able to replace a file that cannot be read. */
+  /** The underlying file system, which stays writable after a read error, so that an unreadable file can be restored from its mirror. */
   readonly forRepair: LogFs;
   readonly openUnsynced?: (path: string) => Promise<LogFile>;
 

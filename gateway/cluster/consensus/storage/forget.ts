@@ -41,7 +41,7 @@ export async function finishForgetting(directory: string, fs: LogFs): Promise<vo
     if (names.includes(name)) await fs.rename(join(directory, name), join(former, name));
   await fs.syncDirectory(directory);
   await fs.unlink(join(directory, MARK));
-  // Otherwise a power cut could restore the marker after a new log exists.
+  // Sync the marker's removal, or a power cut could bring the marker back after a new log exists.
   await fs.syncDirectory(directory);
 }
 

@@ -61,11 +61,11 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
   const log = await openRaftLog(directory, { ...deps, fs });
   try {
     if (fs.failure !== undefined) throw fs.failure;
-    // We would acknowledge entries that a power cut could still lose.
+    // Refuse a log that cannot be synced, or we would acknowledge entries that a power cut could still lose.
     if (!log.isDurable) throw new LatticeError('DISK_FAILED', 'The Raft log cannot be written to disk.');
     const [gap] = log.gaps;
     if (gap !== undefined) throw damaged(`records ${gap.fromPosition} to ${gap.toPosition} are lost`);
-    // A killed process may have renamed a snapshot without syncing the directory, and the log is about to build on it.
+    // Sync the directory: a killed process may have renamed a snapshot without doing so, and the log is about to build on it.
     await fs.syncDirectory(directory);
     const snapshot = await loadSnapshot(disk, directory, onRepaired).catch((error: unknown) => {
       throw error instanceof LatticeError ? error : unreadable(error);
@@ -92,7 +92,7 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
   }
 }
 
-/** Unlike damage, a read error may be transient. */
+/** Reports a read error as DISK_FAILED instead of as damage, because it may be transient. */
 function unreadable(cause: unknown): LatticeError {
   const detail = `The Raft state cannot be read: ${messageOf(cause)}.`;
   return new LatticeError('DISK_FAILED', detail, { cause });
@@ -112,8 +112,8 @@ class DiskStorage implements RaftStorage {
   readonly #log: SegmentedLog;
   readonly #ends: RecordEnd[];
   /**
-   * The newest hard state submitted. A checkpoint record may follow a concurrent batch, and the last record wins, so an older
-   * vote in it would undo the batch's vote.
+   * The newest term, vote and commit index submitted. Checkpoint records repeat it: the last record wins, so an older vote would
+   * undo a concurrent batch's vote.
    */
   #hardState: HardState;
   /** The highest commit index whose entries are all stored. */
@@ -167,8 +167,8 @@ class DiskStorage implements RaftStorage {
 
   async checkpoint(snapshot: Snapshot): Promise<void> {
     await this.#writeSnapshot(snapshot);
-    // Trim first, or a full log would never have room for the record. Not while a reset is pending, since the old records show
-    // which entries are obsolete.
+    // Trim first, or a full log would never have room for the next record. Skip this while the replacement of the log by a
+    // snapshot is unrecorded, since the old records show which entries are obsolete.
     if (this.#pendingReset === undefined) await this.#trim(snapshot.metadata.index);
     // Rewrite the vote, so that it survives the trim.
     const hardState = { ...this.#hardState, commit: snapshot.metadata.index };

@@ -44,7 +44,7 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   return { hardState, resetTo, entries };
 }
 
-/** The FormatCheck of the log, given that of the state machine's commands. */
+/** Describes what this version cannot read in a log record or its commands; undefined if the format is known. */
 export function unknownRecordFormat(record: Buffer, checkCommand: FormatCheck): string | undefined {
   if (record[0] !== VERSION) return unknownVersion(record[0], [VERSION]);
   if ((record[1] ?? 0) > HAS_RESET) return `unknown flags ${record[1]}`;
@@ -52,7 +52,7 @@ export function unknownRecordFormat(record: Buffer, checkCommand: FormatCheck): 
     const commands = decodeRecord(record).entries.filter(({ type }) => type === 'EntryNormal');
     return commands.map(({ data }) => checkCommand(asBuffer(data))).find((unknown) => unknown !== undefined);
   } catch {
-    // Its checksum is valid, so it was written this way.
+    // The record's checksum is valid, so a decoding error means an unknown format, not damage.
     return 'an entry of unknown type or layout';
   }
 }

@@ -14,7 +14,7 @@ import type { Snapshot } from '../raft/index.ts';
 import { damaged } from './records.ts';
 
 const SNAPSHOT_FILE = 'snapshot';
-/** The same bytes twice. The log is trimmed only when both are written, so the older of two differing files is valid too. */
+/** The snapshot and its mirror copy. The log is trimmed only after both are written, so if they differ, the older is valid too. */
 export const SNAPSHOT_FILES = [SNAPSHOT_FILE, SNAPSHOT_FILE + MIRROR_SUFFIX];
 const MAGIC = 0x4c_53_4e_31;
 /** Magic, CRC-32 of what follows it, length of the metadata; then the metadata and the data. */
@@ -46,7 +46,7 @@ async function writeSnapshotFile(fs: LogFs, directory: string, name: string, sna
     }
     await fs.rename(temporary, join(directory, name));
   } catch (error) {
-    // On a full disk, the partial file takes space that the log needs.
+    // Delete the partial file: on a full disk, it takes space that the log needs.
     await fs.unlink(temporary).catch(() => {});
     throw diskError(error, `Writing ${temporary}`);
   }
@@ -76,7 +76,7 @@ export async function loadSnapshot(
   for (const [at, name] of SNAPSHOT_FILES.entries()) {
     if (indexes[at] === newest.metadata.index) continue;
     if (results[at]?.status === 'rejected') onRepaired?.(join(directory, name));
-    // On a full disk, the next opening or checkpoint writes it.
+    // Ignore a failed repair, e.g. on a full disk: the next startup or checkpoint writes the file.
     await writeSnapshotFile(fs, directory, name, newest).catch(() => {});
   }
   return newest;
@@ -97,7 +97,10 @@ export async function readSnapshotFile(
   }
 }
 
-/** The checksum does not cover the magic number, so no later version may differ from it by one bit only. */
+/**
+ * Describes an unknown snapshot version. One flipped bit in the magic number, which has no checksum, counts as damage, so later
+ * versions must differ by more.
+ */
 export function unknownSnapshotVersion(file: Buffer): string | undefined {
   const magic = file.readUInt32BE(0);
   return Number.isInteger(Math.log2(magic ^ MAGIC)) ? undefined : unknownMagicVersion(magic, MAGIC);

@@ -14,7 +14,7 @@ export interface RequestTimes {
 export class RequestWindow {
   readonly #sizeMax: number;
   readonly #clock: Clock;
-  /** Oldest first. */
+  /** Sequence numbers of the requests in flight, oldest first. */
   readonly #inFlight = new Set<number>();
   /** Waiters in arrival order; each is called with its sequence number. */
   readonly #waiting = new Set<(sequence: number) => void>();
@@ -58,7 +58,7 @@ export class RequestWindow {
   async #wait(timeoutMs: number, signal: AbortSignal | undefined): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     const giveUp = (): void => {
-      // Dequeue now, or it could be given a sequence number that is never released.
+      // Remove the waiter from the queue now, or it could be given a sequence number that is never released.
       this.#waiting.delete(resolve);
       const reason = `The request was aborted before it was sent, while queued behind ${this.#inFlight.size} others from the same client.`;
       reject(new LatticeError('COORDINATION_UNAVAILABLE', reason));

@@ -89,7 +89,7 @@ export class Unstable {
   truncateAndAppend(entries: readonly Entry[]): void {
     const from = entries[0]!.index;
     if (from <= this.offset) {
-      // This also replaces persisted entries, so all the new ones must be written.
+      // The new entries replace the whole unstable tail and possibly persisted entries, so all of them must be written.
       this.offset = from;
       this.offsetInProgress = from;
       this.#entries = [];

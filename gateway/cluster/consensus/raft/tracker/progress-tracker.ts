@@ -17,7 +17,7 @@ export class ProgressTracker {
   readonly #inflightBytesMax: number;
   readonly #votes = new Map<NodeId, boolean>();
 
-  /** Limits for the appends in flight to one member; 0 bytes means no limit. */
+  /** The arguments limit the appends in flight to one member; 0 bytes means no limit. */
   constructor(inflightMessagesMax: number, inflightBytesMax: number) {
     this.#inflightMessagesMax = inflightMessagesMax;
     this.#inflightBytesMax = inflightBytesMax;

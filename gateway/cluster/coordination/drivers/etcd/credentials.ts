@@ -4,12 +4,12 @@ import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import type { Clock } from '../../../../../core/time/index.ts';
 import type { EtcdDriverConfig } from './config.ts';
 
-/** etcd3 tries the members in order and has no deadline of its own, so one that hangs would block every login. */
+/** Login timeout. etcd3 tries the members in order without a deadline, so a member that hangs would block every login. */
 const LOGIN_TIMEOUT_MS = 3_000;
 
 /** etcd drops its users' tokens when it restarts, and any token unused for a few minutes. */
 export const TOKEN_FORGOTTEN = 'etcdserver: invalid auth token';
-/** A JWT is outdated by any change of a user or role. */
+/** etcd's error for a JWT issued before the latest change to any user or role. */
 export const TOKEN_OUTDATED = 'etcdserver: revision of auth store is old';
 
 /** The login and TLS options of etcd3. Rejects with CONFIG_INVALID when a PEM file is unusable. */

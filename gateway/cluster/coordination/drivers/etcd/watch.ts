@@ -85,7 +85,7 @@ export async function* watchEtcd(
 /** etcd3 renews its token only when a unary call is rejected, never for a stream, so make such a call. */
 async function renewToken(client: Etcd3, range: EtcdRange, { clock }: CallerDeps): Promise<void> {
   const deadline = clock.wallMs() + TOKEN_TIMEOUT_MS;
-  // Any error here recurs when the watch is reopened.
+  // Ignore errors: the same error recurs when the watch is reopened.
   await client.kv.range({ ...range, limit: 1, keys_only: true }, { deadline }).catch(() => {});
 }
 

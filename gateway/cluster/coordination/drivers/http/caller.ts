@@ -14,7 +14,7 @@ const TIMEOUT_MS_DEFAULT = 5_000;
 const ATTEMPT_MS = 2_000;
 /** Delay between passes over the gateways: doubles from firstMs to lastMs, and half of each delay is random jitter. */
 export const RETRY_BACKOFF = { firstMs: 20, lastMs: 500 } as const;
-/** Must stay below the state machine's deduplication window, `requestsPerClientMax`. */
+/** Limit on changes in flight. Must stay below the state machine's deduplication window, `requestsPerClientMax`. */
 const REQUESTS_MAX = 48;
 
 export interface HttpTarget {

@@ -28,7 +28,7 @@ import { type GroupMachine, requestKey } from './group-machine.ts';
 import { Watches } from './watches.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
-/** Must stay below the state machine's deduplication window, `requestsPerClientMax`. */
+/** Limit on changes in flight. Must stay below the state machine's deduplication window, `requestsPerClientMax`. */
 const REQUESTS_MAX = 48;
 
 type ResultOf<T extends CommandResult['type']> = Extract<CommandResult, { type: T }>;
@@ -63,7 +63,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     this.#seenRevision = machine.state.revision;
     group.on('changed', (_index, change) => {
       const batch = change as WatchBatch;
-      // Not the state's revision, which may already be ahead.
+      // Use the batch's revision, since the state machine's may already be ahead.
       this.#seenRevision = batch.revision;
       this.#watches.changed(batch);
     });
