@@ -78,7 +78,7 @@ export class AccountAdmin extends AccountEditor {
 
   protected save(name: string, record: AccountRecord): Promise<unknown> {
     const siteKey = this.#siteKey;
-    // A user who changes their own password is disconnected by the brokers, which is no failure of the gateway's write.
+    // Does not race against `disconnects`: brokers disconnect a user who changes their own password, but the write succeeds.
     if (siteKey === undefined) return callGateways(this.endpoints, ADMIN.writeAccount, { body: { name, record } });
     return Promise.race([writeAccount(this.clients, { site: this.site, siteKey }, name, record), ...this.disconnects]);
   }

@@ -73,7 +73,7 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
   return auditFailureOf(site, act, sequence, operation);
 }
 
-/** A revocation should not wait out the coordinator's retries when every gateway is down. Throws UNREACHABLE. */
+/** Fails fast with UNREACHABLE if every gateway is down, so that a revocation does not wait for the coordinator's retries. */
 async function assertAnyOnline({ target }: Site): Promise<void> {
   const signal = AbortSignal.timeout(3_000);
   await Promise.any(target.gateways.map((url) => fetch(`${url}/health`, { signal }))).catch((cause: unknown) => {
@@ -127,7 +127,7 @@ export async function revokeAuthor(site: Site, name: string): Promise<number> {
   throw new LatticeError('COORDINATION_REJECTED', `${name} is not an audit log author.`);
 }
 
-/** Enrolls the user's key with the site key: the data folder's, or else a gateway's. */
+/** Opens the audit log, and enrolls the user's signing key using the local site key or, failing that, through a gateway. */
 async function auditLogOf({ target, caller, coordinator, operator, dataDir }: Site): Promise<AuditLogOptions> {
   const key = existsSync(dataDir) ? await loadOrCreateSigningKey(join(dataDir, 'operator.key')) : createSigningKey();
   const log: AuditLogOptions = {
@@ -135,7 +135,7 @@ async function auditLogOf({ target, caller, coordinator, operator, dataDir }: Si
     author: { name: operator, key },
     group: {
       get: (key, options) => coordinator.get(key, options),
-      // The ordinary transaction route refuses the audit log's keys.
+      // Posts to `ledger`, because the ordinary transaction route rejects writes to the audit log's keys.
       transaction: (body, options) =>
         caller.call({ method: 'POST', path: 'ledger', body, kind: 'change' }, transactionAnswerSchema, options),
     },

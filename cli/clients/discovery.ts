@@ -14,7 +14,7 @@ import { SITE } from '../../core/operations/site.ts';
 import { loginUrl } from './contexts.ts';
 
 const TIMEOUT_MS = 5_000;
-/** The head start of the gateway that responded last time. */
+/** How long the first gateway (the last to respond) has to answer before the others are asked too. */
 const HEDGE_MS = 300;
 
 export interface Credentials {

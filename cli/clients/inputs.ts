@@ -4,7 +4,7 @@ import type { InputRule } from '../../core/inputs/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { INPUTS, type InputsView } from '../../core/operations/inputs.ts';
 
-/** For commands that only mention inputs: undefined if no gateway responds. */
+/** Fetches the site's inputs, or undefined if no gateway responds. For commands that can work without them. */
 export function inputsIfKnown(site: Endpoints): Promise<InputsView | undefined> {
   return callGateways(site, INPUTS.list, { timeoutMs: 4_000 }).catch(() => undefined);
 }

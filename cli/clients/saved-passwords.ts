@@ -7,7 +7,7 @@ import { isContext } from './contexts.ts';
 
 const RETRY_DELAYS_MS = [0, 500, 2_000];
 
-/** Commands log in with a saved password. Applies a user's change to this folder, and for built-in users to every node's. */
+/** Applies a user change to the passwords that commands log in with: in this folder and, for built-in users, on every node. */
 export async function updateSavedPasswords(
   dataDir: string,
   username: string,
@@ -20,14 +20,14 @@ export async function updateSavedPasswords(
     await saveEndpoints(dataDir, account);
   }
   if (username !== 'operator' && username !== 'reader') return;
-  // A part on another machine has no pid.
+  // Gateways with pid 0 run on other machines, so the change is sent to them over HTTP.
   const body = { username, change } as Input<typeof ADMIN.builtInUser, 'body'>;
   for (const at of account.gateways.filter(({ pid }) => pid === 0)) {
     let fault: string | undefined;
     for (const delayMs of RETRY_DELAYS_MS) {
       await sleep(delayMs);
       fault = await callGateways(account, ADMIN.builtInUser, { at, body }).then(() => undefined, codeOf);
-      // The new password may not have reached this gateway yet, and its arrival closes open connections.
+      // Retries these two errors: the new password may not have reached the gateway yet, and its arrival closes connections.
       if (fault !== 'AUTH_FAILED' && fault !== 'UNREACHABLE') break;
     }
     if (fault !== undefined && change.password !== undefined) {

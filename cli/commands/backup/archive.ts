@@ -31,7 +31,7 @@ const recordSchema = z.discriminatedUnion('type', [
     name: z.string(),
     policies: z.array(z.object({ name: z.string(), durationS: z.int().min(0), isDefault: z.boolean() })),
   }),
-  /** Line protocol. */
+  /** `text` holds the points in InfluxDB line protocol. */
   z.object({ type: z.literal('points'), database: z.string(), policy: z.string().optional(), text: z.string() }),
 ]);
 export type BackupRecord = z.infer<typeof recordSchema>;
@@ -49,7 +49,7 @@ export function writeArchive(file: string, records: AsyncIterable<BackupRecord>,
     for await (const record of records) yield line(record);
     yield `${JSON.stringify({ sha256: hash.digest('hex') })}\n`;
   }
-  // pipeline() passes a failure on to the reader of its last stream.
+  // The callback can ignore errors, because pipeline() also passes them to whoever reads `compressed`.
   const compressed = pipeline(lines, createGzip(), () => {});
   return writeFileAtomic(file, key === undefined ? compressed : encryptStream(key, compressed));
 }

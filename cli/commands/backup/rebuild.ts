@@ -27,7 +27,7 @@ import type { BackupRecord } from './archive.ts';
 type RecordOf<Type> = Extract<BackupRecord, { type: Type }>;
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
-/** These stay plain in an encrypted folder. */
+/** Files that stay unencrypted even in an encrypted data folder. */
 const READABLE_FILE = /^(settings\.yaml|layout\.json|network\.json|.*\.crt)$/;
 const COMMITS_IN_FLIGHT = 200;
 const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
@@ -59,7 +59,7 @@ export async function rebuildFolder(
     if (record.type === 'revision') revision = record.revision;
   }
   await write('gateway-1/state/checkpoint', Buffer.concat(state));
-  // The backup's keys are loaded into etcd at the first start, beside those of the original site.
+  // Uses a new etcd prefix, so that loading the backup's keys at the first start does not overwrite the original site's.
   const { etcd, ...engines } = readEngines(dataDir);
   if (etcd) await saveEngines(dataDir, { ...engines, etcd: { ...etcd, prefix: etcdPrefixOf(randomUUID()) } });
   const counts = isSingleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
@@ -69,7 +69,7 @@ export async function rebuildFolder(
     await makePrivateDirectory(join(dataDir, id));
     await writeSeed(join(dataDir, id), keys, revision);
   }
-  // Every broker must know the revoked passwords before it accepts a client.
+  // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
 }
 

@@ -50,7 +50,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   return EXIT.ok;
 }
 
-/** Stages inside the folder, which may be a mount point. A mesh refuses to start while the staging folder exists. */
+/** Builds the data in a temporary subfolder, since `dataDir` may be a mount point. No mesh starts while that subfolder exists. */
 async function fillFolder(dataDir: string, fill: (staging: string) => Promise<void>): Promise<void> {
   assertEmpty(dataDir);
   await makePrivateDirectory(dataDir);

@@ -47,7 +47,7 @@ export class Summary {
     if (record.type === 'key' && record.key.startsWith(alertRuleKey(''))) this.alertRules++;
     if (record.type === 'retained') this.retained++;
     if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault)?.name;
-    // The other policies hold rollups of the same measurement.
+    // Counts only the default retention policy; the others hold rollups of the same readings.
     if (record.type === 'points' && record.policy === this.#defaultPolicy) {
       this.readings += `\n${record.text}`.split(`\n${MEASUREMENTS.reading},`).length - 1;
     }

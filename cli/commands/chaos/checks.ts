@@ -16,7 +16,7 @@ export interface Check {
   ok: boolean;
 }
 
-/** Compares the devices' own records with the store. `exempt` readings may have been on a wiped disk only. */
+/** Compares what the devices sent with the store. `exempt` readings may be missing: their only copy was on a wiped disk. */
 export async function fleetChecks(fleet: CountingDevices, exempt: ReadonlySet<Publication>): Promise<Check[]> {
   const { stored, missing, twice, mistimed } = await fleet.compare();
   const lost = missing.filter((sent) => !exempt.has(sent)).length;
@@ -43,7 +43,7 @@ export async function statusChecks(
   const damaged = nodeDamage(mesh.dataDir).length;
   const losses = lostJournals + damaged;
   if (losses > 0) await runCommand(mesh, 'gap', 'ack', '--all');
-  // A broker's latest counts are lost with its journal.
+  // After a loss the store may hold more than was counted, because a broker's latest counts are lost with its journal.
   const uncounted = Number(status.storePoints) - (counts.stored - storedRetries);
   const isCounted = uncounted === 0 || (uncounted > 0 && losses > 0);
   const checks = [
@@ -59,7 +59,7 @@ export async function statusChecks(
   return { status, checks };
 }
 
-/** On a busy machine a process can miss the timeout of `status`. One that keeps missing it fails the checks. */
+/** Retries `status` until every process responds, since one can time out on a busy machine. Returns the last result otherwise. */
 function completeStatus(mesh: LocalMesh): ReturnType<typeof statusOf> {
   const attempt = async (): ReturnType<typeof statusOf> => {
     const status = await statusOf(mesh);

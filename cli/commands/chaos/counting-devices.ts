@@ -101,7 +101,7 @@ export class CountingDevices {
     if (isNumbered && v % 10 === 0) await retry();
   }
 
-  /** A connection ends with its broker, and retransmits nothing. */
+  /** Returns the shared connection to a broker. It neither reconnects nor retransmits; the next call opens a new one. */
   #connect(broker: number): Promise<MqttClient> {
     const known = this.#clients.get(broker);
     if (known !== undefined) return known;

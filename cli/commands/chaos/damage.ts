@@ -2,12 +2,12 @@ import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from '
 import { join, relative } from 'node:path';
 import type { Random } from '../../../core/random/index.ts';
 
-/* Damages the files of a stopped node, as a failing disk does. */
+/* The ways to damage a stopped node's files, imitating a failing disk. */
 
 export const DAMAGES = ['flip', 'truncate'] as const;
 export type DamageKind = (typeof DAMAGES)[number];
 
-/** The files that have content, by kind and relative to the folder. Names of one kind differ only in numbers and hashes. */
+/** The folder's non-empty files as relative paths, grouped so that names differing only in numbers and hashes are together. */
 export function filesByKind(dataDir: string): Map<string, string[]> {
   const files = readdirSync(dataDir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -20,11 +20,11 @@ export function filesByKind(dataDir: string): Map<string, string[]> {
 /** Flips one bit of a file that has content, or truncates it. Returns what it did, such as "flipped bit 3 of byte 120". */
 export function damageFile(path: string, kind: DamageKind, random: Random): string {
   const bytes = readFileSync(path);
-  // Logs end in zeros, where damage would test nothing.
+  // Picks an offset before the trailing zeros of a log file, where damage would have no effect.
   const offset = random.below(bytes.findLastIndex((byte) => byte !== 0) + 1);
   const bit = random.below(8);
   bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << bit), offset);
-  // Unlike an editor, a disk leaves the modification time.
+  // Preserves the modification time, as real disk corruption would.
   const { atime, mtime } = statSync(path);
   writeFileSync(path, kind === 'flip' ? bytes : bytes.subarray(0, offset));
   utimesSync(path, atime, mtime);

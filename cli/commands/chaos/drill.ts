@@ -49,7 +49,7 @@ export async function runDrill(faults: readonly Fault[], options: ThrowawayOptio
 class Drill {
   readonly #mesh: ThrowawayMesh;
   readonly #report: (text: string) => void;
-  /** Readings that may have been on a wiped disk or in a damaged journal only. */
+  /** Readings that are allowed to be missing, because their only copy may have been on a wiped disk or in a damaged journal. */
   readonly #exempt = new Set<Publication>();
   #fleets: CountingDevices[] = [];
   #lostJournals = 0;
@@ -110,7 +110,7 @@ class Drill {
   }
 
   async #wipeBroker(name: string): Promise<void> {
-    // The exemption must not cover a loss from an earlier fault.
+    // First waits until earlier readings are stored, so that this wipe cannot excuse a loss from an earlier fault.
     const checkedMs = Date.now();
     await this.#untilStored();
     await this.#mesh.kill(name, { loseFolder: true });
@@ -118,7 +118,7 @@ class Drill {
     this.#exemptSince(checkedMs, name);
   }
 
-  /** A journal has no mirror, so a broker may lose a record. Its readings are exempt only if it reports that. */
+  /** Corrupts one of a process's files. A broker's recent readings may then be missing, but only if it reports the damage. */
   async #damage(name: string, seed: string): Promise<void> {
     const checkedMs = Date.now();
     const isBroker = BROKERS.includes(name);
@@ -136,14 +136,14 @@ class Drill {
   }
 
   async #wipeGateway(name: string): Promise<void> {
-    // Readmission needs a quorum of the others.
+    // Waits for the other gateways to be healthy, because readmitting the wiped one needs their quorum.
     await eventually(() => assertShardsBalanced(this.#mesh), RECOVERY_TIMEOUT_MS, 500);
     await this.#mesh.kill(name, { loseFolder: true });
     await this.#mesh.untilServing(name);
     await readmitGateway(this.#mesh, name);
   }
 
-  /** Waits for the readings acknowledged so far. */
+  /** Waits until every reading acknowledged so far is in the store. */
   async #untilStored(): Promise<void> {
     const nowMs = Date.now();
     const check = async (fleet: CountingDevices): Promise<void> => {

@@ -20,6 +20,6 @@ export function watchFailovers({ endpoints }: LocalMesh, onEvent: (text: string)
     ownership = owned;
     onEvent(`shards: ${owned}`);
   };
-  // A gateway that is down or frozen must not delay polling the others.
+  // Does not await the polls, so that a gateway that is down or frozen cannot delay polling the others.
   return repeat(systemClock, POLL_INTERVAL_MS, () => void Promise.allSettled(endpoints.gateways.map(poll)));
 }

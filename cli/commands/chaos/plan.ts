@@ -5,12 +5,12 @@ export const GATEWAYS = ['gateway-1', 'gateway-2', 'gateway-3'];
 export const PROCESSES = [...BROKERS, ...GATEWAYS, 'store'];
 
 const PAUSE_MS_MAX = 2_500;
-/** From a stall that goes unnoticed to one that causes a failover. */
+/** Freeze durations range from a stall that goes unnoticed to one that causes a failover. */
 const FREEZE_MS = { min: 1_000, max: 8_000 };
 
 const HOUR_MS = 3_600_000;
 const CLOCK_OFFSETS_MS = [-365 * 24 * HOUR_MS, -3 * HOUR_MS, 3 * HOUR_MS, 365 * 24 * HOUR_MS];
-/** Longer than a site takes to follow a correction. */
+/** How long a clock stays wrong: longer than a site takes to adopt a clock correction. */
 const WRONG_CLOCK_MS = 8_000;
 
 export type Fault = { target: string; pauseMs: number } & (

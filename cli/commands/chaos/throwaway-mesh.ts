@@ -13,12 +13,12 @@ import { BROKERS, GATEWAYS } from './plan.ts';
 import { SteppedClocks } from './stepped-clocks.ts';
 
 const SHAPE = { brokers: BROKERS.length, gateways: GATEWAYS.length, devices: 0, demo: false };
-/** Below the ephemeral range, where an outgoing connection could take the port of a killed process. */
+/** The port range is below the ephemeral range, so that no outgoing connection takes the port of a killed process. */
 const PORTS = { min: 22_000, max: 32_000 };
 
 export interface ThrowawayOptions {
   entry: string;
-  /** The mesh gets a new folder in this one. */
+  /** The parent directory of the mesh's temporary data folder. */
   tempDir: string;
   portBase?: number | undefined;
   /** Receives a copy of the logs. */
@@ -80,7 +80,7 @@ export class ThrowawayMesh implements LocalMesh {
     }
   }
 
-  /** Resolves with the pid once the process responds. One that is killed while it loads its code has nothing to lose. */
+  /** Resolves with the pid once the process serves HTTP. Killing it earlier, while it loads its code, would test nothing. */
   untilServing(name: string): Promise<number> {
     const probe = async (): Promise<number> => {
       const { brokers, gateways, store } = this.endpoints;
@@ -100,7 +100,7 @@ export class ThrowawayMesh implements LocalMesh {
     const pid = await this.untilServing(name);
     process.kill(pid, 'SIGSTOP');
     try {
-      // The signal returns before every thread has stopped.
+      // Waits briefly, because kill() returns before every thread has stopped.
       await delay(systemClock, 200);
       const kinds = [...filesByKind(join(this.dataDir, name)).values()];
       const files = kinds[random.below(kinds.length)] ?? [];

@@ -21,7 +21,7 @@ export interface DecodeCommandOptions {
 export async function decode(topic: string, text: string, options: DecodeCommandOptions): Promise<number> {
   if (topic === '' || /[+#]/.test(topic)) throw new LatticeError('USAGE', 'Give a topic without wildcards.');
   const payload = text === '-' ? await buffer(process.stdin) : Buffer.from(text);
-  // The built-in operator is in no settings file.
+  // Treats the built-in `operator` as no account, since no settings file lists it.
   const account = options.account === 'operator' ? '' : (options.account ?? '');
   const message = { topic, payload, account, receivedMs: Math.round(systemClock.wallMs()) };
   const added = options.config === undefined ? await addedRules(options.data).catch(() => []) : [];

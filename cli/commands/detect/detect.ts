@@ -5,7 +5,7 @@ import { anomaliesConfigSchema, Detector } from '../../../gateway/analytics/anom
 import type { HistoryOptions } from '../../clients/csv-history.ts';
 import { recordedReadings } from './recording.ts';
 
-/** Substitutes for the receive time, which a recording may lack. */
+/** Synthetic times, one second apart, for recorded messages that have no receive time. */
 const UNTIMED = { startMs: Date.UTC(2000, 0, 1), stepMs: 1_000 };
 
 /**

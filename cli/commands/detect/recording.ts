@@ -12,10 +12,10 @@ import {
 import { csvHistory, type HistoryOptions } from '../../clients/csv-history.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
-/** CSV is sorted in memory. */
+/** Limits memory use, since a CSV file's readings are sorted in memory. */
 const CSV_READINGS_MAX = 2_000_000;
 const SAMPLE_LINES = 20;
-/** As `lattice sub` and `mosquitto_sub -v` print a message. */
+/** Matches a `TOPIC PAYLOAD` line, as printed by `lattice sub` and `mosquitto_sub -v`. */
 const TOPIC_AND_PAYLOAD = /^([a-z$][\w$.-]*\/(?:[^{,;\t]+(?= \{)|[^\s,;]+)) (.*)$/i;
 
 export interface RecordedReading {
@@ -39,14 +39,14 @@ export async function* recordedReadings(
   if (head.some(isMessage) || head.filter((line) => line.trim() !== '').length < 2) {
     const { timeZone = decoding.timeZone } = options;
     if (!isTimeZone(timeZone)) throw file.report.error(`unknown time zone "${timeZone}"`);
-    // A simulation may run into the future.
+    // The maximal `nowMs` accepts future timestamps, which a simulation's recording may have.
     yield* messageReadings(file, { ...decoding, timeZone, nowMs: Number.MAX_SAFE_INTEGER });
     return;
   }
   const readings: (RecordedReading & { tsMs: number })[] = [];
   const add = ({ line, device, timeNs, values }: TableRow): void => {
     for (const [name, value] of Object.entries(values)) {
-      // sensor.hall_temperature is the temperature of sensor.hall.
+      // A column such as sensor.hall_temperature is read as the metric `temperature` of the device sensor.hall.
       const metric = monitored.find(
         (each) => name === each || (/^[\w.-]+$/.test(name) && name.split(/[._]/).at(-1) === each),
       );

@@ -53,7 +53,7 @@ export function deviceRemove(
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const { site } = admin.endpoints;
-    // An interrupted removal can be repeated.
+    // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
     if (admin.directory.records.get(device)?.role !== 'device') await assertDevice(admin, device);
     await confirmRemoval(device, options.yes);
     const act = { act: DEVICES.remove.audit, details: { site, device } };

@@ -32,7 +32,7 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
   try {
     let isAsked = false;
     const lost = connectionLost(client).catch((cause: unknown) => {
-      // In MQTT 3.1.1, a broker can refuse a publish only by closing the connection.
+      // A close during the publish means a refusal: MQTT 3.1.1 gives a broker no other way to refuse one.
       if (!isAsked) throw cause;
       throw new LatticeError('PUBLISH_REFUSED', 'The broker closed the connection before acknowledging the call.');
     });

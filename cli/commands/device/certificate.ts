@@ -28,7 +28,7 @@ export interface DeviceCertificate {
   files: CertificateFiles | undefined;
 }
 
-/** Devices cannot renew a certificate themselves. */
+/** Ten years by default, because devices cannot renew a certificate themselves. */
 const VALID_DAYS = 3_650;
 
 /** Issues a certificate if the options ask for one. Call it before changing the account, so that a failure changes nothing. */

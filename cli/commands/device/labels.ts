@@ -25,7 +25,7 @@ export async function withLabels<T extends { device: string }>(
   endpoints: Endpoints,
   devices: Promise<T[]>,
 ): Promise<(T & DeviceLabel)[]> {
-  // Labels need a quorum, and a list of devices should not wait for one gateway after another.
+  // Asks all gateways at once, so that the device list is not held up by each in turn when there is no quorum.
   const requests = endpoints.gateways.map(
     async (at) => new Map((await callGateways(endpoints, DEVICES.labels, { at })).labels),
   );

@@ -134,7 +134,7 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise
     const record = directory.records.get(device);
     const isRegistered = record?.role === 'device' && !record.isRemoved;
     const seenMs = live.get(device)?.lastSeenMs ?? 0;
-    // A card that is flashed after a removal or a lock-out brings the device back.
+    // Hides probes and removed devices, unless the device was seen after its removal (its SD card was flashed again).
     if (isProbe(device) || (record !== undefined && !isRegistered && seenMs <= record.updatedMs)) return [];
     const isLockedOut = (directory.lockOuts.get(device) ?? -1) > Math.max(record?.issue ?? 0, seenMs / 1_000);
     const unregistered = live.get(device)?.input === undefined ? 'derived' : 'none';

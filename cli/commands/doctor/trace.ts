@@ -85,7 +85,7 @@ export async function probePaths(
   );
 }
 
-/** A gateway with a full disk leaves readings at the broker. */
+/** Returns DISK_FULL if the gateway's disk is full, in which case it leaves readings at the broker. */
 async function refusalOf(
   endpoints: Endpoints,
   gateway: Endpoints['gateways'][number],

@@ -7,7 +7,7 @@ import { delay, systemClock } from '../../../core/time/index.ts';
 import { problemsOf } from '../status/findings.ts';
 import { meshStatus } from '../status/status.ts';
 
-/** The gap that represents this node's losses from damaged files; `status` has the details. */
+/** The entry in `lattice gap` for this node's data loss from damaged files; `lattice status` has the details. */
 export const DAMAGE_GAP: DeliveryGap = {
   id: 'damage',
   node: 'local',

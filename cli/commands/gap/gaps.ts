@@ -68,7 +68,7 @@ export async function acknowledgeGaps(
     }
     const isStoreDamage = acknowledged.includes(DAMAGE_GAP.id) && storeProblems.length > 0;
     if (isStoreDamage) await acceptStoreDamage(endpoints);
-    // The damaged readings are missing from the store's count too, unless another store had them.
+    // Also acknowledges the store's missing readings, since accepting the damage lowers its count unless another store had them.
     if (isStoreDamage) await acknowledgeStoreGap(dataDir, (await fullStatus(dataDir)).storeLacks ?? 0);
     else if (acknowledged.includes(STORE_GAP.id)) await acknowledgeStoreGap(dataDir, mesh.storeLacks ?? 0);
     if (acknowledged.includes(DAMAGE_GAP.id)) await acknowledgeNodeDamage(dataDir);

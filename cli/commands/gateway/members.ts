@@ -52,7 +52,7 @@ async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
   return statuses;
 }
 
-/** Only the leader knows the replication progress of the other members. */
+/** Prefers the leader's status, since only the leader knows the other members' replication progress. */
 async function leadersView(site: Site): Promise<StatusAnswer> {
   return bestConsensusStatus(await statusesOf(site)) as StatusAnswer;
 }

@@ -56,7 +56,7 @@ export async function withAccounts(
   return EXIT.ok;
 }
 
-/** Only accounts with such a name ever get a new password from these commands. */
+/** Generates a new password. Reuses `previous` only if it is a generated name (grafana-XXXXXXXX), so other accounts are safe. */
 function generatedLogin(previous: string | undefined, isAvailable: (username: string) => boolean): Login {
   const isOwn = previous !== undefined && /^grafana-[0-9a-f]{8}$/.test(previous) && isAvailable(previous);
   return { username: isOwn ? previous : `grafana-${randomBytes(4).toString('hex')}`, password: generatePassword() };
@@ -81,14 +81,14 @@ function givenAccount(username: string): Accounts {
   return { isSuitable: (name) => name === username, next: () => ({ username, password }), save: async () => {} };
 }
 
-/** The gateways' own credentials can write, so Grafana never gets them. */
+/** Finds a read-only login for an external store. Grafana never gets the gateways' credentials, since those can write. */
 async function externalAccounts(endpoints: Endpoints, data: string): Promise<Accounts> {
   const status = await queryStatus(endpoints, undefined);
   const save = async (): Promise<void> => {};
   if (status === 200) return { isSuitable: () => false, next: () => undefined, save };
   const managed = status === undefined ? undefined : await influxAccounts(endpoints, resolve(data));
   const next = (): undefined => {
-    // The store may be reachable only from Grafana.
+    // Assumes that no login is needed unless the store asked for one: it may be reachable only from Grafana.
     if (status !== 401 && status !== 403) return undefined;
     throw new LatticeError(
       'USAGE',
@@ -104,7 +104,7 @@ async function influxAccounts({ store }: Endpoints, dataDir: string): Promise<Ac
   const target = siteEngines(loadSettings(dataDir)).store;
   if (target === undefined) return undefined;
   const execute = async (q: string) => {
-    // In the body, a password stays out of the access log.
+    // Sends the query in the body, so that a password in it stays out of the store's access log.
     const form = { contentType: 'application/x-www-form-urlencoded', body: String(new URLSearchParams({ q })) };
     const { body } = await send(target, { method: 'POST', path: '/query', ...form });
     const response = Object(tryParseJson(body));

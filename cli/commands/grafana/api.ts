@@ -13,7 +13,7 @@ export class GrafanaApi {
   constructor(url: string, token: string) {
     this.url = baseUrl('--url', url, 'http://localhost:3000');
     this.#token = token.trim();
-    // fetch would quote an invalid header in its error.
+    // Validates the token here, because fetch's error for an invalid header would print it.
     if (!/^[!-~]+$/.test(this.#token)) throw new LatticeError('USAGE', 'The token is empty or has invalid characters.');
   }
 
@@ -57,7 +57,7 @@ export class GrafanaApi {
         'content-type': 'application/json',
       },
       ...(content && { body: JSON.stringify(content) }),
-      // A redirect would drop the token, or turn a POST into a GET.
+      // Does not follow redirects, which would drop the token or turn a POST into a GET.
       redirect: 'manual',
       signal: AbortSignal.timeout(TIMEOUT_MS),
     })
@@ -82,7 +82,7 @@ export class GrafanaApi {
 const messageIn = (body: unknown): string =>
   oneLine(String(Object(body).message ?? 'no reason given'), 300).replace(/[. ]+$/, '');
 
-/** Without a trailing slash. Throws USAGE, and does not repeat the text, which may hold a password. */
+/** Parses a URL option and drops trailing slashes. Throws USAGE without echoing the text, which may hold a password. */
 export function baseUrl(option: string, text: string, example: string): string {
   const url = /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || url.username !== '' || url.password !== '')

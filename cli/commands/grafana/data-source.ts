@@ -17,7 +17,7 @@ export interface StoreOptions {
 
 export interface StoreAccess {
   url: string;
-  /** PEM. Grafana then trusts no other CA for this data source. */
+  /** The CA certificate in PEM format. If it is set, Grafana trusts no other CA for this data source. */
   ca: string | undefined;
   /** The name to expect in the certificate, if not the URL's. */
   serverName: string | undefined;
@@ -30,14 +30,14 @@ export function languageOf({ store }: Endpoints): Language {
   return store.driver === 'victoriametrics' ? 'metricsql' : 'influxql';
 }
 
-/** The generated JSON, since the SDK that builds it is not installed with Lattice. */
+/** Reads the pre-generated dashboard JSON, since the Grafana SDK that builds it is not installed with Lattice. */
 export function dashboardsOf(language: Language): { uid: string; title: string }[] {
   const folder = new URL(`../../../dashboards/grafana/${DATA_SOURCES[language].folder}/`, import.meta.url);
   const names = readdirSync(folder).filter((name) => name.endsWith('.json'));
   return names.sort().map((name) => JSON.parse(readFileSync(new URL(name, folder), 'utf8')));
 }
 
-/** The site's addresses for queries. The network's come first, since they also work from containers and other machines. */
+/** The store's query URLs. Non-loopback addresses come first, since they also work from containers and other machines. */
 export function storeUrlsOf({ store, stores = [], deviceHosts = [] }: Endpoints): string[] {
   const own = (store.queryUrl ?? store.url).replace(/\/+$/, '');
   if (store.driver !== undefined) return [own];
@@ -55,12 +55,12 @@ export function accessTo(endpoints: Endpoints, url: string, storeCa: string | un
   if (!url.startsWith('https:') || storeCa === 'system') return { url, ca: undefined, serverName: undefined };
   if (storeCa !== undefined) return { url, ca: certificatesIn(readPem(storeCa)).join(''), serverName: undefined };
   const isEmbedded = endpoints.store.driver === undefined;
-  // The site's own CA comes first, and signs no external store.
+  // For an external store, skips the first certificate: it is the site's own CA, which signs only the embedded store.
   const ca =
     certificatesIn(endpoints.ca ?? '')
       .slice(isEmbedded ? 0 : 1)
       .join('') || undefined;
-  // A name such as host.docker.internal is not in the site's certificates, but localhost always is.
+  // For a host that is not in the site's certificates (host.docker.internal, say), Grafana verifies `localhost` instead.
   const isAlias = isEmbedded && !storeUrlsOf(endpoints).some((known) => hostOf(known) === hostOf(url));
   return { url, ca, serverName: isAlias && ca !== undefined ? 'localhost' : undefined };
 }

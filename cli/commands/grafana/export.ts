@@ -30,7 +30,7 @@ const DATA_SOURCE_FILE = 'provisioning/datasources/lattice.yaml';
 const PROVIDER_FILE = 'provisioning/dashboards/lattice.yaml';
 /** The version of @grafana/data that the dashboards are tested with. */
 const GRAFANA_VERSION = '13.2.3';
-/** Outside /var/lib/grafana, which is a volume. */
+/** The dashboards' mount point in the container. It is outside /var/lib/grafana, which is a Docker volume. */
 const MOUNTED_DASHBOARDS = '/etc/grafana/lattice';
 
 export async function grafanaExport(path: string, options: StoreOptions, audited: Audited): Promise<number> {
@@ -91,7 +91,7 @@ async function loginOf(endpoints: Endpoints, accounts: Accounts, last: Record<st
 function publicFiles(endpoints: Endpoints, access: StoreAccess, login: Login | undefined): Record<string, string> {
   const language = languageOf(endpoints);
   const { name, uid } = DATA_SOURCES[language];
-  // Grafana expands $NAME in these files.
+  // Escapes `$` as `$$`, because Grafana expands $NAME in provisioning files.
   const settings = JSON.parse(
     JSON.stringify(settingsOf(endpoints, access, login?.username)).replace(/\$/g, () => '$$'),
   );
@@ -107,7 +107,7 @@ function publicFiles(endpoints: Endpoints, access: StoreAccess, login: Login | u
   };
 }
 
-/** Either way, Grafana listens on loopback only. */
+/** Builds the Docker Compose file. With or without host networking, Grafana listens on loopback only. */
 function compose(usesHostNetwork: boolean): object {
   const grafana = {
     image: `grafana/grafana:\${GRAFANA_VERSION:-${GRAFANA_VERSION}}`,
@@ -129,7 +129,7 @@ function compose(usesHostNetwork: boolean): object {
   return { services: { grafana }, volumes: { 'grafana-data': {} } };
 }
 
-/** Compose and systemd both take single-quoted values literally, but have no common escape. Throws USAGE. */
+/** Single-quotes each value, which Compose and systemd both read literally. They share no escape syntax, so a quote throws USAGE. */
 function environmentFile(variables: Record<string, string | undefined>): string {
   const lines = Object.entries(variables).flatMap(([name, value]) => {
     if (value === undefined) return [];
@@ -163,11 +163,11 @@ async function writeFiles(dir: string, files: Record<string, string>, environmen
     const path = join(dir, name);
     await mkdir(dirname(path), { recursive: true });
     await writeFileAtomic(path, content);
-    // Grafana runs as another user, whatever the umask.
+    // Makes the files world-readable regardless of the umask, because Grafana runs as another user.
     await chmod(path, 0o644);
     for (let folder = dirname(name); folder !== '.'; folder = dirname(folder)) await chmod(join(dir, folder), 0o755);
   }
-  // The site may have changed its store since the last export.
+  // Removes the other query language's dashboards, in case the site has changed its store since the last export.
   for (const { uid } of dashboardsOf(language === 'influxql' ? 'metricsql' : 'influxql'))
     await removeIfThere(join(dir, 'dashboards', `${uid}.json`));
 }

@@ -32,7 +32,7 @@ export interface PushedDataSource {
   fault?: string | undefined;
 }
 
-/** Loose, because an update replaces the whole data source, including what the user has set. */
+/** Keeps unknown fields, because an update replaces the whole data source, including what the user has set. */
 const dataSourceSchema = z.looseObject({
   name: z.string(),
   url: z.string(),
@@ -44,10 +44,10 @@ const dataSourceSchema = z.looseObject({
 });
 type DataSource = z.infer<typeof dataSourceSchema>;
 
-/** A new account takes a moment to reach the store. Fewer than the failed logins at which it throttles. */
+/** Retry delays while a new account reaches the store. There are too few attempts to trigger the store's login throttling. */
 const CHECK_DELAYS_MS = [0, 250, 500, 1_000, 2_000];
 
-/** Go's errors for a connection that fails before any login. */
+/** Matches the errors that Grafana (written in Go) reports when a connection fails before any login. */
 export const isNetworkFault = (fault: string): boolean =>
   /dial tcp|no such host|timeout|deadline exceeded|x509|tls:|connection re/i.test(fault);
 
@@ -71,7 +71,7 @@ export async function pushDataSource(push: Push): Promise<PushedDataSource> {
     return { uid, name, url, username: basicAuthUser || user || undefined, change: 'provisioned', fault };
   }
 
-  // Names are unique, and a data source that was added by hand may have this one.
+  // Appends the uid if another data source already has the name, since Grafana requires unique names.
   const wanted = options.name ?? standard.name;
   const name = found?.name ?? (all.some((other) => other.name === wanted) ? `${wanted} (${uid})` : wanted);
   const { access, remembered } = accessOf(push, found);
@@ -90,7 +90,7 @@ export async function pushDataSource(push: Push): Promise<PushedDataSource> {
     if (login === undefined && isDeepStrictEqual(body, current)) return { username, isChanged: false };
     const secureJsonData = { basicAuthPassword: login?.password, tlsCACert: access.ca };
     await grafana.send(current ? 'PUT' : 'POST', current ? path : '/api/datasources', { ...body, secureJsonData });
-    // Saved last, so that a token without permission leaves no account behind.
+    // Creates the account only after Grafana accepts the data source, so that a rejected token leaves no account behind.
     if (login !== undefined) await accounts.save(login);
     return { username, isChanged: true };
   };
@@ -108,7 +108,7 @@ export async function pushDataSource(push: Push): Promise<PushedDataSource> {
     previous !== undefined && found?.secureJsonFields?.['basicAuthPassword'] === true && accounts.isSuitable(previous);
   let written = await write(found, keepsLogin);
   let fault = await check(!keepsLogin && written.username !== undefined);
-  // Grafana does not reveal its password, so only the check shows that it is outdated.
+  // Replaces the login if the health check fails to authenticate. Grafana never reveals a saved password for comparison.
   if (keepsLogin && fault !== undefined && !isNetworkFault(fault) && /auth|password|credential|40[13]/i.test(fault)) {
     written = await write(await grafana.get(path, dataSourceSchema), false);
     fault = await check(true);
@@ -141,7 +141,7 @@ function accessOf({ grafana, endpoints, options }: Push, found: DataSource | und
   }
   const ca = options.storeCa === undefined ? kept?.ca : options.storeCa === 'system' ? 'system' : 'file';
   const access = accessTo(endpoints, url, options.storeCa ?? (ca === undefined ? undefined : 'system'));
-  // Grafana still has the file's content.
+  // Without --store-ca, keeps the CA certificate that an earlier push uploaded to Grafana.
   const keepsFile = options.storeCa === undefined && ca === 'file';
   const caHash = keepsFile ? kept?.caHash : access.ca && shortHash(access.ca);
   const lattice = { driver, ...(given && { url: 'given' }), ...(ca && { ca }), ...(caHash && { caHash }) };

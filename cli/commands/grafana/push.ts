@@ -64,7 +64,7 @@ async function pushDashboards(grafana: GrafanaApi, dashboards: ReturnType<typeof
   return results;
 }
 
-/** Provisioning creates the folder with a random uid, so the title counts too. */
+/** Finds or creates the dashboard folder. Also matches by title, since provisioning creates it with a random uid. */
 async function ensureFolder(grafana: GrafanaApi): Promise<string> {
   const folders = await grafana.get('/api/folders', z.array(folderSchema));
   const found =

@@ -56,7 +56,7 @@ async function sortDevices(
   for (const device of [...new Set([...known.keys(), ...logins.keys()])].sort()) {
     const [record, account, login] = [records.get(device), known.get(device), logins.get(device)];
     const isGone = account === 'locked-out' || (account === undefined && record?.isRemoved === true);
-    // A user's password, and the devices that another account publishes, do not depend on the site key.
+    // Also skips users, and devices that publish through another account: neither depends on the site key.
     if (isGone || users.has(device) || (account === 'none' && login === undefined)) continue;
     if (login === keyId || (record?.issue ?? 0) * 1_000 > replacedMs) moved.push(device);
     else devices.push({ device, state: previous.some((key) => key.keyId === login) ? 'old' : 'unseen' });

@@ -68,7 +68,7 @@ export async function kvPut({ key, ifVersion, ...options }: PutOptions): Promise
 async function readValue({ value, file }: Pick<PutOptions, 'value' | 'file'>): Promise<string> {
   if ((value === undefined) === (file === undefined))
     throw new LatticeError('USAGE', 'Specify either VALUE or --file.');
-  // Node.js has already replaced invalid UTF-8 in an argument with U+FFFD.
+  // U+FFFD indicates invalid UTF-8, since Node.js substitutes it when decoding arguments.
   if (value !== undefined && !value.includes('\uFFFD')) return value;
   const bytes = file === undefined ? undefined : await readWhole(file);
   if (bytes !== undefined && isUtf8(bytes)) return bytes.toString();

@@ -32,7 +32,7 @@ export async function lock({ name, command, timeoutS, ttlS, ...options }: LockOp
   const interrupts = new Interrupts();
   const { coordinator } = openSite(options);
   const say = (event: string, fencingToken: number): void => {
-    // The standard output belongs to the command.
+    // Events go to stderr, because stdout belongs to the command being run.
     if (options.json) process.stderr.write(`${JSON.stringify({ event, lock: name, fencingToken })}\n`);
   };
   const session = await Session.open(coordinator, DEPS, { ttlMs: ttlS * 1_000, signal: interrupts.told });
@@ -46,7 +46,7 @@ export async function lock({ name, command, timeoutS, ttlS, ...options }: LockOp
       return await runHolding(held, name, command, interrupts);
     } finally {
       say(held.isHeld() ? 'released' : 'lost', held.fencingToken);
-      // With no reachable gateway, the release blocks until the session expires.
+      // Lets a signal interrupt the release, which otherwise blocks until the session expires if no gateway is reachable.
       await Promise.race([held.release(), interrupts.next()]);
     }
   } finally {
@@ -97,7 +97,7 @@ class Interrupts {
       process.on(signal, () => {
         this.#told.abort();
         this.#onNext();
-        // A terminal sends Ctrl-C to the command itself, and many programs treat a second SIGINT differently.
+        // Does not forward a terminal's Ctrl-C: the command already got it, and many programs treat a second SIGINT differently.
         if (this.#child !== undefined && (signal !== 'SIGINT' || HAS_OWN_GROUP)) sendSignal(this.#child, signal);
       });
     }

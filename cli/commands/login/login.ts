@@ -76,13 +76,13 @@ function parseAddress(address: string): URL {
       `Give a host, or a gateway or console URL without credentials, such as https://192.168.1.10:${GATEWAY_PORT}.`,
     );
   }
-  // https://HOST is taken as written, for a proxy on port 443.
+  // Adds the gateway's default port, except to https://HOST, which may be a proxy on port 443.
   if (!address.startsWith('https://') && url.port === '' && !/:(80|443)(\/|$)/.test(host))
     url.port = String(GATEWAY_PORT);
   return url;
 }
 
-/** A console does not describe the site, but lists its gateways. */
+/** Fetches the site's description. If the URL is a web console's, asks the gateways that the console lists. */
 async function findSite({ origin, hostname }: URL, account: Credentials): Promise<Discovered> {
   try {
     return await discover([origin], account);

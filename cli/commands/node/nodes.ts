@@ -71,7 +71,7 @@ A removed broker's journal is reported as a gap: see \`lattice gap list\`, then 
   return EXIT.ok;
 }
 
-/** The nodes that know the Raft state, with those in `last` at the end. */
+/** The endpoints with only the nodes that run a gateway (they know the Raft state), with those in `last` at the end. */
 function gatewayNodes(data: string, last: readonly string[] = []): Endpoints {
   const endpoints = loadEndpoints(resolve(data));
   const nodes = endpoints.nodes

@@ -34,7 +34,7 @@ export async function serve(options: ServeOptions): Promise<number> {
     await inDataFolder(dataDir, () => runNode(dataDir, options), options.encryptionKeyFile);
     return EXIT.ok;
   } catch (error) {
-    // Succeeds only for an empty folder.
+    // Removes the folder that this run created; rmdir succeeds only if it is empty.
     if (!existed) await rmdir(dataDir).catch(() => {});
     throw error;
   }

@@ -79,7 +79,7 @@ async function install(options: InstallOptions): Promise<void> {
         .flat()
         .map(String),
     ],
-    // Dependencies may be hoisted above the package.
+    // Includes the whole enclosing node_modules, since npm may hoist dependencies above the package.
     readOnlyPaths: [
       process.execPath,
       ...libraryFolders(),
@@ -113,7 +113,7 @@ function libraryFolders(): string[] {
   return [...new Set(libraries.map((path) => resolve(dirname(path))))].sort();
 }
 
-/** A service with the wrong key would not start. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
+/** Finds and verifies the encryption key file, so that the service can start. Throws ENCRYPTION_KEY_MISSING, ENCRYPTION_KEY_WRONG. */
 function serviceKeyFile(dataDir: string, named: string | undefined): string | undefined {
   const note = findKeyNote(dataDir);
   const file = named ?? note?.keyFile;

@@ -12,7 +12,7 @@ export interface FleetTarget {
   brokers: string[];
   site?: string;
   siteKey?: string;
-  /** The operator's login, set only for the mesh's own brokers. */
+  /** The operator's login, for devices that simulate third-party firmware. Set only for the mesh's own brokers. */
   dialectLogin?: { username: string; password: string };
   username?: string;
   password?: string;
@@ -49,7 +49,7 @@ async function brokersAndLogin(options: TargetOptions): Promise<FleetTarget> {
   ) {
     // Without the site key, the devices share the user's account.
     const { username, password } = loadEndpoints(dataDir);
-    // Only simulated updates need it, so a fleet also runs while the gateways are down.
+    // Ignores a failure: only simulated updates need the public key, so a fleet also runs while the gateways are down.
     const keys = await siteKeysOf(dataDir)
       .publicKeys()
       .catch(() => undefined);

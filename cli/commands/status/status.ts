@@ -52,9 +52,9 @@ export interface MeshStatus {
   account: ReadingAccount;
   /** With dynamic sharding, the shards that no reachable gateway owns. */
   unownedShards?: number;
-  /** Numbered readings in the store; undefined if the store was not queried or did not respond. */
+  /** Readings in the store that have a sequence number; undefined if the store was not queried or did not respond. */
   storeCount?: number | undefined;
-  /** All readings in the store, numbered or not. */
+  /** All readings in the store, with or without a sequence number. */
   storePoints?: number;
   /** How many of `storeLacks` an operator has acknowledged. */
   storeLacksAcknowledged?: number;
@@ -69,7 +69,7 @@ export interface MeshStatus {
   storeProblems?: string[];
   /** Queries that the embedded stores aborted at a limit since they started. Absent if none. */
   queriesRefused?: number;
-  /** Devices' topics that nothing reads. Absent if there are none. They do not affect `closed`. */
+  /** Topics that devices publish to but no input decodes. Absent if there are none. They do not affect `closed`. */
   inputs?: Unread;
   storeError?: string | undefined;
   /** Every reading is accounted for, and every part responded. */
@@ -104,9 +104,9 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   const storeLacksAcknowledged = acknowledgedStoreGap(dataDir);
   const deadlineMs = systemClock.monotonicMs() + (store.driver === 'victoriametrics' ? SEARCHABLE_AFTER_MS : 0);
   for (;;) {
-    // Queried after the gateways, so that it has at least what they count as stored.
+    // Queries the store after the gateways, so that it holds at least the readings that they count as stored.
     const answer = await (store.driver === undefined ? askStore(endpoints) : askExternalStore(endpoints, parts));
-    // Counting may have found damage.
+    // Checks for damage after the count, since the count's scan may have discovered some.
     const [problems, queriesRefused] = await Promise.all([storeDamage(endpoints), refusedQueries(endpoints)]);
     parts.storeProblems = problems;
     if (queriesRefused > 0) parts.queriesRefused = queriesRefused;
@@ -195,7 +195,7 @@ function parseHealth(text: string): Health | undefined {
   return tryParseJson(text, healthSchema);
 }
 
-/** Every reading has the field `tq`, and numbered ones `seq`. */
+/** Counts the embedded store's readings: all have the field `tq`, and those with a sequence number have `seq`. */
 async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
   try {
     const [series, policies] = await Promise.all([
@@ -210,7 +210,7 @@ async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
   }
 }
 
-/** Through a gateway, which has the store's credentials. */
+/** Counts an external store's readings through a gateway, which has the store's credentials. */
 async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promise<StoreAnswer> {
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
   try {

@@ -4,11 +4,11 @@ import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { writeFileAtomic } from '../../../core/files/index.ts';
 
-/* Only `status` compares the store's count with the gateways', so the acknowledged difference is kept in the mesh's data folder. */
+/* Holds the number of missing readings that an operator acknowledged. It is local, since only `status` computes that number. */
 const FILE = 'store-gap.json';
 const schema = z.object({ version: z.literal(1).optional(), acknowledged: z.number() });
 
-/** A damaged file, or one of another version, acknowledges nothing. */
+/** The acknowledged number of missing readings; 0 if the file is absent, damaged or of another version. */
 export function acknowledgedStoreGap(dataDir: string): number {
   const path = join(dataDir, FILE);
   return existsSync(path) ? (tryParseJson(readFileSync(path), schema)?.acknowledged ?? 0) : 0;
