@@ -24,11 +24,11 @@ const SITE_FILES = [
   'node/ca.key',
 ] as const;
 
-/** Keys about the present members, their terms and their progress. A restored cluster creates its own. */
+/** KV keys that a backup omits: they describe the current members, terms and progress, and a restored cluster creates its own. */
 const CLUSTER_KEYS = /^lattice\/(disks\/|fences\/|gateways[/-]|rollups\/|fleet\/(shards|addresses\/))/;
 const RETAINED_TIMEOUT_MS = 600_000;
 
-/** `data` is Base64. */
+/** The records of a site snapshot. Every `data` field is Base64. */
 export const snapshotRecordSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('file'), name: z.enum(SITE_FILES), data: z.string() }),
   /** A broker journal record. */
@@ -57,10 +57,10 @@ export interface SnapshotSources {
   artifacts: Artifacts | undefined;
 }
 
-/** Everything of a site except its readings. Most failures occur before the first record, so that they get an HTTP status. */
+/** Streams all of a site's data except readings. It loads most of it up front, so that a failure can still set the HTTP status. */
 export async function snapshotSite(sources: SnapshotSources): Promise<AsyncIterable<SnapshotRecord>> {
   const { meshDir, coordinator, shared, artifacts } = sources;
-  // Shadows mirror the KV store, so they must not be newer than it.
+  // Exports the CRDT state first: its device shadows copy values from the KV store, and must not be newer than that.
   const state = await shared.exportCheckpoint('gateway-1');
   const { keyValues, revision } = await coordinator.range({ prefix: '' });
   const releases = (await artifacts?.list()) ?? [];

@@ -6,7 +6,7 @@ import { isSilenced, matches, type Report, type Rule } from './core/index.ts';
 /** After the outage, devices get their rule's duration to report again, but no longer than this. */
 const GRACE_MS_MAX = 900_000;
 
-/** While every broker is down, every device is silent. A destination that is notified of the brokers needs no alert for each device. */
+/** Suppresses `silent` alerts while every broker is down, if `node down` rules already notify the same destinations. */
 export class BrokerOutage {
   readonly #keys: SiteKeyRing;
   #last: { atMs: number; reportedBy: Rule[] } | undefined;
@@ -26,7 +26,7 @@ export class BrokerOutage {
     this.#last = { atMs: nowMs, reportedBy };
   }
 
-  /** Whether a `silent` rule waits, because `node down` rules notify all of its destinations. */
+  /** Whether a `silent` rule is suppressed, because `node down` rules report the broker outage to all of its destinations. */
   covers(rule: Rule, nowMs: number): boolean {
     const { atMs = 0, reportedBy = [] } = this.#last ?? {};
     if (reportedBy.length === 0 || Math.abs(nowMs - atMs) > Math.min(rule.forMs, GRACE_MS_MAX)) return false;

@@ -3,7 +3,7 @@ import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
 import type { Mirror } from './mirror.ts';
 import { HEAD_KEY, type Head, put } from './records.ts';
 
-/** Computes writes from the mirror, and updates the head that it is given. */
+/** Computes KV writes from the local copy of the alert state (Mirror). It may modify `head`, which is committed with them. */
 export type Change = (head: Head) => Operation[];
 
 /** Commits the leader's changes one at a time, each only if the state that it was computed from is still current. */
@@ -17,7 +17,7 @@ export class Committer {
     this.#mirror = mirror;
   }
 
-  /** Rejects with FENCED if the mirror was behind, and as the KV store does. */
+  /** Rejects with FENCED if the change was computed from outdated state, or with a KV store error. */
   commit(change: Change, signal: AbortSignal): Promise<void> {
     const done = this.#last.then(() => this.#commit(change, signal));
     this.#last = done.catch(() => {});

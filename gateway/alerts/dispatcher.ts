@@ -17,14 +17,14 @@ export interface DispatcherOptions {
   mirror: Mirror;
   committer: Committer;
   targets: Pick<Targets, 'send' | 'labelOf'>;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   trust?: Pick<TimeTrust, 'doubt'> | undefined;
   random: Random;
   log: Logger;
 }
 
-/** Delivers the queue while this gateway leads: in order for each destination of a rule, and no destination delays another. */
+/** Sends queued notifications while this gateway is the leader: in order per destination, and destinations independently. */
 export class Dispatcher {
   readonly #options: DispatcherOptions;
   /** In-flight deliveries by lane, which is one destination of a rule. */
@@ -69,7 +69,7 @@ export class Dispatcher {
     } catch (error) {
       if (signal.aborted) return;
       const { attempts = 0 } = this.#failing.get(lane) ?? {};
-      // NTP steps the clock just when the network returns, which must not end the retries.
+      // Does not expire a notification right after a clock step, since NTP often steps the clock just as the network returns.
       const isExpired = clock.wallMs() - event.queuedMs > RETRY_FOR_MS && this.#options.trust?.doubt() !== 'stepped';
       const isFinal = (error instanceof DeliveryError && error.isFinal) || isExpired;
       const waitMs = backoffMs(attempts, random, BACKOFF);
@@ -84,7 +84,7 @@ export class Dispatcher {
     }
   }
 
-  /** Keeps the lane busy until the outcome is committed, so that a lost quorum does not repeat the delivery. */
+  /** Commits a delivery's outcome. The destination stays busy until then, so that a lost quorum does not repeat the delivery. */
   async #record(
     key: string,
     target: Target,

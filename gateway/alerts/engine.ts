@@ -40,7 +40,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
   report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   trust?: TimeTrust | undefined;
   random: Random;
@@ -67,7 +67,7 @@ export class Engine {
   #seenMs = new Map<string, number>();
   #isCaughtUp = false;
   #rulesVersion = 0;
-  /** Whether this gateway's own report is recent. A lone gateway without rules makes none. */
+  /** Whether this gateway is producing status reports. A gateway with no peers and no rules produces none. */
   #isReporting = false;
   /** Callbacks that resume the idle loops. */
   readonly #sleepers: (() => void)[] = [];
@@ -121,7 +121,7 @@ export class Engine {
     const isInUse = (): boolean => this.#isInUse();
     const hasUnsent = (): boolean => this.#writer.unsent > 0;
     const canLead = (): boolean => this.#isReporting && isInUse();
-    // A peer needs this gateway's report as soon as it sees a rule.
+    // Reports even without rules if there are peers, since a peer needs the report as soon as it sees the first rule.
     const needsReport = (): boolean => {
       const isNeeded = isInUse() || this.gateways.length > 1;
       this.#isReporting &&= isNeeded;
@@ -129,7 +129,7 @@ export class Engine {
     };
     this.#running = [
       this.mirror.run(signal, () => this.#onMirrored()),
-      // Separate from the flush, which blocks while there is no quorum.
+      // Ticks in its own loop, because the flush loop below blocks while there is no quorum.
       this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
       this.#every(INTERVAL_MS.flush, hasUnsent, () => this.#writer.flush(signal)),
       this.#every(INTERVAL_MS.report, needsReport, () => this.#report()),
@@ -194,7 +194,7 @@ export class Engine {
     for (const resume of this.#sleepers.splice(0)) resume();
   }
 
-  /** Has no timer while `isNeeded` is false; `#wake` checks it again. */
+  /** Runs `work` periodically. While `isNeeded` is false it sleeps without a timer, until `#wake` is called. */
   async #every(intervalMs: number, isNeeded: () => boolean, work: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#options;
     while (!this.signal.aborted) {
@@ -237,7 +237,7 @@ export class Engine {
     const isFull = clock.monotonicMs() - this.#fullRoundMs >= INTERVAL_MS.fullRound;
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
     await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal).catch((error: unknown) => {
-      // A leader that cannot commit may have been replaced, and must not deliver.
+      // Delivers only if the write itself was invalid. After any other error this gateway may no longer be the leader.
       if (codeOf(error) === 'COORDINATION_REJECTED') this.#dispatcher.poll(signal);
       throw error;
     });
@@ -248,7 +248,7 @@ export class Engine {
     const { clock, seenLagMs } = this.#options;
     if (step.cause === 'suspend' || Math.abs(step.byMs) < CLOCK_STEP_MS) return;
     this.#evaluator.clockStep = step;
-    // The devices' owners are about to adjust the last-seen times.
+    // Pauses site conditions until the gateways have shifted their devices' last-seen times by the clock step.
     this.#warmMs = Math.max(this.#warmMs, clock.monotonicMs() + STEP_SPREAD_MS + seenLagMs);
     this.#seenMs.clear();
   }
@@ -262,7 +262,7 @@ export class Engine {
     const isWarm = clock.monotonicMs() >= this.#warmMs;
     const nowMs = clock.wallMs();
     const seenMs = new Map<string, number>();
-    // Both a backfill and a step of mesh time can set a last-seen time back; only the step must count.
+    // Keeps each last-seen time from moving back, as a backfill would make it, unless mesh time itself was set back.
     for (const [device, atMs] of isNeeded && isWarm ? devices.lastSeen(site) : []) {
       const knownMs = this.#seenMs.get(device);
       // A time in the future is from a wrong clock: the device counts as seen when that is first noticed.

@@ -26,23 +26,23 @@ import {
   targetsOf,
 } from './records.ts';
 
-/** Undelivered events are kept beyond the history's limit, up to this one. Then the oldest is dropped. */
+/** Limit on undelivered events, which are kept even beyond the history's limit. Above it, the oldest is dropped. */
 const QUEUE_MAX = 5_000;
-/** With 16 buckets and 52 transitions at most, these stay within a transaction's 128 operations. */
+/** Limits per commit. With at most 16 state buckets and 52 transitions, a commit stays within the 128-operation limit. */
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
 
 export interface EvaluatorOptions {
   site: string;
   mirror: Mirror;
   committer: Committer;
-  /** How many stores get the history. */
+  /** The number of stores to which alert history is written. */
   stores: number;
   nowMs: () => number;
 }
 
 /** The leader's round: steps each rule, and commits its new state together with the notifications that follow from it. */
 export class Evaluator {
-  /** Breaches of rules that are at their limit of alerts. */
+  /** Counts the breaches that were ignored because their rule already had ALERTS_PER_RULE_MAX alerts. */
   untracked = 0;
   clockStep: ClockStep | undefined;
   readonly #options: EvaluatorOptions;
@@ -65,7 +65,7 @@ export class Evaluator {
       await committer
         .commit((head) => this.#step(name, head, site, isSettled), signal)
         .catch((error: unknown) => {
-          // One rule's write, too large perhaps, must not hold up the others.
+          // Defers the error, so that one rule's rejected write (too large, say) does not hold up the other rules.
           if (codeOf(error) !== 'COORDINATION_REJECTED') throw error;
           refusal = error;
         });
@@ -100,7 +100,7 @@ export class Evaluator {
     return [...consumed, ...stateWrites(rule, before, alerts), ...events];
   }
 
-  /** The destinations of a removed rule get nothing more; the history and MQTT see its alerts end. */
+  /** Ends the alerts of a removed or changed rule. Only the history and MQTT are notified, not the rule's destinations. */
   #retire(name: string, { ruleId, when, alerts }: RuleState, head: Head): Operation[] {
     const { mirror, nowMs } = this.#options;
     const reason = `the rule was ${mirror.rules.has(name) ? 'changed' : 'removed'}`;
@@ -125,7 +125,7 @@ export class Evaluator {
       ...Array.from({ length: isReminder ? 0 : stores }, (_, at): Target => `store/${at}`),
     ];
     const queuedMs = nowMs();
-    // A restore sets the sequence back, and a receiver would discard a new alert under an old id.
+    // Includes the time, because restoring a backup resets the sequence and receivers would discard a reused id.
     const id = `${rule.id}-${sequence}-${Math.floor(queuedMs).toString(36)}`;
     const notification = notificationOf(rule, transition, { id, site, reason });
     const record: EventRecord = { sequence, queuedMs, notification, isSilenced, isReminder, targets };

@@ -6,7 +6,7 @@ import type { TimeSeriesStore, Volatility, WriteResult } from '../outputs/index.
 export type HistoryStore = Pick<TimeSeriesStore, 'write' | 'volatility'>;
 
 const CHECK_MS = 2_000;
-/** At this limit a write fails, so its event stays in the notification queue. */
+/** Limit on points that the store has not flushed. Beyond it a write fails, and its event stays in the notification queue. */
 const UNFLUSHED_MAX = 10_000;
 
 /** Writes alert history to one store. If the store acknowledges from memory and restarts before a flush, the points are resent. */
@@ -41,7 +41,7 @@ export class HistoryWriter {
     while (this.#unflushed.size > 0) {
       await delay(this.#clock, CHECK_MS, this.#stopped);
       if (this.#stopped.aborted) return;
-      // The points are kept while the store is down; `status` reports the outage.
+      // Ignores a failure: the points are kept for the next check, and `status` reports the store's outage.
       await this.#settle(volatility).catch(() => {});
     }
     this.#isWatching = false;

@@ -6,7 +6,7 @@ import { type InboxEntry, inboxKey, put, senderKey } from './records.ts';
 
 const QUEUE_MAX = 50_000;
 const BATCH_MAX = { observations: 1_000, rules: 100 };
-/** The leader is behind; more entries would only fill the KV store. */
+/** Writing pauses when a rule has this many entries that the leader has not consumed, so that the KV store does not fill up. */
 const INBOX_RULE_ENTRIES_MAX = 200;
 
 interface Queued {
@@ -25,16 +25,16 @@ export interface InboxWriterOptions {
   group: Pick<Coordinator, 'transaction'>;
   mirror: Mirror;
   gateway: string;
-  /** Differs between runs of this gateway. */
+  /** A unique id for this run of the gateway process. */
   bootId: string;
   onQueued: () => void;
 }
 
 /** Passes this gateway's observations to the leader through the KV store, and remembers them until the leader has applied them. */
 export class InboxWriter {
-  /** Observations refused at the limit. The device's next reading repeats them. */
+  /** Counts the observations dropped because the queue was full. The device's next reading produces them again. */
   discarded = 0;
-  /** By device and rule name: the latest observation that the mirror does not reflect yet. */
+  /** By device and rule name: the latest observation that the replicated alert state does not reflect yet. */
   readonly inFlight = new Map<string, Map<string, Queued>>();
   readonly #options: InboxWriterOptions;
   #queue: Queued[] = [];
@@ -66,7 +66,7 @@ export class InboxWriter {
     if (this.#queue.length === 1) this.#options.onQueued();
   }
 
-  /** Rejects as the KV store does; the next call repeats the same batch. */
+  /** Writes the queued observations. Rejects with a KV store error; the next call then retries the same batch. */
   async flush(signal: AbortSignal): Promise<void> {
     const { group, gateway, mirror } = this.#options;
     while (this.unsent > 0 && !signal.aborted) {
@@ -80,7 +80,7 @@ export class InboxWriter {
           observations: items.map(({ observation }) => observation),
         } satisfies InboxEntry),
       );
-      // After a timeout the batch may have been written and consumed; writing it again would repeat its transitions.
+      // Stores the batch id and skips the puts if it is already there, so that a retry after a timeout is not applied twice.
       const key = senderKey(gateway);
       const { revision } = await group.transaction(
         {
@@ -95,7 +95,7 @@ export class InboxWriter {
     }
   }
 
-  /** Call when the mirror has changed. */
+  /** Drops the observations that the leader has applied. Call it whenever the mirror changes. */
   forgetApplied(): void {
     const { mirror } = this.#options;
     this.#written = this.#written.filter((batch) => {

@@ -25,18 +25,18 @@ export interface MirrorOptions {
 /** This gateway's copy of the alert keys, kept current by a watch. It stays readable without a quorum. */
 export class Mirror {
   readonly rules = new Map<string, Rule>();
-  /** By rule name, as is `inbox`, whose entries are in write order. */
+  /** Both maps are keyed by rule name. A rule's `inbox` entries are in write order. */
   readonly states = new Map<string, RuleState>();
   readonly inbox = new Map<string, Map<string, InboxEntry>>();
-  /** By device: the rules under which it is pending or firing. */
+  /** By device: the names of the rules for which it has a pending or firing alert. */
   readonly open = new Map<string, Set<string>>();
   /** By key, oldest first. */
   readonly events = new Map<string, EventRecord>();
-  /** The events that have targets left. */
+  /** The events that have not yet been delivered to all of their targets. */
   readonly queue = new Map<string, EventRecord>();
   head = NO_HEAD;
   headRevision = 0;
-  /** 0 until it has loaded. */
+  /** The KV revision that this copy reflects; 0 until it has loaded. */
   revision = 0;
   /** Grows whenever a rule changes. */
   rulesVersion = 0;
@@ -69,7 +69,7 @@ export class Mirror {
     }
   }
 
-  /** Waits a few seconds at most for a write to arrive. */
+  /** Waits until this copy has reached a KV revision, or for a few seconds at most. */
   async reach(revision: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + CATCH_UP.timeoutMs;
@@ -77,7 +77,7 @@ export class Mirror {
       await delay(clock, CATCH_UP.pollMs, signal);
   }
 
-  /** Empty while the state is that of an earlier rule of this name. */
+  /** The rule's alerts; empty if the stored state belongs to an earlier rule of the same name. */
   alertsOf({ name, id }: Rule): ReadonlyMap<string, Alert> {
     const state = this.states.get(name);
     return state?.ruleId === id ? state.alerts : new Map();

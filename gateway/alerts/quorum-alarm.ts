@@ -5,7 +5,7 @@ import type { Mirror } from './mirror.ts';
 import { type Target, targetsOf } from './records.ts';
 import type { Targets } from './targets.ts';
 
-/** Longer than an election or a restart takes. */
+/** The minimum time without a quorum before the alarm fires: longer than an election or a restart takes. */
 const LOST_MS_MIN = 30_000;
 const RETRY_MS = 30_000;
 const SUMMARIES = {

@@ -15,7 +15,7 @@ export const inboxKey = (name: string, batch: string): string => `${PREFIX}inbox
 export const senderKey = (gateway: string): string => `${PREFIX}senders/${gateway}`;
 export const eventKey = (sequence: number): string => `${PREFIX}events/${String(sequence).padStart(12, '0')}`;
 
-/** Every write of the leader compares and changes it, so a deposed leader cannot commit. */
+/** The sequence and delivery counters. Each leader write is a compare-and-swap on this record, which fences out a deposed leader. */
 export interface Head extends Omit<AlertDeliveries, 'queued'> {
   sequence: number;
 }

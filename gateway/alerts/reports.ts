@@ -7,7 +7,7 @@ import { type Report, reportSchema } from './core/index.ts';
 const CHANNEL = 'alert-reports';
 /** A gateway without a report this recent counts as down. */
 const FRESH_MS = 5_000;
-/** After a failover, timers wait for the new owner's observations, but not for ever. */
+/** After a failover, pending alerts wait for the new shard owner: `afterCovered` once it has caught up, and `max` at most. */
 const SETTLE_MS = { afterCovered: 3_000, max: 30_000 };
 
 /** The gateways' reports, exchanged on their own connections so that they arrive while the brokers are down. */

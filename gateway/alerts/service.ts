@@ -82,7 +82,7 @@ export class AlertService {
     return this.#viewOf(await this.#book.unsilence(name, by), this.#sources());
   }
 
-  /** One attempt for each destination, from this gateway. */
+  /** Sends a test notification from this gateway to each of the rule's destinations, without retries. */
   async test(name: string, by: string): Promise<AlertTestResult> {
     const { site, clock } = this.#options;
     const { targets, signal } = this.engine;

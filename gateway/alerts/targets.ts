@@ -18,7 +18,7 @@ export interface TargetsOptions {
   clock: Clock;
 }
 
-/** Sends an event to one of its targets. Destinations are looked up for each attempt, so a corrected URL gets what is queued. */
+/** Sends an event to one target. Destinations are looked up on each attempt, so queued events go to a corrected URL. */
 export class Targets {
   readonly #options: TargetsOptions;
   readonly #writers: HistoryWriter[];

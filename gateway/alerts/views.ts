@@ -2,11 +2,11 @@ import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../
 import { isInForce, isSilenced, matches, type Rule } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 
-/* The mirror in the API's terms. Fields are picked by name, so that a rule's secret cannot slip through. */
+/* Converts the alert state to API responses. Fields are copied by name, so that a rule's secret cannot leak. */
 
 export interface HistoryQuery {
   rule?: string | undefined;
-  /** A pattern. */
+  /** A device name pattern, in which `*` matches any characters. */
   device?: string | undefined;
   limit: number;
 }

@@ -15,11 +15,11 @@ import {
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Mirror } from './mirror.ts';
 
-/** A reading counts only if the broker got it this soon after its timestamp. Clocks of devices may be a little off. */
+/** Readings that were older than this on arrival are not evaluated. The margin allows for inaccurate device clocks. */
 const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
-/** Of older readings, only a device's newest counts: it is held back until no newer one follows. */
+/** A reading older than `afterMs` is held back until no newer one follows, so that only the device's newest is evaluated. */
 const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
-/** At the limit, the cache starts over. */
+/** The per-device caches are cleared when they reach this size. */
 const DEVICES_MAX = 100_000;
 const LAGGING_MAX = 20;
 const DETAIL_LENGTH_MAX = 40;
@@ -53,16 +53,16 @@ export interface WatcherOptions {
 
 /** Evaluates the readings that this gateway ingests, and reports each level that differs from the site's alert state. */
 export class Watcher {
-  /** Devices whose latest live reading was too old to count. */
+  /** Devices whose latest live reading was too old to be evaluated. */
   readonly lagging = new Set<string>();
-  /** Breaches of rules that are at their limit of alerts. */
+  /** Counts the breaches that were ignored because their rule already had ALERTS_PER_RULE_MAX alerts. */
   untracked = 0;
   readonly #options: WatcherOptions;
   readonly #devices = new Map<string, Watched>();
   readonly #held = new Map<string, Held>();
   #index = new RuleIndex([]);
   #rulesVersion = 0;
-  /** As of the last tick, which saves reading the clock for each reading. */
+  /** The time at the last tick, cached to avoid a clock call for each reading. */
   #nowMs = 0;
 
   constructor(options: WatcherOptions) {
@@ -86,7 +86,7 @@ export class Watcher {
     if (row.site !== site) return;
     const { device } = row;
     const tsMs = batch.tsMs[index] as number;
-    // A backfill or a replayed dead letter has no receive time that counts.
+    // Ignores the receive time of backfilled readings and replayed dead letters.
     const isReceived = !batch.has(index, FLAGS.history) && batch.has(index, FLAGS.live | FLAGS.fed);
     const receivedMs = isReceived ? batch.receivedMs[index] : undefined;
     const ageMs = (receivedMs ?? this.#nowMs) - tsMs;
@@ -108,7 +108,7 @@ export class Watcher {
     const merged = { ...held?.metrics, ...metricsOf(batch, index) };
     if (mustWait) {
       if (this.#held.size >= DEVICES_MAX) this.#held.clear();
-      // The lag of a device that is sending its buffer shrinks, which extends the wait. The lag of a slow clock does not.
+      // Restarts the wait while the lag shrinks (the device is sending its backlog), but not for a constant lag (a slow clock).
       const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
       this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
       return;
@@ -161,7 +161,7 @@ export class Watcher {
     }
   }
 
-  /** Call when shards move to other owners, which may have newer readings. */
+  /** Drops the held readings of shards that moved to other gateways, which may have newer readings. */
   forget(shards: ReadonlySet<number>): void {
     for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
     this.lagging.clear();
@@ -227,7 +227,7 @@ export class Watcher {
       this.untracked++;
       return;
     }
-    // The leader orders observations by time, and several readings may arrive in one millisecond.
+    // Breaks ties by adding 1 µs: the leader orders observations by time, and several readings may arrive in one millisecond.
     const isTied = atMs <= watched.observedMs && watched.observedMs - atMs < 1;
     watched.observedMs = isTied ? watched.observedMs + 0.001 : atMs;
     writer.add(rule, { ...observation, atMs: watched.observedMs });

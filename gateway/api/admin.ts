@@ -48,7 +48,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi): void {
   route(ADMIN.rotateKey, ({ body }) => changeKeys((old) => mesh.rotatedKeys(old, clock.wallMs(), body.graceMs)));
   route(ADMIN.endGrace, () => changeKeys(mesh.withoutGrace));
   route(ADMIN.enrol, async ({ body: key, user }) => {
-    // An author has one key, and a user may have several machines.
+    // Names the audit author after both user and key, since an author has one key and a user may have several machines.
     const name = `${user}@${key.publicKey.slice(0, 8)}`;
     await enrolAuthor({ group: required(agreement, 'agreement').coordinator, clock }, siteKey, { name, key });
     return { name };
@@ -58,7 +58,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi): void {
   route(ADMIN.sign, ({ body }) => keys.signRelease(body));
   route(ADMIN.accounts, () => admin.listAccounts(accountSite()));
   route(ADMIN.writeAccount, ({ body }, { socket }) => {
-    // Users may change their own password.
+    // Exempts this connection from being closed on a password change, since users may be changing their own password.
     authenticator.openLogins.release(socket);
     return admin.changeAccount(accountSite(), body.name, body.record);
   });

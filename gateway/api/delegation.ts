@@ -21,7 +21,7 @@ declare module 'fastify' {
 
 type Parts = AuditParts & { authenticator: Authenticator };
 
-/** Ids of a request that an audit entry lists; it counts the rest. */
+/** An audit entry lists at most this many of a request's ids, and only counts the rest. */
 const IDS_LISTED_MAX = 100;
 
 /** Lets the console act for its users, on the routes that it may use. Add it after the hook that authenticates. */

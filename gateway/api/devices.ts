@@ -57,7 +57,7 @@ export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (devic
   route(DEVICES.remove, ({ params }, request) => {
     const device = deviceOf(params);
     return editDevices(accountSite(), clock, async (editor) => {
-      // An interrupted removal can be repeated.
+      // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
       if (editor.directory.records.get(device)?.role !== 'device') assertDevice(editor.directory, device);
       await auditOf(request)({ site, device }, () => removeDevice(editor, device));
       return { site, device, isRemoved: true };
@@ -65,14 +65,14 @@ export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (devic
   });
   route(DEVICES.call, async ({ params, body: { method, id = randomUUID(), ...body } }, request) => {
     const device = deviceOf(params);
-    // The arguments may hold a secret, and readers can read the audit log.
+    // Omits the call's arguments from the audit entry: they may hold a secret, and read-only users can read the audit log.
     const details = { site, device, method, id };
     const call = { ...details, params: body.params, timeoutMs: body.timeoutS * 1_000 };
     return { device, id, result: await auditOf(request)(details, () => callThroughBroker(accountSite(), clock, call)) };
   });
   route(DEVICES.label, async ({ params, body }, request) => {
     const device = deviceOf(params);
-    // This gateway's directory can lag behind a device that was just added.
+    // Falls back to the brokers' account records, since this gateway's cached copy may lack a device that was just added.
     try {
       assertDevice(authenticator.directory, device);
     } catch {

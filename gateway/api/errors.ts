@@ -2,7 +2,7 @@ import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 
-/** Any other error is a fault of the gateway, and gets 500. */
+/** The HTTP status for each error code. Any other error is a fault of the gateway, and gets 500. */
 const STATUSES: Partial<Record<ErrorCode, number>> = {
   ALERT_RULE_INVALID: 400,
   ALERT_RULE_UNKNOWN: 404,
@@ -61,7 +61,7 @@ export const sendError: ErrorHandler = (error, _request, reply) => {
   return reply.code(STATUSES[described.code] ?? 500).send(described);
 };
 
-/** For the shadow and fleet routes, which add the remedy, have their own status codes, and keep those of Fastify's refusals. */
+/** The error handler of the shadow and fleet routes: it adds the remedy, and uses `statusOf` except for Fastify's own 4xx errors. */
 export function sendErrorWith(invalid: ErrorCode, statusOf: (error: unknown) => number): ErrorHandler {
   return (error, _request, reply) => {
     const { statusCode = 500 } = error;

@@ -20,7 +20,7 @@ type Handler<Op extends Operation> = (input: Checked<Op>, request: FastifyReques
 export type Route = <Op extends Operation>(op: Op, handler: Handler<Op>) => void;
 
 interface RouterOptions {
-  /** Throws unless an operator's request may use the operations with `admin` access. Without it, none may. */
+  /** Throws unless the request may use operations with `admin` access. If it is omitted, all such requests are refused. */
   assertAdmin?: (request: FastifyRequest) => void;
   /** The remaining options preserve the released error formats of some routes. */
   invalid?: (error: z.ZodError) => LatticeError;

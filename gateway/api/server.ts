@@ -53,7 +53,7 @@ const DEVICES_LISTED_MAX = 1_000;
 /** Every route but /health needs HTTP Basic. */
 export function createApi(options: ApiOptions): FastifyInstance {
   const { query: runQuery, trace, fleet, shadows, delivery, artifacts, rollouts, keys } = options;
-  // A watcher that does not read must not keep a gateway from stopping.
+  // Force-closes connections on shutdown, so that a watch client that has stopped reading cannot block it.
   const app = Fastify({ logger: false, bodyLimit: 64 * 1024, forceCloseConnections: true });
   const route = router(app);
   const metrics = metricsPage(async (registry) => {
@@ -67,7 +67,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   if (options.shared !== undefined) keepSessions(app, options.shared);
   route(GATEWAY.health, (_input, _request, reply) => {
     const { id, brokerUp, storeUp, problems } = options.health();
-    // An unreachable broker or store is no reason to restart this gateway.
+    // Returns 200 even if the broker or store is unreachable, since restarting this gateway would not help.
     reply.code(problems?.length ? 503 : 200);
     return { id, ok: brokerUp && storeUp && !problems?.length, brokerUp, storeUp, problems };
   });

@@ -15,7 +15,7 @@ import { router } from './router.ts';
 const DAY_MS = 86_400_000;
 /** VictoriaMetrics' default, for a store that does not report its retention. */
 const ASSUMED_RETENTION_MS = 31 * DAY_MS;
-/** Longer than a probe's timeout plus the expected clock skew. */
+/** How far around the present to search for probes: longer than a probe's timeout plus the expected clock skew. */
 const PROBE_WINDOW_MS = 15 * 60_000;
 
 /** Store queries for `status` and `doctor`, which then need neither the store's credentials nor its query language. */
@@ -34,7 +34,7 @@ export function storeRoutes(
       reader.retentionMs(),
     ]);
     if (hasPolicies(store)) return { ...counts, mayHaveExpired: Number.isFinite(retentionMs) };
-    // Retention explains a shortfall only once the site or its data is nearly that old.
+    // Readings may have expired only if the site, or its oldest reading, is nearly as old as the retention period.
     const sinceMs = Math.min(oldestMs, statSync(dataDir).birthtimeMs);
     return { ...counts, mayHaveExpired: clock.wallMs() - sinceMs > 0.9 * retentionMs };
   };

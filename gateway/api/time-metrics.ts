@@ -3,7 +3,7 @@ import { addCounter, addGauge } from '../../core/net/http/index.ts';
 import { type ClockMemberStatus, type ClockStatus, clockStatusSchema, isMaster } from '../../core/protocol/index.ts';
 import type { HlcClock } from '../../core/time/index.ts';
 
-/** An unknown value gets no series, rather than 0. */
+/** Registers the clock synchronization metrics. An unknown value is omitted rather than reported as 0. */
 export function fillTimeMetrics(registry: Registry, gateway: string, time: ClockStatus): void {
   const gauge = (name: string, help: string, value: number | undefined): void => {
     if (value !== undefined) addGauge(registry, `lattice_time_${name}`, help).set(value);

@@ -8,7 +8,7 @@ import type { Artifact, Artifacts } from '../devices/artifacts/index.ts';
 import type { Rollouts } from '../devices/rollouts/index.ts';
 import { type Route, router } from './router.ts';
 
-/** A plugin, so that no other route accepts a binary body. `keys` re-sign releases after a key rotation. */
+/** The artifact routes, as a plugin so that only they accept a binary body. `keys` re-sign releases after a key rotation. */
 export function artifactRoutes(artifacts: Artifacts, rollouts?: Rollouts, keys?: SiteKeyRing): FastifyPluginAsync {
   const found = async ({ name, version }: { name: string; version: number | 'newest' }): Promise<Artifact> => {
     const artifact = await artifacts.get(name, version === 'newest' ? undefined : version);

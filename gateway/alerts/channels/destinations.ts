@@ -22,7 +22,7 @@ export function sendTo(
     : sendEmail(destination, notification);
 }
 
-/** Equal labels are numbered, so that a failure names one destination. */
+/** Labels each destination. Duplicate labels get a number, so that a delivery error identifies one destination. */
 export function describeDestinations(destinations: readonly AlertDestination[]): AlertRule['destinations'] {
   const described = destinations.map(describeDestination);
   return described.map((each, at) => {
@@ -31,7 +31,7 @@ export function describeDestinations(destinations: readonly AlertDestination[]):
   });
 }
 
-/** What readers may see. Some services put their token in a subdomain, so only the domain is shown. */
+/** A label that is safe to show to read-only users. It has only a URL's domain, since a subdomain may hold a token. */
 function describeDestination(destination: AlertDestination): AlertRule['destinations'][number] {
   if (destination.channel === 'email') return { channel: 'email', label: destination.to.join(', ') };
   const host = hostOf(destination.url);

@@ -23,13 +23,13 @@ export async function sendEmail(
   const host = hostOf(smtp);
   const secure = url.protocol === 'smtps:';
   const auth = loginOf(url);
-  // Nodemailer would take options from the URL's query, including a program to run.
+  // Passes explicit options instead of the URL: Nodemailer would read options from its query, including a program to run.
   const transport = createTransport({
     host,
     secure,
     port: Number(url.port) || (secure ? PORTS.implicitTls : PORTS.submission),
     ...(auth && { auth }),
-    // A password crosses a network only with TLS. A relay on this machine rarely has a valid certificate.
+    // Requires TLS to send a password to another host. Skips TLS on loopback, where a relay rarely has a valid certificate.
     ...(isLoopback(host) ? { ignoreTLS: true } : { requireTLS: auth !== undefined }),
 
     connectionTimeout: TIMEOUT_MS,
@@ -56,6 +56,6 @@ export async function sendEmail(
       throw new DeliveryError(reason, responseCode !== undefined && responseCode >= 500);
     })
     .finally(() => transport.close());
-  // A retry would repeat the message for the other recipients.
+  // Marks a partial rejection as final, since a retry would send the message to the other recipients again.
   if (rejected.length > 0) throw new DeliveryError(`the mail server refused ${rejected.join(', ')}`, true);
 }

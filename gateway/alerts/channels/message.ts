@@ -3,9 +3,9 @@ import type { AlertNotification } from '../../../core/protocol/index.ts';
 
 export const TIMEOUT_MS = 10_000;
 
-/** Its message is shown to readers, so it must not contain a URL, a host or anything that the server sent. */
+/** A failed notification. Read-only users see its message, which must not contain a URL, a host or the server's response. */
 export class DeliveryError extends Error {
-  /** A retry would fail too. */
+  /** True if the delivery must not be retried. */
   readonly isFinal: boolean;
 
   constructor(reason: string, isFinal = false) {
@@ -14,7 +14,7 @@ export class DeliveryError extends Error {
   }
 }
 
-/** Safe in a header: it consists of validated names. A device's values appear only in the summary. */
+/** The notification's title. It is safe in an HTTP or mail header, since it has only validated names and no device values. */
 export function titleOf({ state, rule, device, count }: AlertNotification): string {
   return `[${state.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;
 }

@@ -66,7 +66,7 @@ function requestOf(
         body: notification.summary,
       };
     case 'slack': {
-      // https://api.slack.com/reference/surfaces/formatting: these three start links and mentions; `mrkdwn` governs the rest.
+      // Escapes &, < and >, which start Slack links and mentions: https://api.slack.com/reference/surfaces/formatting
       const text = `${title}\n${notification.summary}`
         .replaceAll('&', '&amp;')
         .replaceAll('<', '&lt;')

@@ -6,7 +6,7 @@ type Operator = (typeof OPERATORS)[number];
 
 export interface Comparison {
   operator: Operator;
-  /** Text only with `==` and `!=`. Booleans are 0 and 1, as in the store. */
+  /** The value to compare with. A string is allowed only with `==` and `!=`. Booleans are 0 and 1, as in the store. */
   limit: number | string;
 }
 
@@ -31,7 +31,7 @@ const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable'] as const;
 const DISK_PERCENT = 90;
 
-/** Throws ALERT_RULE_INVALID, with a caret under the fault. */
+/** Parses a rule's condition. Throws ALERT_RULE_INVALID, with a caret under the offending token. */
 export function parseCondition(given: string): Condition {
   const text = given.replace(/\p{Cc}/gu, ' ');
   const tokens = [...text.matchAll(TOKEN)].map((match): Token => {

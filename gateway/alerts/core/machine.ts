@@ -25,7 +25,7 @@ export interface Observation {
 }
 
 export interface Alert {
-  /** `over` is kept for a while, so that readings which are read again after a failover change nothing. */
+  /** A resolved alert stays as `over` for a while, so that readings replayed after a failover cannot fire it again. */
   phase: 'pending' | 'firing' | 'over';
   sinceMs: number;
   /** The time of the last observation. */
@@ -35,9 +35,9 @@ export interface Alert {
   firedAtMs?: number;
   /** No firing notification was sent, because of a silence. */
   isMuted?: boolean;
-  /** The time at which its group fired. */
+  /** Identifies the group of alerts that fired together: its firing time, negated if the group was muted. */
   group?: number | undefined;
-  /** The recovery, until it is reported. */
+  /** Set when the device has recovered or was removed, until the `resolved` transition reports that. */
   end?: Pick<Observation, 'atMs' | 'value'> & { isGone: boolean };
 }
 
@@ -67,14 +67,14 @@ export interface Step {
 type Member = [device: string, alert: Alert];
 
 export const ALERTS_PER_RULE_MAX = 10_000;
-/** With the transitions that cannot wait, this fits one KV transaction. */
+/** Limits one step's deferrable transitions, so that they fit one KV transaction together with the urgent ones. */
 const TRANSITIONS_MAX = 25;
 const GROUP_MIN = { silent: 3, other: 10 };
 /** A group stays open this long for devices that fire late, and waits this long for further recoveries. */
 const GROUP_WINDOW_MS = 60_000;
 const OVER_KEPT_MS = 300_000;
 
-/** Unchanged alerts keep their identity. `untracked` counts the breaches beyond ALERTS_PER_RULE_MAX. */
+/** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` counts breaches beyond ALERTS_PER_RULE_MAX. */
 export function step(
   rule: Rule,
   before: Alerts,
@@ -97,7 +97,7 @@ export function step(
   return { alerts, transitions: [...transitions, ...resolve(alerts, input.nowMs)], untracked };
 }
 
-/** Times from before mesh time was set back become the present. Other alerts are returned as they are. */
+/** Clamps an alert's future timestamps, left over from before mesh time was set back, to the present. */
 function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
   const { phase, sinceMs, firedAtMs, group, end } = alert;
   const isFuture = (ms = 0): boolean => Math.abs(ms) > nowMs + CLOCK_STEP_MS;
@@ -112,7 +112,7 @@ function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
   };
 }
 
-/** How long a condition has held, without a forward step in between. The last-seen times of silent devices move with a step. */
+/** How long a condition has held, excluding a forward clock step. `silent` needs no correction: last-seen times are shifted. */
 function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockStep | undefined): number {
   if (step === undefined || step.byMs < 0 || condition.kind === 'silent') return atMs - sinceMs;
   const marginMs = CLOCK_STEP_MS / 2;
@@ -160,7 +160,7 @@ function fire(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockS
   );
 }
 
-/** Alerts that are still firing when their silence ends. */
+/** Returns notifications for the alerts that are still firing when their silence ends. */
 function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
   const members: Member[] = [];
   for (const [device, alert] of alerts) {
@@ -175,7 +175,7 @@ function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transiti
 function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
   if (members.length < groupMin(rule))
     return members.map((one) => transition('firing', one[1].firedAtMs ?? nowMs, [one]));
-  // Muted and notified devices that fire in one step must not share a group.
+  // Negates the id of a muted group, so that muted and notified devices that fire in the same step get separate groups.
   const group = members[0]?.[1].isMuted ? -nowMs : nowMs;
   for (const [device, alert] of members) alerts.set(device, { ...alert, group });
   return [{ ...transition('firing', nowMs, members), isGroup: true }];

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { matches, type Rule } from './rule.ts';
 
-/** The rules of one pattern about one metric. No value strictly between `low` and `high` breaches any of them. */
+/** The rules for one device pattern and metric. No value strictly between `low` and `high` breaches any of them. */
 interface MetricRules {
   metric: string;
   low: number;

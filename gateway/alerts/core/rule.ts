@@ -4,9 +4,9 @@ import { type Condition, isEquality, parseCondition } from './condition.ts';
 
 /** A rule in the KV store. */
 export interface RuleRecord extends Omit<AlertRule, 'warnings'> {
-  /** Changes with the condition or the devices, which ends the rule's alerts. */
+  /** A new id is assigned when the condition or device pattern changes, which ends the rule's current alerts. */
   id: string;
-  /** The encrypted destinations, since readers can read the KV store. */
+  /** The rule's destinations, encrypted because read-only users can read the KV store. */
   secret: string;
 }
 
@@ -19,7 +19,7 @@ const FOR_MS: Partial<Record<Condition['kind'], number>> = {
   'node down': 30_000,
   'store unreachable': 30_000,
 };
-/** A little above the noise of common sensors, in the metric's unit. */
+/** Default hysteresis by metric, in the metric's unit: a little above the noise of common sensors. */
 const HYSTERESIS = new Map(Object.entries({ temperature: 0.5, humidity: 2, pressure: 1, co2: 50 }));
 const DISK_HYSTERESIS = 2;
 const SILENT_MS_MIN = 1_000;
@@ -75,7 +75,7 @@ export function isSilenced({ silences }: Pick<Rule, 'silences'>, device: string,
   return silences.some((silence) => isInForce(silence, nowMs) && matches(silence.device, device));
 }
 
-/** A silence that was set while the clock was a year ahead must not mute its rule for a year. */
+/** Whether a silence is active. One that starts in the future was set by a wrong clock, and is ignored. */
 export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number): boolean {
   return nowMs < untilMs && sinceMs < nowMs + CLOCK_STEP_MS;
 }

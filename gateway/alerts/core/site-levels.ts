@@ -3,12 +3,12 @@ import { type Level, levelOf } from './condition.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { isAboutDevices, matches, type Rule } from './rule.ts';
 
-/* The conditions that no reading triggers: the leader derives them from the site's state. */
+/* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
 
 /** What each gateway sends the others every second. */
 export const reportSchema = z.object({
   gateway: z.string(),
-  /** The shards that it owns and has evaluated up to the present. */
+  /** The shards that this gateway owns and whose readings it has evaluated up to the present. */
   currentShards: z.array(z.int()),
   brokers: z.array(z.object({ id: z.string(), isUp: z.boolean() })),
   isStoreUp: z.boolean(),
@@ -52,12 +52,12 @@ export function siteLevels(
   const observations: Observation[] = [];
   for (const [device, { phase, lastMs }] of alerts) {
     if (phase === 'over' || (nodes ?? site.seenMs).has(device)) continue;
-    // A new device may reach the leader's copy of the fleet after its first alert.
+    // Waits before marking a device as gone, since a new device's first alert can reach the leader before its registry entry.
     if (nodes !== undefined || nowMs - lastMs > site.seenLagMs + SYNC_MS)
       observations.push({ device, level: 'gone', atMs: nowMs });
   }
   for (const [device, { level, ...rest }] of nodes ?? []) {
-    // Node state is sampled, so a node may have recovered long ago, as after a restart of the site.
+    // Sets `isLate`: node state is only sampled, so it may have changed long ago, for example before a site restart.
     if (level !== undefined && matches(rule.device, device))
       observations.push({ device, level, atMs: nowMs, isLate: true, ...rest });
   }
@@ -65,7 +65,7 @@ export function siteLevels(
   return [...observations, ...silentLevels(rule, alerts, site, nowMs, isSettled)];
 }
 
-/** In an outage, devices reach the limit one reporting interval apart, so the first waits for those that are close behind. */
+/** Finds silent and recovered devices. A breach briefly waits for devices that are nearly due, so an outage fires as one group. */
 function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number, isSettled: boolean): Observation[] {
   const limitMs = rule.forMs + site.seenLagMs;
   const gatherMs = Math.min(limitMs / 2, GATHER_MS_MAX);
@@ -82,7 +82,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
     if (alert?.phase === 'firing' && alert.end === undefined) {
       if (seenMs > alert.sinceMs && silentMs < limitMs) recovered.push({ device, level: 'clear', atMs: seenMs });
     } else if (silentMs >= limitMs - gatherMs && matches(rule.device, device)) {
-      // Just after the reading that ended the previous alert.
+      // Times the breach just after the previous alert's last observation, or the state machine would discard it as old.
       if (silentMs >= limitMs)
         due.push({ device, level: 'breach', atMs: Math.max(seenMs, (alert?.lastMs ?? 0) + 0.001) });
       else isImminent = true;
@@ -94,7 +94,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
   return isWaiting ? recovered : [...recovered, ...due];
 }
 
-/** Every node that the condition is about. One without a level keeps its state. */
+/** The level of each node that the condition applies to. A node with an undefined level keeps its alert state. */
 export function nodeLevels(
   { condition, hysteresis }: Rule,
   { gateways, reports }: Pick<SiteView, 'gateways' | 'reports'>,

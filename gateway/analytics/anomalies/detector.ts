@@ -26,14 +26,14 @@ const SERIES = new Column<SeriesRow, Series | null>(SeriesRow);
 
 const SERIES_PER_DEVICE_MAX = 256;
 const CACHED_NAMES_MAX = 4_096;
-/** These jump by design. */
+/** Matches setpoint metrics. They jump by design, so they are not monitored like the quantity in their name. */
 const SETPOINT = /target|set_?point/i;
 
 export class Detector {
   readonly #options: DetectorOptions;
   readonly #metrics: ReadonlyMap<string, number>;
   readonly #noiseFloors = new Map<string, number | null>();
-  /** Rows only refer to these, since `devicesMax` may exceed the size of the series table. */
+  /** The per-device state lives here and series table rows only cache it, since `devicesMax` may exceed the table's size. */
   readonly #devices = new Map<string, Watched>();
   readonly #recorded = new SeriesTable();
   /** Readings of devices beyond `devicesMax`. */
@@ -54,7 +54,7 @@ export class Detector {
     for (let index = from; index < to; index++) if (!batch.has(index, FLAGS.known)) this.#note(batch, index);
   }
 
-  /** For use outside a gateway, as on a recording. */
+  /** Processes a single reading. For use outside a gateway, such as `lattice detect` on a recording. */
   note(reading: StampedReading): void {
     const batch = new ReadingBatch();
     batch.append(this.#recorded.rowOf(reading.site, reading.device).shapeOf(reading.metrics), reading);
@@ -76,7 +76,7 @@ export class Detector {
     return this.#noiseFloorOf(metric) !== null;
   }
 
-  /** Call when shards move to other owners, which learn their series from scratch. */
+  /** Drops the state of shards that moved to other gateways; those learn each series from scratch. */
   forget(shards: ReadonlySet<number>): void {
     for (const [key, watched] of this.#devices) {
       watched.isForgotten = shards.has(watched.shard);
@@ -104,7 +104,7 @@ export class Detector {
     }
   }
 
-  /** The series of a row that has none cached. Undefined if it is not monitored, or starts with this value. */
+  /** Finds or creates the detector state for a row. Undefined if the metric is not monitored, or this is its first value. */
   #resolve(watched: Watched, row: SeriesRow, value: number): Series | undefined {
     const known = watched.series.find(({ metric }) => metric === row.name);
     if (known !== undefined) return SERIES.set(row, known);

@@ -30,7 +30,7 @@ export function isWarm({ count }: Forecast): boolean {
   return count >= WARM_UP_VALUES;
 }
 
-/** `scaleMin` keeps a very stable series from alerting on its last digit. */
+/** Updates the forecast with a value. `scaleMin` keeps a very stable series from alerting on a change in its last digit. */
 export function learn(forecast: Forecast, value: number, scaleMin: number): void {
   const error = value - forecast.level;
   if (!isWarm(forecast)) {

@@ -5,8 +5,8 @@ import type { Summary } from './summaries.ts';
 import { coarserOf, nthOf, placeOf, type Window, windowAt } from './windows.ts';
 
 /*
- * A cell holds a window's number and its summary. Windows reuse a ring of slots: unique keys would leave a tombstone every
- * minute, and tombstones accumulate for as long as any gateway is offline.
+ * Reads and writes cells: CRDT entries that hold one time window's number and summary. Windows reuse a ring of keys, since unique
+ * keys would leave a tombstone every minute, and tombstones accumulate for as long as any gateway is offline.
  */
 
 export interface SummaryKind<T> {
@@ -46,7 +46,7 @@ export function addToCell<T extends Summary<T>>(
   cells.set(place, Uint8Array.from(writer.written()));
 }
 
-/** Moves an overwritten window into its coarser one, for a gateway that was offline too long to compact it. */
+/** Merges a window whose slot is being reused into its coarser window. Needed if the gateway was offline too long to compact it. */
 function keepAged<T extends Summary<T>>(kind: SummaryKind<T>, cells: WindowCells, window: Window, summary: T): void {
   const coarser = coarserOf(window, Number.POSITIVE_INFINITY);
   if (coarser !== undefined) addToCell(kind, cells, coarser, summary);

@@ -25,7 +25,7 @@ function compactWindows<T extends Summary<T>>(
   for (const cell of [...cells.cells()]) {
     const window = windowOfCell(cell);
     const isOwn = cell.replica === replica;
-    // Gives other replicas time to delete their own cells.
+    // Another replica's cell expires COARSE_MS later, which gives that replica time to delete it first.
     if (window === undefined || isExpired(window, isOwn ? nowMs : nowMs - COARSE_MS)) {
       cells.dropCell(cell);
       continue;

@@ -2,7 +2,7 @@ import { ByteWriter } from '../../../core/bytes/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { readBytes } from './read-bytes.ts';
 
-/** A gateway's counting progress. It is stored in the shared state atomically with the cells. */
+/** How far a gateway has counted readings into the statistics. It is saved in the CRDT state atomically with the counts. */
 export interface Counted {
   /** All buffer records below this position are counted. */
   position: number;

@@ -11,7 +11,7 @@ const FINE_MIN = 10;
 const COARSE_MIN = 5;
 const SILENT_MIN = 60;
 
-/** Caches a series' array index, plus the `#base` of that time. */
+/** Caches each series' index into the value arrays, offset by `#base` at the time of caching so that a stale index is detected. */
 const PLACE = new Column<SeriesRow, number>(SeriesRow);
 
 /** A snapshot of all values, by array index. */
@@ -22,12 +22,12 @@ interface Snapshot {
 
 /** Tracks the latest values of a gateway's devices, and ranks them by change. A new device is measured from its first snapshot. */
 export class DeviceChanges {
-  /** Indexes into the arrays below, by series and device. They outlive the rows, since the series table holds fewer devices. */
+  /** Indexes into the arrays below, by series and device. Kept here since the series table evicts rows at a lower device count. */
   readonly #places = new Map<string, Map<string, number>>();
   /** Grows whenever an index is freed, which invalidates the indexes cached in rows. */
   #base = 0;
   readonly #values: number[] = [];
-  /** The minute of the newest value, times SHARD_COUNT, plus its shard. */
+  /** For each value, its minute and shard packed into one number: minute * SHARD_COUNT + shard. */
   readonly #heard: number[] = [];
   readonly #free: number[] = [];
   /** Oldest first. */

@@ -1,6 +1,6 @@
 import type { Shape } from '../../series/index.ts';
 
-/** Beyond this limit, the oldest waiting reading is decided early. */
+/** Limit on held readings. Beyond it, the oldest is counted or discarded without waiting for the other gateways' progress. */
 const DOUBTFUL_MAX = 20_000;
 /** Allows for clock skew and different delivery delays between gateways. */
 const SLACK_MS = 100;
@@ -28,7 +28,7 @@ export interface DoubtfulOptions {
   waitMs: number;
   /** The receive time of the shard's newest reading that another gateway has counted. */
   othersMs: (shard: number) => number;
-  /** The same for this gateway, before its restart. */
+  /** The receive time of the shard's newest reading that this gateway had counted before its restart. */
   ownMs: (shard: number) => number;
   /** `receivedMs` is 0 for a recovered reading. */
   count: (reading: HeldReading, receivedMs: number) => void;
@@ -69,7 +69,7 @@ export class DoubtfulReadings {
 
   #isCounted({ shard }: HeldReading, doubt: Doubt): boolean {
     const { othersMs, ownMs } = this.#options;
-    // A gateway that has counted further than this one took over its unpublished readings.
+    // If another gateway has counted further than this one had before its restart, that gateway counted the recovered readings.
     if (doubt === 'recovered') return othersMs(shard) > ownMs(shard) + SLACK_MS;
     return othersMs(shard) + SLACK_MS >= doubt.receivedMs;
   }

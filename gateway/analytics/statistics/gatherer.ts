@@ -26,15 +26,15 @@ import { StallDetector } from './stall-detector.ts';
 import { Devices, Numbers } from './summaries.ts';
 import { type Window, windowOf } from './windows.ts';
 
-/** After a crash, up to this much is left for other gateways to count. */
+/** How often statistics are written to the CRDT state. After a crash, up to this interval is left for other gateways to count. */
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
-/** A mark this far ahead of a receive time dates from before mesh time was set back. */
+/** A progress mark this far ahead of a new receive time dates from before mesh time was set back, and is replaced. */
 const SET_BACK_MS = 3_600_000;
-/** Keeps the saved position of an idle gateway from expiring. */
+/** An idle gateway still flushes this often, so that its saved buffer position does not expire. */
 const IDLE_FLUSH_MS = 3_600_000;
 const LATE_MS = 60_000;
-/** Metrics of all sites together; above the default `state.metricNamesMax`, so that no device can crowd out another's. */
+/** Limit on metrics across all sites. It exceeds the default `state.metricNamesMax`, so no device can crowd out another's. */
 const SERIES_MAX = 5_000;
 
 const NUMBERS = new Column<SeriesRow, Pending<Numbers>>(SeriesRow);
@@ -42,16 +42,16 @@ const DEVICES = new Column<DeviceRow, Pending<Devices>>(DeviceRow);
 const HASH = new Column<DeviceRow, number>(DeviceRow);
 
 export interface GathererOptions {
-  /** Monotonic time is the machine's, wall time that of the mesh. */
+  /** A clock whose wallMs() returns mesh time; its monotonic time is the machine's. */
   clock: Clock;
   shared: Pick<SharedState, 'doc' | 'state' | 'isWhole'>;
   log: Logger;
   owns: (shard: number) => boolean;
   /** The buffer position after the newest record passed to `noteBatch`. */
   position: () => number;
-  /** The site has no other gateway, so a stall costs it no shard. */
+  /** True if the site has no other gateway. Stall detection is then off, since no shard can move. */
   isAlone?: boolean;
-  /** No other gateway would mistake silence for an outage, so this one need not write while idle. */
+  /** True if no other gateway reads these statistics. Flushes are then skipped while idle, since none would suspect an outage. */
   isUnobserved?: boolean;
 }
 
@@ -74,7 +74,7 @@ export class Gatherer {
   #othersMs: readonly number[] = [];
   #isRefusing = false;
   #flushedMs = Number.NEGATIVE_INFINITY;
-  /** The saved position has to move past a known reading too, or a restart would count it. */
+  /** An already-counted reading was skipped. Forces a flush, since a restart would count it if the saved position stayed behind. */
   #hasSkipped = false;
   #window: Window | undefined;
 
@@ -201,7 +201,7 @@ export class Gatherer {
     this.#write(() => countedCells(shared).set(NEWEST, encodeCounted(this.#counted)));
   }
 
-  /** Call before a query, which would otherwise report an idle gateway as offline. */
+  /** Flushes if the last flush is old. Call it before a query, which would otherwise report an idle gateway as offline. */
   refresh(): void {
     if (this.#options.clock.monotonicMs() - this.#flushedMs > 2 * FLUSH_INTERVAL_MS) this.flush();
   }
@@ -212,7 +212,7 @@ export class Gatherer {
     return isUnobserved && isIdle && clock.monotonicMs() - this.#flushedMs < IDLE_FLUSH_MS;
   }
 
-  /** Call once a minute. */
+  /** Publishes the change rankings and merges aged windows into coarser ones. Call it once a minute. */
   compact(): void {
     const { shared, clock } = this.#options;
     const nowMs = clock.wallMs();
@@ -235,7 +235,7 @@ export class Gatherer {
     const { device, series, kinds, metricCount } = shape;
     const devices = DEVICES.get(device) ?? DEVICES.set(device, this.#devices.of(seriesKey(device.site, ALL_READINGS)));
     devices.at(window).add(HASH.get(device) ?? HASH.set(device, deviceName(device.site, device.device).hash | 0));
-    // A late value is older than those that arrived in between.
+    // Only recent values enter the change ranking, since newer ones may have arrived before a late value.
     const isRecent = tsMs > nowMs - LATE_MS;
     for (let field = 0; field < metricCount; field++) {
       if (kinds[field] !== 'number') continue;

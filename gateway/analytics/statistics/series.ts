@@ -3,7 +3,7 @@ import { addToCell, type SummaryKind } from './cells.ts';
 import type { Summary } from './summaries.ts';
 import type { Window } from './windows.ts';
 
-/** At this many, `of` starts over. Series that rows still refer to keep working. */
+/** The lookup cache of `of` is cleared at this size. Pending objects that series table rows still refer to keep working. */
 const KNOWN_MAX = 10_000;
 
 /** The summaries of one series since the last flush. Rows of the series table refer to it. */
@@ -58,7 +58,7 @@ export class PendingSeries<T extends Summary<T>> {
     return pending;
   }
 
-  /** `put` may skip a series. */
+  /** Hands each changed series to `put`, which calls `add` to merge it into the CRDT cells, or drops it by not calling `add`. */
   flush(put: (key: string, add: (cells: WindowCells) => void) => void): void {
     for (const pending of this.changed.splice(0)) {
       const windows = pending.take();

@@ -2,7 +2,7 @@ import { ByteWriter } from '../../../core/bytes/index.ts';
 import { readBytes } from './read-bytes.ts';
 import { DdSketch, HyperLogLog } from './sketches/index.ts';
 
-/** A cell's content. Merging is order-independent, and encoding is lossless. */
+/** A mergeable summary of one time window's readings. Merging is order-independent, and encoding is lossless. */
 export interface Summary<T> {
   readonly count: number;
   merge(other: T): void;

@@ -11,7 +11,7 @@ const headers = z.object({
   [wire.REPEATED_HEADER]: z.boolean().optional().describe('Set on a retry. Drivers that cannot deduplicate reject it.'),
   [wire.TIMEOUT_HEADER]: z.int().min(1).optional().describe('Server-side timeout.'),
 });
-/** Room for many values of the largest size. */
+/** 8 MiB, so that one transaction can hold many KV values of the maximum size. */
 const bodyLimit = 8 * 1024 * 1024;
 const transaction = { headers, bodyLimit, body: transactionSchema, response: wire.transactionAnswerSchema };
 const ofLease = { headers, response: wire.leaseSchema };

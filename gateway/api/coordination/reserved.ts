@@ -3,7 +3,7 @@ import type { KeyRange, Transaction } from '../../cluster/coordination/index.ts'
 
 /** Internal keys: the audit log, disks, jobs, desired configuration and transactions. */
 const RESERVED_PREFIX = 'lattice/';
-/** The end of that range: '0' follows '/'. */
+/** The exclusive end of the RESERVED_PREFIX key range: '0' follows '/' in ASCII. */
 const RESERVED_END = 'lattice0';
 
 /** Throws KEY_RESERVED if a transaction could change an internal key. */

@@ -12,7 +12,7 @@ import { callOptions, changeOptions, rangeOf } from './requests.ts';
 import { checkNotReserved } from './reserved.ts';
 import { ndjson, watchLines } from './streams.ts';
 
-/** Concurrent watches; a further client has to use another gateway. */
+/** Limit on concurrent watches. Further clients are refused and have to use another gateway. */
 const WATCHES_MAX = 256;
 
 export interface CoordinationApi extends AuditParts {
@@ -29,7 +29,7 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     let watches = 0;
 
     scope.addHook('preClose', async () => closing.abort());
-    // Also covers HEAD, and the catch-all route below.
+    // Every method but GET needs the operator role. As a hook, this also covers HEAD and the catch-all route below.
     scope.addHook('onRequest', async (request) => void (request.method === 'GET' || requireOperator(request)));
     if (agreement === undefined) {
       scope.all('/*', { errorHandler: sendError }, () => {
@@ -75,7 +75,7 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
         const what = `This gateway has reached its limit of ${WATCHES_MAX} watches.`;
         throw new LatticeError('COORDINATION_UNAVAILABLE', what);
       }
-      // A client that left during authentication fires no further 'close', and would hold its slot for ever.
+      // Returns early if the client left during authentication: no 'close' event would follow to free its watch slot.
       if (reply.raw.destroyed) return reply.hijack();
       watches++;
       const gone = new AbortController();

@@ -15,8 +15,8 @@ async function* lines(values: AsyncIterable<unknown>): AsyncGenerator<string> {
 }
 
 /**
- * A watch as lines, until the signal aborts. It ends with an error line if this gateway loses its leader, since it would then miss
- * changes that another gateway may see.
+ * Streams a KV watch until the signal aborts. It ends with an error line if this gateway loses contact with the leader, since it
+ * would then miss changes that another gateway may see.
  */
 export async function* watchLines(
   coordinator: Coordinator,

@@ -31,7 +31,7 @@ interface Announcer {
   signal: AbortSignal;
 }
 
-/** HTTP URLs by key. A device gets only the first 16, so every host appears once before any host repeats. */
+/** The gateways' download URLs, interleaved by host: a device gets only the first 16, so each host appears before any repeats. */
 export async function gatewayAddresses(group: SiteGroup, site: string): Promise<Map<string, string>> {
   const prefix = prefixOf(site);
   const { keyValues } = await group.range({ prefix }, { limit: ADDRESSES_MAX });

@@ -76,7 +76,7 @@ export class Artifacts {
 
   /** Reads each chunk once, so that damage is found before a device needs the chunk. */
   async #scrub(): Promise<void> {
-    // Other errors are not damage, and surface when a reader needs the chunk.
+    // Ignores errors: read() handles damage itself, and other errors surface when the chunk is needed.
     for (const chunk of this.#files.names()) if (!this.#isStopped) await this.#files.read(chunk).catch(() => {});
   }
 

@@ -38,7 +38,7 @@ export interface CatalogueOptions {
 
 export class Catalogue {
   readonly #options: CatalogueOptions;
-  /** Cache by key, since parsing verifies a signature and a Merkle tree. */
+  /** Caches parsed artifacts by KV key, since parsing verifies a signature and a Merkle tree. */
   readonly #read = new Map<string, { modRevision: number; artifact: Artifact | undefined }>();
 
   constructor(options: CatalogueOptions) {

@@ -69,14 +69,14 @@ export class ChunkFiles {
     const path = this.#pathOf(chunk);
     try {
       const stored = await readFile(path);
-      // The hash comes first, because an artifact can itself be an encrypted file.
+      // Checks the hash before trying to decrypt, because an artifact's own content can look like an encrypted file.
       if (chunkHash(stored) === chunk) return stored;
       const bytes = decryptBytes(stored, () => keyFor(path), path);
       if (chunkHash(bytes) === chunk) return bytes;
     } catch (error) {
       if (!['ENOENT', 'EIO', 'DATA_DAMAGED'].includes(errnoOf(error) ?? '')) throw error;
     }
-    // It may have been removed meanwhile.
+    // Reports damage only if the chunk was not deliberately removed during the read.
     if (this.has(chunk)) {
       this.counters.damaged++;
       await this.#options.onDamaged?.();

@@ -56,7 +56,7 @@ export class ChunkReconciler {
     await this.#looking;
   }
 
-  /** Restarts the grace period of chunks that are in use, as by an upload. */
+  /** Restarts the deletion grace period of unreferenced chunks that are still needed, for example by an upload. */
   noteAsked(chunks: readonly string[]): void {
     for (const chunk of chunks) this.#orphans.delete(chunk);
   }
@@ -145,7 +145,7 @@ export class ChunkReconciler {
     // Reads linearizably, since the local catalogue may be stale.
     const wanted = new Set((await catalogue.list({ isFresh: true })).flatMap(({ release }) => release.chunks));
     for (const chunk of old) {
-      // The chunk may have been requested meanwhile.
+      // Keeps a chunk that is referenced after all, or that was requested during the catalogue read.
       if (wanted.has(chunk) || !this.#orphans.has(chunk)) continue;
       await files.remove(chunk);
       this.#orphans.delete(chunk);

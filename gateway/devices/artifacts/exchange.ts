@@ -47,7 +47,7 @@ export class ChunkExchange {
   readonly #options: ExchangeOptions;
   readonly #rpc: Rpc;
   readonly #peerQueues = new PeerQueues(IN_FLIGHT_PER_PEER_MAX);
-  /** By peer and chunk. */
+  /** Callbacks that await a chunk's stream, by peer and chunk hash. */
   readonly #awaited = new Map<string, (bytes: Buffer) => void>();
   readonly #stops: (() => void)[];
 

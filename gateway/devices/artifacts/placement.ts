@@ -22,7 +22,7 @@ export interface ChunkPlan {
   orphans: string[];
 }
 
-/** When a gateway leaves, only its chunks get new holders. */
+/** Determines which chunks this gateway should fetch or delete. When a gateway leaves, only its chunks get new holders. */
 export function planChunks({ own, gateways, copies, wanted, held }: ChunkPlanInput): ChunkPlan {
   const plan: ChunkPlan = { missing: [], surplus: [], orphans: [] };
   for (const chunk of wanted) {

@@ -1,4 +1,4 @@
-/** Per site. Beyond this, the oldest message is dropped, and requested again if it was incomplete. */
+/** Limit on messages being reassembled per site. Beyond it the oldest is dropped, and requested again if it was incomplete. */
 const MESSAGES_MAX = 4;
 
 interface Message {

@@ -75,10 +75,10 @@ export class SharedDevices {
     return metaOf(this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(META_LEAF)?.value);
   }
 
-  /** Adds to a registry entry, which is fresher but knows only what this process has ingested. */
+  /** Merges the CRDT state into a local registry entry, which is fresher but has only what this process has ingested. */
   complete(own: DeviceEntry): DeviceEntry | undefined {
     const shared = this.get(own.site, own.device);
-    // Other gateways may ingest or remove a decoded device too, since its topics select the shards.
+    // If `input` is set (third-party firmware), shards follow topics, so another gateway may have newer data or have removed it.
     if (shared === undefined) return own.input === undefined ? own : undefined;
     if (own.input !== undefined && (shared.lastSeenMs ?? 0) >= (own.lastSeenMs ?? 0)) return shared;
     const { lastSeenMs = shared.lastSeenMs } = own;
@@ -91,7 +91,7 @@ function entryOf(doc: Doc): DeviceEntry | undefined {
   const metrics: DeviceEntry['metrics'] = {};
   let isThere = false;
   for (const { leaf, value } of doc.leaves()) {
-    // Field name assignments alone do not make a device: a message from before its removal may have restored them.
+    // Ignores NAMES_LEAF, which a message from before the device's removal may have restored; it alone does not make a device.
     if (value === undefined || leaf === NAMES_LEAF) continue;
     isThere = true;
     const metric = metricOf(leaf);

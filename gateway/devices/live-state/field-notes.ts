@@ -5,7 +5,7 @@ import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, ROLE_PREFIX, UNIT_PREFIX } from 
 /** Per device; at the limit the least recent field is dropped. */
 const ISSUES_MAX = 20;
 const TEXT_LENGTH_MAX = 200;
-/** At the limit the notes are written at once. */
+/** Pending field notes are written immediately when this many devices have them. */
 const PENDING_MAX = 10_000;
 const issuesSchema = countedIssueSchema.array();
 
@@ -61,7 +61,7 @@ export class FieldNotes {
     this.#pending.clear();
   }
 
-  /** Skips names that the metric budget refused. */
+  /** Writes each metric's unit, label or role, except for metrics that the limit on metric names refused. */
   #describe(key: string, prefix: string, texts: Record<string, string>): void {
     const { get, set } = this.#leaves;
     for (const [name, text] of Object.entries(texts)) {

@@ -19,7 +19,7 @@ import type { SiteLink } from './site-link.ts';
 
 export interface FleetStateOptions {
   config: StateConfig;
-  /** Each write of last values costs a sync on every gateway. */
+  /** Writes devices' latest values less often to spare flash storage, since each write costs a disk sync on every gateway. */
   isLowWear?: boolean;
   site: string;
   /** This gateway's name. */
@@ -72,7 +72,7 @@ export class FleetState {
       write: (key, leaf, value) => {
         if (this.#get(key, leaf) !== value) shared.write({ collection: DEVICES, key, leaf }, value);
       },
-      // Another gateway may have removed a decoded device that goes on reporting here.
+      // Restores the device's input name, in case another gateway removed the device while it still reports to this one.
       onWritten: ({ row, input }) => {
         if (input !== undefined) this.noteInput(row.site, row.device, input);
       },
@@ -114,7 +114,7 @@ export class FleetState {
       link: {
         send: (to, message) => {
           if (!to.startsWith('site/')) link?.send(to, message);
-          // Leadership may have changed while the message waited for a disk sync.
+          // Checks leadership again, since it may have changed while the message waited for a disk sync.
           else if (opened?.speaksForSite) siteLink?.send(to, message);
         },
       },
@@ -167,7 +167,7 @@ export class FleetState {
     this.#link?.stop();
   }
 
-  /** The device's values or last-seen time have changed. `change` has the CHANGE bits. */
+  /** Call when a device's values or last-seen time have changed. `change` is a bit mask of CHANGE flags. */
   noteValues(device: LiveDevice, change: number): void {
     this.#lastValues.note(device, change);
   }
@@ -228,7 +228,7 @@ export class FleetState {
       held: shared.sync.heldCount,
       waitsFor: shared.sync.stability.missing(),
       peers: this.#peers().map((name) => ({ name, lag: shared.sync.lagOf(name) })),
-      // Unknown peers are no fault: their connection can come up before ours, and they resend.
+      // Excludes messages from unknown peers, which are harmless: a peer can connect before we know it, and then resends.
       refused: Object.values(refused).reduce((sum, count) => sum + count, 0) - refused.unknownPeer,
       diverged: shared.counters.diverged,
     };

@@ -3,9 +3,9 @@ import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { CHANGE, DeviceQueue, type LiveDevice } from '../registry/index.ts';
 import { metricLeaf, SEEN_LEAF } from './places.ts';
 
-/** Above the registry's limit. At this many, all are written at once. */
+/** All pending devices are written immediately at this count, which is above the device registry's limit. */
 const PENDING_MAX = 25_000;
-/** Without a peer, a device whose numbers keep changing is written only this often. More would cause false `silent` alerts after a crash. */
+/** Without peers, changing numbers are written only this often. A longer interval would cause false `silent` alerts after a crash. */
 const ALONE_MS = 30_000;
 
 export interface LastValuesOptions {
@@ -40,21 +40,21 @@ export class LastValues {
     this.flush();
   }
 
-  /** `change` has the CHANGE bits. */
+  /** Queues a device's values for writing. `change` is a bit mask of CHANGE flags. */
   note(device: LiveDevice, change: number): void {
-    // A switch or a mode may not be reported again for days.
+    // Writes a state change at the next flush, since a switch or a mode may not be reported again for days.
     if (change & CHANGE.state) device.savedMs = Number.NEGATIVE_INFINITY;
     this.#pending.add(device);
     this.#timer.arm();
     if (this.#pending.size >= PENDING_MAX) this.flush();
   }
 
-  /** Asks for a flush, for the sake of `onFlushed`. */
+  /** Schedules a flush even if no value has changed, so that `onFlushed` runs. */
   flushSoon(): void {
     this.#timer.arm();
   }
 
-  /** Afterwards the state lags by at most one interval. */
+  /** On a gateway without peers, writes the pending values, so that the CRDT state lags by at most one interval. */
   refresh(): void {
     const { clock, intervalMs, isAlone } = this.#options;
     if (isAlone() && clock.monotonicMs() - this.#completeMs >= intervalMs) this.flush();

@@ -11,8 +11,8 @@ const RECOUNT_MS = 10_000;
 type Doc = ReturnType<SharedState['state']['doc']>;
 
 /**
- * Limits metric names, each of which is a field of the store that all devices share. The names in use are those in the CRDT
- * state, so the limits survive restarts and failovers.
+ * Limits the number of distinct metric names, since each becomes a field in the store's shared schema. The names in use are read
+ * from the CRDT state, so the limits survive restarts and failovers.
  */
 export class MetricBudget {
   readonly #state: SharedState['state'];

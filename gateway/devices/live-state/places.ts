@@ -1,4 +1,4 @@
-/* Layout of a device's document in the shared state. Each leaf is a last-writer-wins register. */
+/* Layout of a device's document in the CRDT state. Each field of a document (a "leaf") is a last-writer-wins register. */
 
 /** Documents by `site/device`. */
 export const DEVICES = 'device';

@@ -6,7 +6,7 @@ import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
 
 const COLLECTION = 'input';
-/** Each declaration has a second leaf for its history. */
+/** Limit on declarations per device or hub. Each takes two CRDT fields: its value and its history. */
 const DECLARATIONS_PER_SCOPE_MAX = 8_192;
 const HISTORY_LEAF = `=${HISTORY_PREFIX}`;
 /** After these timeouts ingestion continues, so that a failing disk or hung peer does not block readings. */
@@ -24,7 +24,7 @@ export class SharedStore implements DeclarationStore {
   readonly #clock: Pick<Clock, 'wallMs'>;
   #opened: SharedState | undefined;
   #isUnsaved = false;
-  /** Buffer positions that cursors must not pass, in ascending order. */
+  /** Ascending buffer positions that broker cursors must not pass until the declarations made after them are replicated. */
   readonly #holds: number[] = [];
 
   /** `clock` has mesh time. */
@@ -45,7 +45,7 @@ export class SharedStore implements DeclarationStore {
     throw new LatticeError('STATE_BEHIND', 'The declarations are not loaded yet.');
   }
 
-  /** The messages behind later buffer positions may have declared something that a standby lacks. */
+  /** Broker cursors may advance only to this buffer position: later messages may have made declarations that a standby lacks. */
   get replicatedPosition(): number {
     return this.#holds[0] ?? Number.POSITIVE_INFINITY;
   }
@@ -78,8 +78,8 @@ export class SharedStore implements DeclarationStore {
   }
 
   /**
-   * Call after decoding a batch that will follow `bufferEnd`. Resolves when what it declared is on the disk, and holds
-   * `replicatedPosition` until the reachable gateways have it too. Never rejects.
+   * Call after decoding a batch that will be appended at `bufferEnd`. Resolves when the batch's declarations are on disk, and
+   * holds back `replicatedPosition` until the reachable gateways have them too. Never rejects.
    */
   save(bufferEnd: number): Promise<void> | undefined {
     if (!this.#isUnsaved) return undefined;

@@ -27,7 +27,7 @@ export type AuditNote = z.infer<typeof noteSchema>;
 const NOTE_BYTES_MAX = 60 * 1024;
 const POLL_MS = 1_000;
 const NOTES_PER_LOOK = 50;
-/** Short, because shutdown waits for it. */
+/** The timeout is short because shutdown waits for an append in progress. */
 const APPEND_TIMEOUT_MS = 2_000;
 
 export function leaveNote(id: string, note: AuditNote): ChangeOperation {
@@ -99,7 +99,7 @@ export class AuditNotes {
     await auditedTransaction(
       { group, clock, author, appendTimeoutMs: APPEND_TIMEOUT_MS },
       { act: SET_DESIRED, details: note },
-      // Guards against a concurrent, deposed leader.
+      // Requires the note to be unchanged, so that a deposed leader running concurrently cannot audit it twice.
       { compare: [unchanged(key, found)], operations: [removalOf(key)] },
     );
   }
@@ -108,7 +108,7 @@ export class AuditNotes {
 const removalOf = (key: string) => ({ op: 'delete', range: { key } }) as const;
 
 function noteIn({ value }: KeyValue): AuditNote | undefined {
-  // An oversized note would block the later ones for ever.
+  // Treats an oversized note as invalid, since it could never be appended and would block all later notes.
   if (Buffer.byteLength(value) > NOTE_BYTES_MAX) return undefined;
   return tryParseJson(value, noteSchema);
 }

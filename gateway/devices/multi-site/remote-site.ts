@@ -17,7 +17,7 @@ import type { Method, Rpc } from '../../cluster/transport/rpc/index.ts';
 import { RANGE_LIMIT_MAX, siteRange, siteTransaction } from './methods.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
-/** Below the size of the remote site's per-client deduplication window. */
+/** Limit on requests in flight, below the size of the remote site's per-client deduplication window. */
 const REQUESTS_MAX = 48;
 /** Timeout per gateway; longer than an election. */
 const ATTEMPT_MS = 1_000;

@@ -101,7 +101,8 @@ async function overSites(options: RollOutOptions, changes: readonly DeviceChange
         isEntered = true;
         retryUntilMs = clock.monotonicMs() + RETRY_WITHIN_MS;
       }
-      // The local site goes first and so decides; the guarded keys must not stay locked for another site's decision.
+      // With a guard, the local site goes first and so decides the commit: guarded keys must not stay locked awaiting another
+      // site.
       const change = new Map<string, SiteChange>(guard.length > 0 ? [[ownSite, { operations: [] }]] : []);
       for (const { site, change: one } of planned) change.set(site, one);
       if (guard.length > 0) {

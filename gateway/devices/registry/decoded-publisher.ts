@@ -4,11 +4,11 @@ import { FLAGS, type ReadingBatch, type Shape } from '../../series/index.ts';
 import type { DeviceEntry, LiveDevice } from './live-device.ts';
 
 const FLUSH_MS = 500;
-/** Messages per flush. The other devices wait, so a busy fleet costs live views latency and not the pipeline throughput. */
+/** Limit on messages per flush. Other devices wait for the next, so a busy fleet delays live views instead of slowing ingestion. */
 const FLUSH_MAX = 200;
 /** At the limit, further devices are skipped until their next reading. */
 const PENDING_MAX = 20_000;
-/** Per device; at the limit the oldest shape's metrics wait for their next reading. */
+/** Limit on payload shapes per device and flush. Beyond it, the oldest shape's metrics are published with their next reading. */
 const SHAPES_MAX = 256;
 const NO_TIME = TIME_QUALITIES.indexOf('none');
 
@@ -27,7 +27,10 @@ interface Pending {
   shapes: readonly Shape[];
 }
 
-/** Publishes `decoded` for subscribers that cannot read a device's own messages. One message covers all since the last flush. */
+/**
+ * Publishes devices' latest values on their `decoded` topics, for subscribers that cannot parse third-party payloads. One message
+ * covers all of a device's readings since the last flush.
+ */
 export class DecodedPublisher {
   readonly #options: DecodedPublisherOptions;
   readonly #pending = new Map<LiveDevice, Pending>();
@@ -46,7 +49,7 @@ export class DecodedPublisher {
     this.#pendingOf(device);
   }
 
-  /** Call with the device's newest reading. Skips canonical messages, which live views read themselves, and backfills. */
+  /** Call with the device's newest reading. Skips backfills, and Lattice-format messages, which live views parse themselves. */
   noteReading(device: LiveDevice, batch: ReadingBatch, index: number): void {
     if (!batch.has(index, FLAGS.decoded) || batch.has(index, FLAGS.history)) return;
     const pending = this.#pendingOf(device);

@@ -62,7 +62,7 @@ export class DeviceRegistry {
     return lastSeenMs !== undefined && known?.wasSeenAfter(lastSeenMs - 1) ? known.tsMs : undefined;
   }
 
-  /** Throws READING_SCHEMA for a new shape that brings more metric names than a device may have. */
+  /** Applies readings to their devices. Throws READING_SCHEMA if a reading would give a device too many metric names. */
   noteBatch(batch: ReadingBatch, from: number, to: number): void {
     const listener = this.#listener;
     for (let index = from; index < to; index++) {
@@ -70,7 +70,8 @@ export class DeviceRegistry {
       if (flags & FLAGS.removed) continue;
       const device = this.#deviceOf((batch.shapes[index] as Shape).device);
       const seenMs = (flags & FLAGS.history ? batch.tsMs : batch.receivedMs)[index] as number;
-      // A standby's readings arrive after newer ones. A live reading is the newest even if the clock was set back.
+      // A live reading is always the newest, even if the clock was set back. Others, such as a standby's, may arrive after newer
+      // ones.
       const isNewest = (flags & FLAGS.live) !== 0 || !device.wasSeenAfter(seenMs);
       if (isNewest && device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
       const heardMs = flags & FLAGS.unheard ? (device.lastSeenMs ?? Number.NEGATIVE_INFINITY) : seenMs;

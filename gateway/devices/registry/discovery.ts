@@ -34,7 +34,7 @@ export interface DiscoveryOptions extends EntityStatesOptions {
 export class Discovery {
   readonly #options: DiscoveryOptions;
   readonly #pending = new DeviceQueue('announce');
-  /** Devices that wait for a subscriber; each round checks some of them. */
+  /** Devices whose announcement is deferred until its topic has a subscriber. Each round rechecks some of them. */
   readonly #deferred = new DeviceQueue('deferred');
   readonly #removed: LiveDevice[] = [];
   readonly #states: EntityStates;
@@ -61,7 +61,7 @@ export class Discovery {
     this.#states.keepTransition(device);
   }
 
-  /** `change` has the CHANGE bits. */
+  /** Schedules publishing the device's state. `change` is a bit mask of CHANGE flags. */
   noteValues(device: LiveDevice, change: number): void {
     if (change === 0 || !isAnnounced(device) || this.#deferred.has(device)) return;
     this.#states.schedule(device, (change & CHANGE.toggle) !== 0);
@@ -141,7 +141,7 @@ export class Discovery {
   }
 }
 
-/** Third-party firmware announces itself. */
+/** Whether Lattice publishes discovery messages for the device. Third-party firmware publishes its own. */
 function isAnnounced({ row, input }: LiveDevice): boolean {
   return input === undefined && !row.isProbe;
 }

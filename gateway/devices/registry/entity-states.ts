@@ -12,7 +12,7 @@ export interface EntityStatesOptions {
   clock: Clock;
   /** Retained at QoS 1, or not retained at QoS 0. */
   publish: (topic: string, payload: string, retain: boolean) => Promise<void>;
-  /** How long the retained copy may lag behind in numbers and text, since each update costs the brokers a disk write. */
+  /** How long a retained state's numbers and text may be out of date. Each retained update costs the brokers a disk write. */
   retainIntervalMs?: number;
 }
 

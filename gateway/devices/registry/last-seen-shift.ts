@@ -1,6 +1,6 @@
 import { type Clock, type ClockStep, delay, type TimeTrust } from '../../../core/time/index.ts';
 
-/** A smaller step is not worth a write for every device. */
+/** Smaller clock steps are ignored, since shifting costs a write for every device. */
 const STEP_MS_MIN = 60_000;
 /** Within this time of a gateway's step, the brokers and the other gateways have stepped too. */
 export const STEP_SPREAD_MS = 7_000;

@@ -15,11 +15,11 @@ export interface DeviceEntry {
   metrics: Record<string, MetricValue | null>;
   /** The input decoder of a device that publishes outside its Lattice topics. */
   input?: string;
-  /** Only for metrics outside the metric table. */
+  /** Units by metric name, only for metrics that are not in the built-in metric table. */
   units?: Record<string, string>;
   /** The original names of renamed metrics. */
   labels?: Record<string, string>;
-  /** Only for metrics that are not measurements. */
+  /** Roles by metric name, only for metrics that are not measurements. */
   roles?: Record<string, FieldRole>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: CountedIssue[];
@@ -28,10 +28,10 @@ export interface DeviceEntry {
 /** Bits for what a reading changed. `state` is a boolean, a string, or whether a sensor is available; `toggle` is a boolean. */
 export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
 
-/** Limits memory while the CRDT state, on which the lower limits of MetricBudget depend, is not writable. */
+/** A hard limit on a device's metrics. It bounds memory when MetricBudget's lower limits fail because the CRDT state is unwritable. */
 const METRICS_MAX = 1_024;
 
-// The bits of a slot. An unavailable metric keeps its last value, from which discovery takes its type.
+// Flags for each metric's slot. An unavailable metric keeps its last value, from which discovery infers its type.
 const NUMBER = 1;
 const OTHER = 2;
 const HAS_VALUE = NUMBER | OTHER;
@@ -43,20 +43,20 @@ const NEW_NUMBER = NUMBER | LISTED | UNSAVED;
 /** The slot of each of a shape's metrics. */
 const SLOTS = new Column<Shape, readonly number[]>(Shape);
 
-/** A device's cell in the series table: its latest values, a slot for each metric. A reading overwrites them in place. */
+/** A device's latest values, attached to its series table row. Each metric has an array slot, which readings overwrite in place. */
 export class LiveDevice {
   readonly row: DeviceRow;
   availability: DeviceEntry['availability'];
   meta: DeviceMeta | undefined;
   input: string | undefined;
-  /** For a decoded device, the topic determines the shard. */
+  /** The device's shard. For third-party firmware it is derived from the topic rather than the device name. */
   shard: number;
   /** A bit for each DeviceQueue that holds the device. */
   queues = 0;
   /** When its values were last written to the CRDT state, by the monotonic clock. */
   savedMs = Number.NEGATIVE_INFINITY;
   tsMs = Number.NaN;
-  // A field that is always a number is updated without an allocation.
+  // Uses -Infinity instead of undefined, since V8 updates a field that is always a number without allocating.
   #seenMs = Number.NEGATIVE_INFINITY;
   // These grow by `concat`, since `push` would reserve 16 more elements in each device.
   #names: readonly string[] = [];
@@ -122,7 +122,7 @@ export class LiveDevice {
     this.availability ??= availability;
   }
 
-  /** As `restore`, with the last-seen time. Does nothing once this process has seen the device. */
+  /** Like `restore`, but also restores the last-seen time. Does nothing once this process has seen the device. */
   resume(entry: DeviceEntry | undefined): void {
     if (entry?.lastSeenMs === undefined || this.lastSeenMs !== undefined) return;
     this.restore(entry);
@@ -203,7 +203,7 @@ export class LiveDevice {
     return 0;
   }
 
-  /** A metric that has had no value here stays unlisted, but the CRDT state may hold one to clear. */
+  /** Marks a metric unavailable. One that never had a value here stays unlisted, but is saved to clear any value in the CRDT state. */
   #setUnavailable(name: string): number {
     if (this.#names.length >= METRICS_MAX && !this.#names.includes(name)) return 0;
     const slot = this.#slotOf(name);
@@ -241,7 +241,7 @@ export function liveValue(batch: ReadingBatch, index: number, field: number): Me
   const metric = series[field]?.name as string;
   const textsEnd = kinds[field] === 'boolean' ? series.length - (unavailable === undefined ? 0 : 1) : 0;
   for (let text = metricCount; text < textsEnd; text++) {
-    // An original string has its metric's name behind a one-character mark.
+    // The field that holds the original word is named like its metric, with a one-character prefix.
     const name = series[text]?.name as string;
     if (name.length === metric.length + 1 && name.endsWith(metric)) return batch.value(index, text);
   }

@@ -68,7 +68,7 @@ export class HyperLogLog {
     let at = 0;
     reader.list((from) => {
       at += from.varint(REGISTERS);
-      // A typed array ignores an out-of-range index.
+      // Needs no bounds check, since a typed array ignores an out-of-range index.
       sketch.#registers[at] = asRank(from.byte());
     });
     return sketch;

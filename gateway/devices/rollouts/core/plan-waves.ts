@@ -11,8 +11,8 @@ export function planWaves(devices: number, wanted: readonly { share?: number; co
 }
 
 /**
- * A seeded shuffle, so that waves do not correlate with location. `first` leads; offline devices come last, since they give no
- * feedback.
+ * Orders devices by a seeded shuffle, so that waves do not correlate with location. Those in `first` come first; offline devices
+ * come last, since they give no feedback.
  */
 export function shuffled(
   devices: readonly string[],

@@ -48,7 +48,7 @@ export function deviceStatuses(
   });
 }
 
-/** The next progress; the same object while the wave is still pending. */
+/** Advances a rollout from its devices' outcomes. Returns `progress` itself while the wave is still pending. */
 export function watched(
   plan: Plan,
   progress: Progress,
@@ -85,7 +85,7 @@ export function haltCompleted(progress: Progress): Progress {
   return { ...progress, phase: 'halted' };
 }
 
-/** Starts a new attempt, which notifies every device so far that has not updated. */
+/** Starts a new attempt, which notifies again every device of the waves so far that has not updated. */
 export function resumed({ reason: _, ...progress }: Progress): Progress {
   return { ...progress, phase: 'telling', attempt: progress.attempt + 1, toldAtMs: 0, away: [], silent: [] };
 }
