@@ -123,7 +123,10 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
     await serve('new');
     expect(endpointsOf('new').ca).toBe(ca);
     await hosts.output(`${publish('kitchen', kitchen.password)} --data new`);
-    await expect.poll(() => hosts.json('status --data new')).toMatchObject({ closed: true, storePoints: readings + 1 });
+    // The backup also counts the point that `store import` mapped to a device. `status` counts only delivered readings.
+    const [imported, published] = [1, 1];
+    const storePoints = readings - imported + published;
+    await expect.poll(() => hosts.json('status --data new')).toMatchObject({ closed: true, storePoints });
     await serve(`next --join ${(await hosts.json('token create --data new')).token}`);
     await expect.poll(() => hosts.output('kv get plan --data next')).toContain('summer');
     await expect.poll(() => hosts.output(`device show ${PUMP} --data next`)).toContain('temperature');
