@@ -18,7 +18,7 @@ import { figureOf } from './tell.ts';
 /** The warm-up lets every device report once, and the measurement spans one checkpoint of the gateway. */
 const FULL = { sizes: [1_000, 10_000], warmUpMs: INTERVAL_MS, measureMs: 15_000 };
 const QUICK = { sizes: [1_000], warmUpMs: 1_000, measureMs: 4_000 };
-/** Until the replay window has filled, the gateway has less to do. */
+/** A longer warm-up for VictoriaMetrics: the gateway uses less CPU until its window of writes to replay has filled. */
 const REPLAY_WARM_UP_MS = 17_000;
 const STORED_TIMEOUT_MS = 30_000;
 

@@ -41,7 +41,7 @@ describe('the broker status under $SYS', () => {
       expect(streamStateSchema.parse(lastOf(atHub, '$SYS/lattice/streams/leaf'))).toMatchObject({ path: ['leaf'] });
       expect(linkStateSchema.parse(lastOf(atLeaf, '$SYS/lattice/links/hub'))).toMatchObject({ state: 'up' });
     });
-    // The leaf's health proves that the link carried traffic meanwhile.
+    // Wait for the leaf broker's health message, which proves that the link carried traffic meanwhile.
     await eventually(() => expect(atHub.payloads('mesh/v1/home/leaf/health').length).toBeGreaterThan(0));
     const nodes = atHub.payloads('$SYS/lattice/broker').map((text) => (JSON.parse(text) as { node: string }).node);
     expect(new Set(nodes)).toEqual(new Set(['hub']));

@@ -72,7 +72,8 @@ describe('a broker whose clock is an hour ahead', () => {
     await retain(atRight, BOTH, 'before');
     await retain(atWrong, BOTH, 'from the future');
     await retain(atWrong, HERE, 'only there');
-    // The messages were acknowledged, so they are delivered, but they are not retained.
+    // The broker with the right clock delivers the acknowledged messages, but does not retain them: their timestamps are in the
+    // future.
     await eventually(() => expect(atRight.payloads(HERE)).toEqual(['only there']));
     expect(atRight.payloads(BOTH)).toEqual(['before', 'from the future']);
     expect(await retainedAt(right)).toEqual({ [BOTH]: 'before' });
@@ -85,13 +86,13 @@ describe('a broker whose clock is an hour ahead', () => {
     expect(metricIn(page, 'lattice_hlc_drift_ms')).toBeLessThan(1_000);
     const told = right.log.filter(({ code }) => code === 'HLC_STAMP_FUTURE');
     expect(told).toMatchObject([{ peer: 'b1', aheadMsMax: 60_000 }]);
-    // The timestamp aged in transit, by at most the test's run time.
+    // The reported lead is an hour less the time in transit, which is at most the test's run time.
     expect(Math.abs((told[0]?.['aheadMs'] as number) - HOUR_MS)).toBeLessThanOrEqual(Date.now() - startMs);
     // The broker whose clock is ahead rejects nothing.
     expect(await metricsOf(wrong)).not.toContain('lattice_hlc_refused_total{');
 
-    // The broker estimates its clock error from its last timestamp before the correction. The extra minute keeps a stall at that
-    // point from making its earlier writes look newer than they are.
+    // Add a minute before correcting the clock. The broker estimates its error from its last timestamp, so a stall here would
+    // otherwise make its earlier writes look newer than they are.
     clock.aheadMs += 60_000;
     await retain(atWrong, 'mesh/v1/home/d3/other', 'last');
     clock.aheadMs = 0;
@@ -100,7 +101,7 @@ describe('a broker whose clock is an hour ahead', () => {
       await eventually(async () => expect(await retainedAt(broker)).toEqual({ [BOTH]: 'after', [HERE]: 'only there' }));
     }
     expect(metricIn(await metricsOf(wrong), 'lattice_hlc_drift_ms')).toBeLessThan(1_000);
-    // Its timestamps are now accepted.
+    // Now that its clock is corrected, the broker's timestamps are accepted by its peer.
     await retain(atWrong, BOTH, 'last of all');
     for (const broker of [right, wrong]) {
       await eventually(async () => expect(await retainedAt(broker)).toMatchObject({ [BOTH]: 'last of all' }));
@@ -113,8 +114,8 @@ describe('a broker whose clock is an hour ahead', () => {
     await retain(atWrong, BOTH, 'from the future');
     await retain(atWrong, HERE, 'only there');
     await retain(await connect(right.port), BOTH, 'after');
-    // On restart the broker maps its last timestamp to the present. The extra minute keeps its earlier writes from looking newer
-    // than they are.
+    // Add a minute before the restart, on which the broker maps its last timestamp to the present. Otherwise its earlier writes
+    // could look newer than they are.
     clock.aheadMs += 60_000;
     await retain(atWrong, 'mesh/v1/home/d3/other', 'last');
     await wrong.stop();

@@ -24,7 +24,7 @@ export function headerField(offset: number, crcOffset: number): Edit {
   });
 }
 
-/** Appends a record, and after it a torn write that recovery would truncate. */
+/** Appends a record to a log, followed by a torn write that recovery would truncate. */
 export function record(...parts: (string | number[] | Uint8Array)[]): Edit {
   return async (directory) => {
     const log = await openLog({ directory }, { clock: systemClock });

@@ -34,7 +34,7 @@ export function* fieldsOf(value: unknown, path: string): Generator<string> {
   else for (const [key, child] of Object.entries(value)) yield* fieldsOf(child, `${path}.${key}`);
 }
 
-/** Collects the lines of a site that was started from the `serve` fixture. */
+/** Collects the public outputs (topics, JSON fields and their types) of a site started from the `serve` fixture. */
 export class Outputs {
   readonly lines = new Set<string>();
   readonly #node: TestMesh;

@@ -114,7 +114,7 @@ async function writeState(mesh: TestMesh, { passwords }: Recorded, run: Run): Pr
   await operator.endAsync();
 }
 
-/** The store rejects a number for a field that holds strings. */
+/** Causes a dead letter by publishing a number for a field that holds strings, which the store rejects. */
 async function writeDeadLetter(mesh: TestMesh, { passwords }: Recorded): Promise<void> {
   const { store, username: u, password: p } = mesh.endpoints;
   const url = `${store.url}/write?${new URLSearchParams({ db: store.db, u, p })}`;
@@ -132,7 +132,7 @@ async function killMidFlow(mesh: TestMesh, recorded: Recorded): Promise<void> {
   const kill = (processes: { pid: number }[]): void => {
     for (const { pid } of processes) process.kill(pid, 'SIGKILL');
   };
-  // A running supervisor would restart them.
+  // Freeze the supervisor, so that it does not restart the killed processes.
   await freeze(mesh.pid);
   try {
     kill([endpoints.store]);
@@ -146,7 +146,8 @@ async function killMidFlow(mesh: TestMesh, recorded: Recorded): Promise<void> {
     }, TIMEOUT_MS);
     kill(endpoints.gateways);
     await publishReadings(mesh, recorded, 'in-broker');
-    // Nothing reports when the brokers have journaled the gateways' acknowledgements. Until then they hold a copy of `in-gateway`.
+    // Wait a fixed time for the brokers to journal the gateways' acknowledgements, which nothing reports. Until then they hold a
+    // copy of the `in-gateway` readings.
     await new Promise((resolve) => setTimeout(resolve, 2_000));
     kill(endpoints.brokers);
   } finally {

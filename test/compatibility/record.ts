@@ -13,7 +13,7 @@ const USAGE = `Usage: node test/compatibility/record.ts CHECKOUT
 Records the fixtures of a release from its git checkout, after npm ci there. Add the release to releases.ts first.
 Existing fixtures are kept.`;
 
-/** Longer than the interval of health reports. */
+/** Time to wait for a running site's outputs. Longer than the interval of health reports. */
 const SETTLE_MS = 6_000;
 
 const [folder] = process.argv.slice(2);

@@ -35,7 +35,7 @@ function rowsOf(device: Device): unknown[][] {
   ]);
 }
 
-/** Later releases have a folder that they encrypted themselves; see released-serve.long.test.ts. */
+/** Only 0.1.0's folder is also opened with encryption. Later releases have encrypted fixtures; see released-serve.long.test.ts. */
 const CASES = [...releases().map((release) => [release, 'plain']), ['0.1.0', 'encrypted']] as [string, string][];
 
 describe.each(CASES)('a data folder of %s, killed mid-flow, opened %s', (release, mode) => {
@@ -64,7 +64,7 @@ describe.each(CASES)('a data folder of %s, killed mid-flow, opened %s', (release
 
   it.each(DEVICES.filter((device) => device !== 'in-shim'))('stores each reading of %s once', expectStored);
 
-  // In a mesh the gateways write their buffers again, which would hide a store that lost its data.
+  // Run the store alone: in a mesh the gateways would write their buffers again, which would hide a store that lost its data.
   it('has the chunks and the journal in a store that runs alone', async () => {
     const alone = await TestMesh.prepare();
     onTestFinished(() => alone.destroy());
@@ -122,7 +122,7 @@ describe.each(CASES)('a data folder of %s, killed mid-flow, opened %s', (release
       const operator = await connectTo(mesh, account('operator'));
       await operator.client.publishAsync(topic, 'new', { qos: 1 });
       const expected = [...QUEUED, { payload: 'new', qos: 1 }].map((message) => ({ ...message, topic, retain: false }));
-      // MQTT orders messages within one QoS only.
+      // Sort by QoS before comparing, since MQTT orders messages only within one QoS level.
       const byQos = (one: { qos: number }, other: { qos: number }): number => one.qos - other.qos;
       await eventually(() => expect(messages.toSorted(byQos)).toEqual(expected.toSorted(byQos)), TIMEOUT_MS);
       await Promise.all([client.endAsync(), operator.client.endAsync()]);

@@ -11,7 +11,7 @@ export const RELEASES: Record<string, string> = {
 type Archive = 'data.tar.gz' | 'serve.tar.gz' | 'serve-encrypted.tar.gz';
 type Fixture = Archive | 'surface.json' | 'outputs.json' | 'site.backup';
 
-/** Rewritten at each start, or specific to the recording machine. */
+/** Files left out of the archive, because they are rewritten at each start or specific to the recording machine. */
 const EXCLUDED = ['./cache', './logs', './config', './mesh.json', './shim.sock', './firmware.bin', 'lock-*'];
 
 /** The releases that have this fixture. */
@@ -28,7 +28,7 @@ export function extractData(release: string, directory: string, file: Archive = 
   execFileSync('tar', ['-xmzf', fixturePath(release, file), '-C', directory]);
 }
 
-/** Needs GNU tar. */
+/** Packs a data folder into a reproducible archive. Needs GNU tar. */
 export function archiveData(directory: string, archive: string): void {
   const neutral = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--mtime=@0'];
   const excluded = EXCLUDED.map((name) => `--exclude=${name}`);

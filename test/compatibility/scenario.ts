@@ -44,7 +44,7 @@ export const ARTIFACT = 'firmware image\n';
 
 /** Values that the release generated; stored in the fixture as recorded.json. */
 export interface Recorded {
-  /** By user name. Device passwords are derived from the site key. */
+  /** Passwords by user name. Device passwords are derived from the site key. */
   passwords: Record<string, string>;
   /** Passwords of the device `card`, issued before and after its lock-out. */
   issued: { revoked: string; valid: string };

@@ -105,7 +105,7 @@ export async function addAccounts(node: TestMesh): Promise<RecordedSite> {
 }
 
 async function addReadings(node: TestMesh, site: RecordedSite, scratch: string): Promise<void> {
-  // Not retained, so only the gateway's declaration remembers the unit.
+  // Publish the unit without the retain flag, so that only the gateway's stored declarations remember it.
   await publishAs(node, site, 'boiler', [
     ['homie/boiler/tank/temperature/$unit', '°F'],
     ['homie/boiler/tank/temperature', '212'],
@@ -132,7 +132,7 @@ async function addReadings(node: TestMesh, site: RecordedSite, scratch: string):
   await command(node, 'store', 'import', join(scratch, 'cellar.lp'));
 }
 
-/** The kill follows a PUBACK at once, so the last readings are only in the broker's journal. */
+/** Kills the node right after a PUBACK, so that the last readings exist only in the broker's journal. */
 async function killUnderLoad(node: TestMesh, site: RecordedSite): Promise<void> {
   const { client } = await connectTo(node, { username: 'meter', password: site.passwords['meter']! });
   const publish = (): Promise<unknown> =>

@@ -21,14 +21,14 @@ export interface Modules {
   errors: typeof errors;
   sensorMetrics: typeof METRICS;
   fillSimMetrics: typeof fillMetrics;
-  /** A gateway serves these only after its first store repair. */
+  /** Registers the repair metrics, which a gateway serves only after its first store repair. */
   fillRepairMetrics: (registry: Registry, repairs: []) => void;
 }
 
 type JsonSchema = z.core.JSONSchema.JSONSchema;
 
 const PROBE = `--import=${new URL('probe.ts', import.meta.url)}`;
-/** The console's scripts, styles and page URLs are internal to its page. */
+/** Routes left out of the public surface: the console's scripts, styles and page URLs are internal to its web page. */
 const CONSOLE_ASSET = /^console GET (.*\.\w+|\/(?!api\/|health$|login$).+)$/;
 
 export async function surfaceOf(entry: string, modules: Modules): Promise<Surface> {
@@ -77,7 +77,7 @@ function* keysOf(schema: unknown, path: string): Generator<string> {
     for (const variant of variants) yield* keysOf(variant, path);
     return;
   }
-  // The variants of a discriminated union have different keys.
+  // Add the discriminator to the path, since the variants of a discriminated union have different keys.
   const tag = required.map((key) => (properties[key] as JsonSchema | undefined)?.const).find(Boolean);
   const own = tag === undefined ? path : `${path}(${tag})`;
   const values = rest.const === undefined ? rest.enum : [rest.const];

@@ -43,7 +43,7 @@ describe('lattice up on data of an unknown format', () => {
   it('stops the mesh when a restarted process refuses its data', async () => {
     await mesh.up('--brokers', '1', '--gateways', '1', '--no-demo');
     const { gateways, store } = mesh.endpoints;
-    // Paused, so that it cannot overwrite the file.
+    // Freeze the gateway first, so that it cannot overwrite the edited file.
     await freeze(gateways[0]!.pid);
     await laterJson(join(mesh.dataDir, 'gateway-1', 'progress.json'));
     process.kill(gateways[0]!.pid, 'SIGKILL');

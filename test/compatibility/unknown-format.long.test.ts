@@ -75,12 +75,12 @@ const storePrefix = (kind: number): number[] => [kind, ...Buffer.alloc(15)];
 const laterChunk = patch((bytes) => bytes.writeUInt32LE(9, bytes.length - 12));
 
 const laterSegment: Edit = async (directory) => {
-  // An empty log has no segment yet.
+  // Append a record first, because an empty log has no segment file to edit.
   await record('{}')(directory);
   await headerField(8, 28)(globSync(join(directory, '*.log'))[0]!);
 };
 
-/** A delta whose only value is null ends in that value's tag. */
+/** Appends a CRDT delta with the given value type tag. A delta whose only value is null ends in that tag, so replace its last byte. */
 function deltaWithTag(tag: number): Edit {
   const state = replicaNamed('a');
   state.write(at('=x'), null);
@@ -99,7 +99,7 @@ const CASES: Case[] = [
   ['store/log', 'kind 9', record(storePrefix(9), 'm v=1')],
   ['store/log', 'kind "rename"', record(storePrefix(2), '{"type":"rename"}')],
   ['store/chunks/000000000010.chunks', 'version 9', laterChunk],
-  // A chunk that the catalogue does not list would be deleted.
+  // A chunk file that the catalogue does not list, which startup would otherwise delete as an orphan.
   [
     'store/chunks/000000000099.chunks',
     'version 9',
@@ -169,7 +169,7 @@ it("refuses a later update state before the shim's launcher rewrites it", async 
 it('leaves corrupt files to recovery', async () => {
   for (const path of Object.keys(digests(join(dataDir, 'gateway-1')))) writeFileSync(path, Buffer.alloc(600, 9));
   await expect(checkGatewayFormats(gatewayConfigSchema.parse(configOf('gateway-1')))).resolves.toBeUndefined();
-  // The same edit as above, but its checksum fails.
+  // Write an unknown version without fixing the checksum, so that the file counts as damaged rather than as a newer format.
   await patch((bytes) => bytes.write('"version":9', bytes.indexOf('"version":1')))(
     join(dataDir, 'broker-1', 'checkpoint'),
   );

@@ -7,7 +7,7 @@ import type { Point } from '../../core/protocol/index.ts';
 import type { Rewrites, StoreConfig, TimeSeriesStore } from '../../gateway/outputs/index.ts';
 import { FaultyProxy } from './proxy.ts';
 
-/** Longer than a test may run. */
+/** A timeout that never fires, since it is longer than a test may run. */
 const NEVER_MS = 600_000;
 
 /** The fixture that the enclosing suite provides. */
@@ -68,7 +68,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     const far = open({ url: proxy.url, timeoutMs: 2_000 });
     await far.ping();
     proxy.hang();
-    // Starts first, so it would also end first if the configured timeout were ignored.
+    // These calls have a long timeout and start first, so they would end first if the configured timeout were ignored.
     const patient = codesOf(open({ url: proxy.url, timeoutMs: NEVER_MS })).then(() => 'ended first');
     expect(await Promise.race([codesOf(far), patient])).toEqual(allOf('STORE_UNREACHABLE'));
     await proxy.stop();

@@ -90,7 +90,7 @@ describe('line protocol', () => {
     const isLine = (line: string): boolean => /^[^#]/.test(line.replace(/\r$/, '').replace(/^[ \t\0]+/, ''));
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 60 }), (some) => {
-        // A trailing backslash would escape the newline.
+        // Remove backslashes at the end of a line, which would escape the newline.
         const text = some.join('').replace(/\\+\n/g, '\n');
         const { lines, faults } = parse(Buffer.from(text));
         expect(lines.length + faults.length).toBe(text.split('\n').filter(isLine).length);

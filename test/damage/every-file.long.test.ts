@@ -22,7 +22,7 @@ import { accepted, lostData, type Recording, recordNode } from './recorded-node.
  */
 const SOAK_SEEDS = Number(process.env['LATTICE_DAMAGE_SEEDS'] ?? 0);
 const ONLY = new RegExp(process.env['LATTICE_DAMAGE_ONLY'] ?? '');
-/** Rebuilt at each start, or from another file. */
+/** Files whose damage must lose nothing, because they are rebuilt at each start or from another file. */
 const REDUNDANT = /(\.reserve|^mesh\.json|^gateway-#\/buffer\/.*|^store\/indexes\/.*)$/;
 /** Data that no damage may lose. */
 const PROTECTED = ['alert rules', 'labels', 'KV data', 'audit log', 'backup'];
@@ -31,7 +31,7 @@ const SETTLE_MS = 30_000;
 interface Start {
   seed: number;
   damage: DamageKind;
-  /** For each kind, its files. */
+  /** The files to damage, grouped by kind of file. One file of each group is damaged. */
   kinds: string[][];
   mayLose: boolean;
 }
@@ -80,7 +80,7 @@ async function check(node: TestMesh, mayLose: boolean): Promise<string> {
         lost.filter((name) => PROTECTED.includes(name)),
         about,
       ).toEqual([]);
-      // Readings in flight fail `status` too, but only a lasting fault names a command.
+      // Check that nothing is queued: readings in flight also fail `status`, but only a lasting fault makes it suggest a command.
       expect([status.closed, status.delivery?.counts.queued], about).toEqual([false, 0]);
       expect(statusText(status), about).toMatch(/lattice gap ack/);
       return `lost ${lost.join(', ') || 'nothing that is checked'}; ${findingsOf(status).join(' ')}`;
@@ -112,7 +112,7 @@ async function run({ seed, damage, kinds, mayLose }: Start): Promise<string | un
   const node = await copyOfNode();
   const done = kinds.map((files) => {
     const random = seededRandom(`${seed} ${damage} ${files[0]}`);
-    // The newest segment of a log has the records that are still needed.
+    // With the default seed, damage the last file: a log's newest segment has the records that are still needed.
     const file = (seed === SEED ? files.at(-1) : files[random.below(files.length)]) as string;
     return `${file}: ${damageFile(join(node.dataDir, file), damage, random)}`;
   });

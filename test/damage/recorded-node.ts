@@ -18,7 +18,7 @@ import { TestMesh } from '../support/mesh.ts';
 /* Records a `serve` folder with data of every kind, and checks what a copy of it still has. */
 
 const SETTINGS = { broker: { journal: { bytesMax: 2 * 1024 * 1024 } } };
-/** Each is named for where its readings are when the node stops. */
+/** The test devices, each named for where its readings are when the node stops. */
 const DEVICES = ['in-chunk', 'in-buffer', 'in-journal'] as const;
 const READINGS = 50;
 
@@ -173,7 +173,7 @@ async function fill(node: TestMesh): Promise<Recording> {
   for (const [name, read] of Object.entries(READS)) data[name] = await read(node);
   await kill(node);
 
-  // A gateway that is short of disk space leaves readings in the journal.
+  // Make the gateway think that it is short of disk space, so that it leaves the next readings in the broker's journal.
   node.configure({ ...SETTINGS, gateway: { buffer: { freeBytesMin: 2 ** 50 } } });
   await node.up();
   await eventually(async () => assert((await ask<GatewayStatus>(node, '/status')).buffer.refuses));

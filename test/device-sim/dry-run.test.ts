@@ -26,7 +26,7 @@ describe('a dry run', () => {
 
   it('ends at the stop condition, in order of time, each device numbered from 1', async () => {
     const list = await readings(5, { afterS: 10 });
-    // Seven devices at 2/s, four motes every 5 s, phases and ramp-up within the first half second.
+    // Expect seven devices at 2 readings/s and four more at one every 5 s, all starting within the first half second.
     expect(list.length).toBeGreaterThan(7 * 19);
     expect(list.length).toBeLessThanOrEqual(7 * 20 + 4 * 2);
     const seqs = new Map<string, number>();

@@ -114,7 +114,7 @@ describe('a fleet against a real broker', () => {
     expect(reconnects).toBeGreaterThan(0);
     expect(told.map(({ name }) => name)).toEqual(['slow', 'stalled', 'cut', 'well']);
     expect(told.reduce((sum, phase) => sum + phase.sent, 0)).toBe(sent);
-    // The round trip has the delay twice.
+    // A round trip passes through the injected delay twice, once in each direction.
     expect(told[0]?.latencyMs.p50).toBeGreaterThanOrEqual(60);
   });
 

@@ -25,7 +25,7 @@ function run(options: RunSimOptions): Run {
     output += chunk;
   });
   child.on('message', (message) => messages.push(message));
-  // Not `close`, which never fires after disconnect().
+  // Wait for `exit` and the end of stdout, because the `close` event never fires after disconnect().
   const ended = Promise.all([once(child, 'exit'), once(child.stdout as Readable, 'end')]).then(([[code]]) => {
     return { code: code as number | null, output };
   });

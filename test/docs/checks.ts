@@ -101,7 +101,7 @@ const common = { site: 'home', siteKey: 'a-long-enough-secret', dataDir: 'data' 
 const listen = { port: 0 };
 const store = { url: 'http://127.0.0.1:8086', database: 'lattice' };
 
-/** Examples may be fragments: they are merged over these. */
+/** A minimal valid configuration for each process. Examples in the docs may be fragments, so they are merged over these. */
 const MINIMAL: Record<string, Config> = {
   broker: { ...common, id: 'broker-1', listen },
   gateway: {

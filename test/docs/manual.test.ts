@@ -6,7 +6,7 @@ import { brokenLinks, invalidCommands, invalidYaml, missingPaths } from './check
 import { commandTree } from './command-tree.ts';
 
 const cwd = join(import.meta.dirname, '..', '..');
-// A source archive has no git index.
+// List the files with git, or with a glob in a source archive, which has no git index.
 const files = existsSync(join(cwd, '.git'))
   ? execFileSync('git', ['ls-files', '-z'], { cwd, encoding: 'utf8' }).split('\0')
   : globSync(['**', '.*', '.ci/*'], { cwd, exclude: ['node_modules', 'dist', '.lattice', '.artifacts'] });

@@ -12,7 +12,7 @@ beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lattice-live-'));
 });
 afterEach(async () => {
-  // A write that is still in progress would create a file in the folder while it is being removed.
+  // Stop everything first, or a write in progress could create a file in the folder while it is being removed.
   for (const stop of stops.splice(0)) await stop();
   await rm(folder, { recursive: true });
 });

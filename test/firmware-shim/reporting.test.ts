@@ -14,7 +14,7 @@ it('tells what has left its dead-band at once, and the rest after the interval',
   expect(look(0, 20)).toEqual({ temperature: 20, door: false, load1: 0 });
   expect(look(5_000, 20.5)).toEqual({});
   expect(look(10_000, 20.6)).toEqual({ temperature: 20.6 });
-  // Compared with the last reported value, so that a slow drift is reported too.
+  // Each value is compared with the last reported one, not the last sampled one, so that a slow drift is reported too.
   expect(look(15_000, 20.2)).toEqual({});
   expect(look(20_000, null, true)).toEqual({ temperature: null, door: true });
   expect(look(25_000, null, true)).toEqual({});

@@ -110,7 +110,7 @@ describe('the sensors of a Pi', () => {
     const bytes = '2b 01 4b 46 7f ff 05 10 d2';
     await sysfs.write(`${devices}/10-000802b3c4d5/w1_slave`, `${bytes} : crc=d2 YES\n${bytes} t=-1250`);
     await sysfs.write(`${devices}/10-000802b3c4d6/w1_slave`, `${bytes} : crc=d2 NO\n${bytes} t=4000`);
-    // The kernel also exposes them as hwmon chips.
+    // The kernel also exposes 1-Wire probes as hwmon chips, which must not be read as extra sensors.
     await sysfs.write('sys/class/hwmon/hwmon7/name', 'w1_slave_temp');
     await sysfs.write('sys/class/hwmon/hwmon7/temp1_input', '18437');
     const { temperature, temperature_2, temperature_3, temperature_4, temperature_5 } = await sensors.read();

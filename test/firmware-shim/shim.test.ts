@@ -250,7 +250,7 @@ describe('a shim in this process', () => {
     const second = await start();
     const bootsSeen = () => [...new Set([...broker.readings().keys()].map((key) => key.split('/')[1] as string))];
     await eventually(() => expect(bootsSeen()).toHaveLength(2));
-    // The second run's sensor reading comes last.
+    // Count the surviving socket readings: all readings except each run's one sensor reading.
     const kept = broker.readings().size - 2;
     expect(kept).toBeGreaterThan(10);
     expect(kept).toBeLessThan(20);

@@ -24,7 +24,7 @@ const flipMiddle = flip(({ length }) => length >> 1);
 const DAMAGE: Record<string, (path: string) => void> = {
   flipped: flipMiddle,
   'flipped in a length': flip(() => 8),
-  // A segment ends in padding.
+  // Cut 40 bytes off the data, not off the zero padding that ends a segment.
   truncated: (path) => truncateSync(path, readFileSync(path).findLastIndex((byte) => byte !== 0) - 40),
   emptied: (path) => writeFileSync(path, ''),
   missing: (path) => rmSync(path),

@@ -13,7 +13,7 @@ function remoteCommands({ commands }: Command, path = ''): string[] {
 }
 
 it('has a row in REMOTE_COMMANDS for every command that follows the context', () => {
-  // The first two only read the context's settings. key-rotation.long.test.ts runs `key rotate` from a login with a node down.
+  // Skip `decode` and `detect`, which only read the context's settings, and `key rotate`, which key-rotation.long.test.ts covers.
   const commands = remoteCommands(createProgram('')).filter((name) => !/^(decode|detect|key rotate) /.test(name));
   expect(commands).toContain('device add ');
   expect(commands.filter((name) => !REMOTE_COMMANDS.some(([line]) => `${line} `.startsWith(name)))).toEqual([]);

@@ -22,7 +22,8 @@ export function faultsContract(bench: Bench): void {
 
     test('a store that is silent is COORDINATION_TIMEOUT in time, and works when it is back', async () => {
       const goOn = await bench.cluster.hang();
-      // Starts first, so it would also end first if the others ignored their timeouts.
+      // This call has the default timeout and starts first, so it would end first if the later calls ignored their shorter
+      // timeouts.
       const aborter = new AbortController();
       const withDefaultTimeout = bench.code(bench.store.get(bench.key('a'), { signal: aborter.signal }));
       const codes = Promise.all([

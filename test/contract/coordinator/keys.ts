@@ -101,7 +101,7 @@ export function keysContract(bench: Bench): void {
 
   describe('ranges', () => {
     test('come in the order of the UTF-8 bytes of their keys', async () => {
-      // JavaScript's UTF-16 order would swap the last two.
+      // The keys are in UTF-8 byte order. JavaScript's UTF-16 order would swap the last two.
       const names = ['', '!', '10', '9', 'Z', 'a', 'a!', 'aa', 'b', 'ä', '日', '\u{FFFD}', '\u{1F600}'];
       for (const name of names.toReversed()) await bench.store.put(bench.key(name), name);
       const { keyValues } = await bench.store.range(bench.all);

@@ -150,7 +150,7 @@ export function locksContract(bench: RecipeBench): void {
       await held.release();
       const next = await bench.settle(Promise.race(others));
       await bench.elapse(200);
-      // The next waiter reads the queue, and then its own key.
+      // A release must cause few reads: only the next waiter reads the lock's queue, and then its own key.
       expect(ranges - before).toBeLessThanOrEqual(3);
       await next.release();
       await bench.settle(Promise.all(others.map((other) => other.then((got) => got.release()))));

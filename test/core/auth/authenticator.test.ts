@@ -64,7 +64,7 @@ describe('who is who', () => {
     expect(await outcome('d1', old.replace('100.', '300.'))).toBe('wrong');
     authenticator.directory.setLockOut('d1', 200);
     expect(await Promise.all([old, plain, young].map((it) => outcome('d1', it)))).toEqual(['wrong', 'wrong', 'known']);
-    // The derivation input is not usable as a user name.
+    // Login must fail if the string from which a password is derived is used as the user name.
     expect(await outcome('issue/100/d1', old.replace('100.', ''))).toBe('wrong');
   });
 

@@ -59,7 +59,7 @@ it('splits lines as csv-parse does, with the same line numbers and errors', asyn
   await fc.assert(
     fc.asyncProperty(fc.array(line, { maxLength: 4 }), fc.constantFrom(...',;\t '), async (given, separator) => {
       const batches = given.map((text) => [text.replaceAll('|', separator)]);
-      // A stray quote in the first line hands the whole file to csv-parse.
+      // Compare the fast path with csv-parse, which reads the whole file if the first line has a stray quote.
       expect(await read([['a\n'], ...batches], separator)).toEqual(await read([['a"\n'], ...batches], separator));
     }),
     { seed: 3, numRuns: 1_000 },

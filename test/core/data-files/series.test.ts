@@ -21,7 +21,7 @@ async function seriesOf(content: string | Buffer, options: Options = {}): Promis
   return series;
 }
 
-/** Rows are separated by spaces, and start with the minute. */
+/** Builds a CSV file. In `rows`, spaces separate the rows, and each row starts with its time in minutes. */
 const table = (header: string, rows: string): string =>
   [
     `time,${header}`,

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 
 /**
- * Messages of one account, with model-labelled results. All cases also run on one site in UTC, so each needs devices of its
- * own, and cases that share an account give it the same arguments.
+ * A decoding test: the messages of one account, and expected results that were labelled by a model. All cases also run on one
+ * site in UTC, so each needs its own devices, and cases that share an account must give it the same arguments.
  */
 export interface Case {
   id: string;
@@ -13,24 +13,24 @@ export interface Case {
   /** `{{S}}`, `{{MS}}`, `{{ISO}}` and `{{LOCAL}}` stand for the receive time. A suffix, as in `{{S-60}}`, shifts it by seconds. */
   messages: { topic: string; payload: string }[];
   expect: {
-    /** Default: all devices of the account. */
+    /** The device that this expectation applies to. Default: all devices of the account. */
     device?: string;
-    /** Stored under these names at the receive time, or `ageS` seconds earlier. */
+    /** Values that must be stored under these field names at the receive time, or `ageS` seconds earlier. */
     fields?: Record<string, number | string>;
     ageS?: number;
-    /** Stored under any name. */
+    /** Values that must be stored, under any field name. */
     values?: number[];
-    /** Stored in one field. */
+    /** Values that must all be stored in the same field. */
     sameField?: number[];
-    /** Stored in different fields. */
+    /** Values that must each be stored in a different field. */
     ownFields?: number[];
-    /** Stored exactly once. */
+    /** Values that must be stored exactly once. */
     once?: number[];
-    /** Not stored. */
+    /** Values that must not be stored. */
     absent?: (number | string)[];
-    /** No point in the last hour. */
+    /** If set, no point may be stored with a timestamp in the last hour. */
     nothingNew?: true;
-    /** A field that has an issue. */
+    /** The name of a field for which a decoding issue must be reported. */
     issue?: string;
   };
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { decoder, NOW_MS } from './support.ts';
 
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
-/** The tests' site is in New York. */
+/** The UTC offset, in hours, of the tests' site in New York. */
 const SITE_H = -5;
 
 function ageOf(offsetH: number, slowMs: number): number {

@@ -189,7 +189,7 @@ test('shows a message the declarations of its receive time, also after any repla
   fc.assert(
     fc.property(changes, fc.nat(4), fc.constantFrom('old', undefined), (values, from, released) => {
       const store = volatileStore();
-      // As 0.2.0 stores it.
+      // Seed the store as release 0.2.0 wrote it: a bare value without a history.
       store.set('s', 'unit', released);
       const timeline = [...values.entries()];
       for (const [nth, value] of [...timeline, ...timeline.slice(from)]) at(store, 10 * nth + 10).set('unit', value);

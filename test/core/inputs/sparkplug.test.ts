@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { DeviceUpdate } from '../../../core/protocol/index.ts';
-// Encoded by Eclipse Tahu's sparkplug-payload 1.0.3. The data messages omit datatypes, as the specification advises.
+// The fixtures were encoded by Eclipse Tahu's sparkplug-payload 1.0.3. The data messages omit
+// datatypes, as the specification advises.
 import payloads from './sparkplug.json' with { type: 'json' };
 import { decoder, NOW_MS, summary } from './support.ts';
 
@@ -33,7 +34,7 @@ test('rejects an unknown alias, and reads a known one by the birth of its time',
   expect(summary(send('NDATA/n', 'oneAlias', 20))).toEqual([['g.n', { 'Tank/temperature': 10 }]]);
   expect(() => send('NDATA/n', 'oneAlias')).toThrow('alias 1');
   expect(summary(send('NDATA/n', 'oneAlias', 40))).toEqual([['g.n', { Level: 50 }]]);
-  // From another broker's feed, which lags.
+  // An older NBIRTH arrives late, as from another broker's lagging feed, and must not replace the newer aliases.
   send('NBIRTH/n', 'birth', 10);
   expect(summary(send('NDATA/n', 'oneAlias', 50))).toEqual([['g.n', { Level: 50 }]]);
 });

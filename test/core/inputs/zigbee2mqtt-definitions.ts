@@ -14,7 +14,7 @@ import { decoder } from './support.ts';
 
 const PACKAGE = 'zigbee-herdsman-converters';
 const SENT = 7;
-/** From a declared unit to a stored one. Written independently of core/protocol/payload/units.ts. */
+/** Conversion factors, keyed by "declared stored" unit. Written independently of core/protocol/payload/units.ts. */
 // biome-ignore format: a table
 const FACTORS: Record<string, number> = {
   'kPa hPa': 10, 'mV V': 0.001, 'mA A': 0.001, 'kW W': 1_000, 'Wh kWh': 0.001, '% ': 0.01, '℃ °C': 1,
@@ -77,7 +77,7 @@ function check(model: string, exposes: Expose[]): void {
       if (kinds.size > 1 || (!isWhole && typeof stored[0]?.value === 'string')) fail(stored);
       counts.enums++;
     } else if (expose.type === 'binary' && /^(on|off)$/i.test(String(expose.value_on))) {
-      // A name that ends in `device` is an identifier, whose strings were always stored whole.
+      // Skip names that end in `_device`: they are identifiers, whose strings are stored unchanged.
       if (expose.property?.endsWith('_device')) continue;
       const stored = [read(expose.value_on), read(expose.value_off)];
       if (typeof stored[0]?.value !== typeof stored[1]?.value) fail(stored);

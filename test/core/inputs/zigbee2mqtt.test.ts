@@ -87,7 +87,7 @@ test('devices are offline with their hub, and those that were online return with
 });
 
 describe('last_seen', () => {
-  /** Each reading's timing, its own time in seconds, and its values. */
+  /** Returns a decoder that gives each reading's `timing`, its timestamp in seconds from NOW_MS, and its values. */
   function hub() {
     const decode = decoder();
     return (atS: number, state: object) =>

@@ -56,7 +56,7 @@ describe.each([
   });
 });
 
-// On gateway connections, TLS protects the offer.
+// Only broker links need this test: on gateway connections, TLS protects the offered versions.
 it('refuses a broker link whose offer is lowered in transit', () => {
   const message = expect.stringContaining('secret');
   expect(link(range(6, 7), range(6, 7), 6)).toEqual([message, message]);

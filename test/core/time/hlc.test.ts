@@ -98,15 +98,15 @@ describe('a hybrid logical clock', () => {
     const clock = new Hlc({ aheadMsMax: 100 });
     expect(clock.now(10.9)).toBe(10);
     expect(clock.now(10)).toBe(10 + TICK_MS);
-    // l stays, c grows, although the wall clock goes back.
+    // The wall clock goes back: the timestamp keeps its milliseconds and increments its counter.
     expect(clock.now(7)).toBe(10 + 2 * TICK_MS);
-    // l = l' = l.m: c = max(c, c.m) + 1
+    // The local and the received timestamp have the same milliseconds: increment the larger counter.
     expect(clock.receive(10 + 9 * TICK_MS, 7)).toBe(10 + 10 * TICK_MS);
-    // l = l': c + 1
+    // The local timestamp is the latest: increment its counter.
     expect(clock.receive(9, 7)).toBe(10 + 11 * TICK_MS);
-    // l = l.m: c.m + 1
+    // The received timestamp is the latest: adopt it and increment its counter.
     expect(clock.receive(12 + 3 * TICK_MS, 7)).toBe(12 + 4 * TICK_MS);
-    // l = pt: 0
+    // The wall clock is the latest: adopt it and reset the counter to 0.
     expect(clock.receive(12, 13)).toBe(13);
     expect(clock.driftMs(11)).toBe(2);
     expect(clock.driftMs(20)).toBe(0);
@@ -138,7 +138,7 @@ describe('a hybrid logical clock', () => {
       for (const { stampMs, wallMs } of events) {
         expect(Math.floor(stampMs)).toBeGreaterThanOrEqual(Math.floor(wallMs));
         expect(Math.floor(stampMs) - wallMs).toBeLessThanOrEqual(2 * ERROR_MS_MAX);
-        // A history has at most this many events.
+        // The counter cannot exceed the number of events in a generated history.
         expect(counterOf(stampMs)).toBeLessThan(120);
       }
     });

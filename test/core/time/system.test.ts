@@ -18,7 +18,7 @@ function hrtimeMs(): number {
 
 /** Asserts that each remote reading lies between two local ones. */
 async function expectSameClock(ask: () => Promise<number>): Promise<void> {
-  // The first response includes the other side's startup time.
+  // Discard the first response, which includes the other side's startup time.
   await ask();
   for (let round = 0; round < ROUNDS; round++) {
     const beforeMs = systemClock.monotonicMs();

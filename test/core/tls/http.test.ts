@@ -70,7 +70,7 @@ it("uses the user's certificate for its hosts, and reloads it without closing co
   expect(await secure({ ca: second.ca, servername: 'hub.example' })).toBe('https');
   expect(await secure({ ca: second.ca })).toBe('https');
   expect(await secure({ ca: site.ca, servername: 'localhost' })).toBe('https');
-  // A new connection could not verify the second certificate.
+  // The keep-alive connection still works, although a new one that trusts the same CA cannot verify the second certificate.
   expect(await secure(kept)).toBe('https');
   await expect(secure({ ...kept, agent: false })).rejects.toThrow('certificate');
 

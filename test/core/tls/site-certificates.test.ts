@@ -15,7 +15,7 @@ it('renews the server certificate for a new address, before expiry and after dam
   const saved = () => new X509Certificate(readFileSync(file));
   const renew = (hosts: string[], days: number) => renewServerCertificate(siteDir, hosts, NOW_MS + days * DAY_MS);
   expect(statSync(file).mode & 0o077).toBe(0);
-  // Devices without a real-time clock start in the past.
+  // The certificate is valid from 1970, because devices without a real-time clock boot with a date in the past.
   expect(saved().validFromDate.getTime()).toBe(0);
 
   expect(await renew(['localhost'], 240)).toBe(false);

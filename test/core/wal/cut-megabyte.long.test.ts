@@ -43,7 +43,7 @@ it.each(KEYS)('keeps what lies before the cut ($mode)', { timeout: 1_800_000 }, 
       const after = new PowerCutFs(key);
       after.setContent(before, fs.contentOf(before));
       after.setContent(path, content.subarray(0, cut));
-      // The end mark dates from when the log was opened, so it does not cover these positions.
+      // Restore the end mark from when the log was opened, so that it does not reveal that these records were cut off.
       after.setContent('/log/end-mark', mark);
       const again = await open(after);
       const whole = positionBehind(content, cut, first);

@@ -13,7 +13,7 @@ const RECORDS = 20;
 const open = (fs: PowerCutFs): Promise<SegmentedLog> =>
   openLog({ directory: '/log', segmentBytes: 400 }, { clock: new VirtualClock(), fs });
 
-/** The disk of a process that was killed. */
+/** Writes a log and returns its disk as a killed process would leave it. */
 async function written(key?: EncryptionKey): Promise<PowerCutFs> {
   const fs = new PowerCutFs(key);
   const log = await open(fs);

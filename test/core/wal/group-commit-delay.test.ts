@@ -27,7 +27,7 @@ it('tries ever more seldom where nobody comes back', () => {
     commitDelay.came(2);
   }
   expect(waits).toBeLessThan(25);
-  // Once writers do arrive during the delay, every group waits for them.
+  // Once writers do arrive during the commit delay, every group commit waits for them again.
   for (let group = 1_000; group < 1_100; group++) {
     commitDelay.groupEnded({ records: 8, tookMs: 5, waiting: 1 }, group * 10);
     if (commitDelay.wanted(1, group * 10) !== undefined) commitDelay.came(9);

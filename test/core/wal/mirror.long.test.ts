@@ -15,7 +15,7 @@ function open(fs: PowerCutFs, isMirrored = true): Promise<SegmentedLog> {
   return openLog({ directory: '/log', segmentBytes: 500, isMirrored }, { clock: systemClock, fs });
 }
 
-/** The disk of a killed process. */
+/** Writes a log and returns its disk as a killed process would leave it. */
 async function written(key?: EncryptionKey, isMirrored = true): Promise<PowerCutFs> {
   const fs = new PowerCutFs(key);
   const log = await open(fs, isMirrored);

@@ -67,7 +67,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
       expect([...(await readAll(log)).keys()], `cut at ${cut}`).toEqual(kept);
       expect(log.nextPosition).toBe(kept.length);
       expect(log.gaps).toEqual([]);
-      // The log's marker is random and may start with a zero byte, in which case a cut frame looks like padding.
+      // The log's frame marker is random and may start with a zero byte, in which case a truncated frame looks like padding.
       const endOfKept = Math.max(
         SEGMENT_HEADER_BYTES,
         ...frames.filter((frame) => frame.path === path && frame.end <= cut).map((frame) => frame.end),

@@ -227,7 +227,7 @@ describe('imported history', () => {
     const { points } = (await bob.send('GET', '/api/history?device=shed&metric=temperature')).body;
     expect(points).toEqual([[expect.any(Number), 4]]);
     expect(await cli('device', 'show', 'shed')).toMatchObject({ importedUntilMs: atMs, metrics: history.values });
-    // Alert rules read only the gateways' state.
+    // The gateways must not know a device that was only imported. Alert rules read only their state, so none can fire for it.
     expect((await bob.send('GET', `${DEVICES}/shed`)).status).toBe(404);
     const client = await connect((await link.send('POST', `${DEVICES}/shed`, {})).body);
     await client.publishAsync('mesh/v1/home/shed/state', '{"temperature":5}', { qos: 1 });

@@ -206,7 +206,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.locator('td[data-label=Weight]', { hasText: '2' }).waitFor();
 
     await press(page.getByRole('link', { name: 'Audit log' }));
-    // The leader adds entries of its own, such as the new shard map.
+    // List only this user's audit entries, because the leader adds its own, such as for the new shard map.
     const operations = page.locator('tr:has(td[data-label=By]:text("login link")) td[data-label=Operation]');
     await eventually(async () =>
       expect((await operations.allTextContents()).slice(0, 4)).toEqual([

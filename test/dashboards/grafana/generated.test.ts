@@ -29,7 +29,7 @@ describe('the generated files of Grafana', () => {
     expect(new Set(ids).size).toBe(ids.length);
     const charts = panels.filter(({ type }) => type === 'timeseries');
     expect(charts.every((panel) => 'options' in panel && panel.options?.legend.showLegend === true)).toBe(true);
-    // Grafana moves overlapping panels.
+    // No two panels may share a grid cell, because Grafana would move overlapping panels.
     const cells = panels.flatMap(({ gridPos }) => {
       const { x = 0, y = 0, w = 0, h = 0 } = gridPos ?? {};
       expect(x + w).toBeLessThanOrEqual(24);
@@ -66,7 +66,7 @@ describe('units', () => {
   const picked = panels.find(({ title }) => title === '$metric')!;
 
   it('distinguish 1013 from 1008 in every panel', () => {
-    // Uptimes, sizes and latencies are rescaled, and three digits are enough for them.
+    // Skip uptimes, sizes and latencies: Grafana rescales their units, and three digits are enough for them.
     for (const panel of panels.filter(({ fieldConfig }) => !/^(s|ms|bytes)$/.test(fieldConfig?.defaults.unit ?? ''))) {
       expect(shown(panel, 'any', 1013), panel.title).toMatch(/^1013/);
       expect(shown(panel, 'any', 1008), panel.title).toMatch(/^1008/);

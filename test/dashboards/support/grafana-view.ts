@@ -9,7 +9,7 @@ import { choicesOf, interpolate } from '../../../dashboards/grafana/templates.ts
 
 /* Loads a dashboard as Grafana's InfluxDB and Prometheus data sources do, according to their source code. */
 
-// Node cannot load the library's ES module build.
+// Load @grafana/data with require(), because Node cannot load its ES module build.
 const {
   applyFieldOverrides,
   applyNullInsertThreshold,
@@ -50,7 +50,7 @@ interface Target {
   instant?: boolean;
 }
 
-/** An annotation's queries get as many points as the window has pixels. */
+/** The simulated browser width in pixels, which Grafana uses as the maximum number of points of an annotation query. */
 const WINDOW_WIDTH = 1920;
 
 export class DashboardView {
@@ -212,7 +212,7 @@ export function gapsOf(panel: Panel, line: Line): [fromMs: number, toMs: number]
   });
 }
 
-/** Grafana's application registers the standard options; the library has none. */
+/** Registers the `unit` and `decimals` field options, which Grafana's application provides but @grafana/data does not. */
 const OPTIONS = new FieldConfigOptionsRegistry(() =>
   ['unit', 'decimals'].map((id) => ({
     id,

@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 
 export const ARTIFACTS = new URL('../../../.artifacts/', import.meta.url).pathname;
 
-/** Checks what is on the screen: light on a desktop, then dark on a phone. */
+/** Audits the page for accessibility and overflow, in dark mode at phone width and in light mode at desktop width. */
 export async function auditPage(page: Page, name: string): Promise<void> {
   await page.evaluate(axe.source);
   for (const [colorScheme, width] of [

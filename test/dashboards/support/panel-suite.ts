@@ -17,13 +17,13 @@ const NOW_MS = Math.floor(Date.now() / 10_000) * 10_000 - 3_000;
 const last = (spanMs: number): Range => ({ fromMs: NOW_MS - spanMs, toMs: NOW_MS });
 const RANGES = { '15 minutes': last(15 * MINUTE), '30 days': last(30 * DAY), 'a year': last(365 * DAY) };
 
-/** Everything but the slow sensor is down. */
+/** A period in which only the slow sensor reports. */
 const OUTAGE = { fromMs: NOW_MS - 40 * MINUTE, toMs: NOW_MS - 25 * MINUTE };
 /** The hourly history of `attic`; its raw readings expire, except in VictoriaMetrics. */
 const HISTORY_END_MS = Math.floor(NOW_MS / DAY) * DAY - 3 * DAY;
 const HISTORY = { fromMs: HISTORY_END_MS - 60 * DAY, toMs: HISTORY_END_MS };
 const HISTORY_OUTAGE = { fromMs: HISTORY_END_MS - 12 * DAY, toMs: HISTORY_END_MS - 9 * DAY };
-/** A dot must not match the other device's dash. */
+/** Two similar device names, to catch an unescaped dot in a regex that would also match the dash. */
 const [FAST, SLOW] = ['hub.1', 'hub-1'];
 
 function times({ fromMs, toMs }: Range, stepMs: number, outage?: Range): number[] {
@@ -50,7 +50,7 @@ function points(): Point[] {
       return [brokerPoint('broker-1', atMs, step), gatewayPoint('gateway-1', atMs, step), ...retired];
     });
   return [
-    // Extends into the future, for the panel that uses the store's current time.
+    // These readings extend into the future, for the panel that queries up to the store's current time.
     ...times({ fromMs: NOW_MS - HOUR + 1, toMs: NOW_MS + 10 * MINUTE }, 10_000, OUTAGE).map((ms, index) =>
       reading(FAST, ms, { temperature: 20 + (index % 2), pressure: 1013, error_count: 2, mode: 'eco' }, ['co2']),
     ),
@@ -84,7 +84,7 @@ async function rollUpAndExpire(store: TimeSeriesStore, url: string): Promise<voi
 
 const known = ({ values }: Line): unknown[] => values.filter((value) => value !== null);
 
-/** `reader` is the account that Grafana would have. */
+/** Tests the dashboards' panels against a store. `reader` queries it with the account that Grafana would have. */
 export function panelSuite(
   kind: 'influxql' | 'metricsql',
   stores: () => { writer: TimeSeriesStore; reader: Store },

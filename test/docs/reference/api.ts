@@ -5,12 +5,12 @@ export type Content = z.ZodType | Record<string, z.ZodType>;
 
 export interface Route {
   summary: string;
-  /** Default: reader for GET, otherwise operator. */
+  /** The role that may call the route. Default: reader for GET, otherwise operator. */
   access?: 'public' | 'reader' | 'reader, device' | 'operator' | 'internal';
   query?: z.ZodType;
   headers?: z.ZodType;
   body?: Content;
-  /** On success. Default: 200. */
+  /** The HTTP status of a successful response. Default: 200. */
   status?: number;
   response?: Content;
 }

@@ -50,7 +50,7 @@ const rollout = outline<RolloutView>({
   failures: 'array',
 });
 
-/** Responses that an operation does not state, mostly because their type is in gateway/, which core/ cannot import. */
+/** Response schemas for operations that define none, mostly because their type is in gateway/, which core/ cannot import. */
 const RESPONSES = new Map<Operation, z.ZodType>([
   [
     STATE.health,

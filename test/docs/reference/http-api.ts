@@ -57,7 +57,7 @@ export function httpPage(served: readonly string[]): string {
   return page('HTTP API reference', INTRO, ...sections);
 }
 
-/** Validated against the OpenAPI specification's schema. */
+/** Builds each part's OpenAPI file, and validates it against the OpenAPI specification's schema. */
 export async function openApiFiles(): Promise<Record<string, string>> {
   const files: Record<string, string> = {};
   for (const [part, api] of Object.entries(APIS)) {

@@ -53,7 +53,7 @@ export function metricsPage(served: readonly string[]): string {
     const unlisted = new Set(served.filter((line) => line.startsWith(`${part} `)));
     const registry = new Registry();
     registry.registerMetric = (metric) => {
-      // Discard the values, which are not numbers.
+      // Make `set` and `inc` no-ops, because the placeholder status supplies values that are not numbers.
       for (const method of ['set', 'inc']) Object.defineProperty(metric, method, { get: () => () => {}, set() {} });
       const [name, help, labels] = ['name', 'help', 'labelNames'].map((key) => Reflect.get(metric, key));
       const type = metric.constructor.name.toLowerCase();

@@ -162,7 +162,7 @@ const INTRO = `Topics have the form \`${MESH_ROOT}/{site}/{device}/{kind}\`. A s
 and underscores; brokers and gateways use their id as \`{device}\`. Any topic is limited to ${TOPIC_BYTES_MAX} bytes.
 A device may subscribe to its own topics, and operators and readers to those of all devices. See [Devices](../devices.md) for examples.`;
 
-/** The ACL columns come from the broker's own checks. */
+/** Builds the MQTT reference page. Its ACL columns are computed with the broker's own permission checks. */
 export function mqttPage(kinds: readonly TopicKind[] = TOPIC_KINDS): string {
   requireNone(
     'Topic kinds without a description',

@@ -21,10 +21,10 @@ import { BOOT_FILES } from './pi-image.ts';
 
 const PSK = 'f42c6fc52df0ebef9ebb4b90b38a5f902e83fe1b135a70e23aed762e9710a12e';
 const ARM_LIBRARIES = '/usr/aarch64-linux-gnu';
-/** `npm run evidence:shim` takes five minutes. */
+/** The length of the simulated outage. `npm run evidence:shim` makes it five minutes. */
 const OUTAGE_S = Number(process.env['LATTICE_OUTAGE_S'] ?? 2);
 
-/** Mesh time over this machine's monotonic clock, in 2001. */
+/** A fake mesh time that starts in 2001 and advances with this machine's monotonic clock. */
 const meshAt: MeshAt = (monotonicMs) => ({ ms: 1e12 + monotonicMs, uncertaintyMs: 0.5, kind: 'relative' });
 const meshNow = (): number => meshAt(systemClock.monotonicMs()).ms;
 

@@ -37,7 +37,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Only unpacks the package: installed, cloud-init would reconfigure this machine at its next boot. */
+/** Downloads and unpacks cloud-init without installing it, since it would reconfigure this machine at its next boot. */
 function unpackCloudInit(): boolean {
   if (process.env['LATTICE_TEST_INSTALL'] === '0') return false;
   const download = 'apt-get download cloud-init';
@@ -88,7 +88,7 @@ describeWithPeers('systemd-analyze', ['systemd-analyze'], () => {
     const args = ['verify', '--man=no', ...units.map((name) => join(folder, name))];
     const { status, stderr } = spawnSync('systemd-analyze', args, { encoding: 'utf8' });
     expect(units).toContain('lattice-shim.service');
-    // It also reports on this machine's own units.
+    // Look only for warnings about Lattice's units, since systemd-analyze also reports on this machine's own.
     expect(stderr).not.toContain('lattice');
     expect(status, stderr).toBe(0);
   });

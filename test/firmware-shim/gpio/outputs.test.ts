@@ -23,7 +23,7 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
       await eventually(() => expect(clock.nextDueMs()).toBe(clock.monotonicMs() + delayMs));
       clock.advance(delayMs);
     };
-    // Version 1 confirms nothing, so a timer stands in. It fires only after the program has set the line.
+    // gpioset 1.x prints no confirmation, so the shim waits on a timer. Fire that timer only after gpioset has set the line.
     const confirm = async (entries: number): Promise<void> => {
       if (version === 2) return;
       await eventually(async () => expect(await tools.log()).toHaveLength(entries));

@@ -107,7 +107,7 @@ describe('a machine that starts in 1970', () => {
     const [zero, one, two, three] = published();
     expect([zero?.tq, one?.tq, three?.tq]).toEqual(['sync', 'sync', 'sync']);
     const timestamps = [bootMs, zero?.ts, one?.ts, beforeMs, three?.ts, meshNow()] as number[];
-    // Timestamps are whole ms, and accurate to a few ms.
+    // Check that the timestamps ascend, with 10 ms of slack: they are whole ms, and accurate only to a few ms.
     for (let at = 1; at < timestamps.length; at++) {
       expect((timestamps[at] as number) - (timestamps[at - 1] as number), `stamp ${at}`).toBeGreaterThan(-10);
     }

@@ -48,7 +48,7 @@ describe('readings of the current boot', () => {
 });
 
 describe('readings of an earlier boot that never synced', () => {
-  /** Boot a synced, b never did, and c syncs at 5 s. */
+  /** Three OS boots: `a` synchronised with mesh time, `b` never did, and `c` synchronises 5 s after it starts. */
   const settled = (wallMs?: number, cShownMs = T + 100_000): OsBoot[] => {
     const a = withLine(withCurrentBoot([], 'a', undefined), lineAt(1_000, T));
     const b = withCurrentBoot(a, 'b', { kind: 'stamped', stampMs: T + 20_000 });
@@ -65,13 +65,13 @@ describe('readings of an earlier boot that never synced', () => {
 
   it('use the wall clock if its time is plausible', () => {
     expect(momentIn(settled(T + 60_000), 'b', 30_000)?.ms).toBe(T + 60_000);
-    // Before the last known time, or after the next boot's start.
+    // The wall clock is ignored if it puts the boot before the last known time, or after the next boot's start.
     expect(momentIn(settled(T + 40_000), 'b', 30_000)?.ms).toBe(T + 95_000);
     expect(momentIn(settled(T + 99_000), 'b', 30_000)?.ms).toBe(T + 95_000);
   });
 
   it('lie between the last known time and the next boot', () => {
-    // Inconsistent: the boot ran for longer than the time between its neighbours.
+    // Inconsistent input: OS boot `b` ran for longer than the time between the previous boot and the next.
     const osBoots = settled(undefined, T + 30_000);
     expect(momentIn(osBoots, 'b', 0)?.ms).toBe(T + 20_000);
     expect(momentIn(osBoots, 'b', 30_000)?.ms).toBe(T + 25_000);
@@ -92,7 +92,7 @@ it('keeps timestamps ordered, within their boot and stable, over any number of b
   const osBootIdOf = fc.record({
     runMs: fc.integer({ min: 1, max: 1e7 }),
     offMs: fc.integer({ min: 0, max: 1e7 }),
-    /** When the boot syncs; a time beyond its end means never. */
+    /** When the OS boot synchronises with mesh time, as a fraction of its run time. Above 1, it never does. */
     syncAt: fc.double({ min: 0, max: 2, noNaN: true }),
     wall: fc.option(fc.integer({ min: -1e8, max: 1e8 }), { nil: undefined }),
     readings: fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 5 }),

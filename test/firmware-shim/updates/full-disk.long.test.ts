@@ -19,7 +19,7 @@ let directory: string;
 beforeEach(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'lattice-full-'));
   directory = join(dataDir, 'releases');
-  // Put a release on trial that exits immediately.
+  // Install a release that exits immediately, and leave it in its trial period.
   const folder = new ReleaseFolder({ directory, onDamaged: expect.fail });
   const program = Buffer.from('process.exit(3);');
   const writer = await folder.begin('a', [chunkHash(program)]);

@@ -76,7 +76,7 @@ it('goes on with the release before when the card has lost bytes of the program'
     version: 2,
     reason: 'The release is incomplete or corrupt on disk.',
   });
-  // Without the chunk list the release cannot be verified, and runs anyway.
+  // Without its list of chunk hashes the release cannot be verified, so the launcher runs it anyway.
   await writeFile(join(directory, 'a', 'chunks.json'), '\0');
   expect(await launch()).toMatchObject({ code: 0, stdout: '1\n' });
 });

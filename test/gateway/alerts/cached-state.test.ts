@@ -60,7 +60,7 @@ it.each([false, true])('a cached state or a setpoint resolves no silent alert (r
 
   await publish(cached);
   await publish({ ...cached, current_heating_setpoint: 22 });
-  // After a power cut, the hub's database is stale.
+  // The hub republishes an older cached state, as after a power cut that left its database stale.
   await publish({ temperature: 18, last_seen: seenMs - 600_000 });
   expect(site.states).toEqual(['firing']);
   const metrics = { temperature: 19, current_heating_setpoint: 22 };

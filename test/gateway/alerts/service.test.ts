@@ -417,7 +417,7 @@ it('sets no timer on a lone gateway before its first rule and after its last', a
   const timersSet = async (): Promise<number> => {
     const setTimer = vi.spyOn(site.clock, 'setTimer');
     await report(-20, 10 * S);
-    // The in-memory KV store polls its leases every 10 ms.
+    // Count the timers set, except the 10 ms ones with which the in-memory KV store polls its leases.
     const { length } = setTimer.mock.calls.filter(([delayMs]) => delayMs !== 10);
     setTimer.mockRestore();
     return length;

@@ -93,7 +93,7 @@ export class Site {
     return this.settle(this.service.add(alertRuleRequestSchema.parse({ name: 'rule', ...rule }), 'ada'));
   }
 
-  /** `ageMs` is the timestamp's age on receipt. `waitedMs` is the time spent queued at the broker. */
+  /** Feeds a reading to the alert rules. `ageMs` is its timestamp's age on receipt, and `waitedMs` its time queued at the broker. */
   send(
     device: string,
     metrics: Record<string, MetricValue>,

@@ -14,7 +14,7 @@ const authors = new Map<string, AuditAuthor>();
 let site: HttpSite;
 beforeAll(async () => {
   site = await HttpSite.start(3, undefined, async ({ name }) => {
-    // Nobody is enrolled and the log does not exist yet, as just after a site's first start.
+    // No audit author is enrolled and the audit log does not exist yet, as just after a site's first start.
     const enrol = () =>
       enrolAuthor({ group: site.raft.member(name).coordinator, clock: systemClock }, SITE_KEY, author);
     const author: AuditAuthor = { name, key: createSigningKey(), enrol };
@@ -59,7 +59,7 @@ it('what a program has the gateways do is entered by the gateway, unless whoever
   const entry = own.succeeded ? String(own.entry.sequence) : '';
   expect(await transfer('gateway-3', { 'lattice-entry': entry })).toBe(200);
   expect(await acts()).toEqual([byGateway, ['gateway-3', 'gateway.transfer', { name: 'gateway-3' }]]);
-  // The header names an entry for a different operation.
+  // The header names the audit entry of a different operation, so the gateway must write an entry of its own.
   expect(await transfer('gateway-2', { 'lattice-entry': entry })).toBe(200);
   expect(await acts()).toHaveLength(3);
 });

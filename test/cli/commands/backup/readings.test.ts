@@ -12,7 +12,7 @@ function view(received: number, offset: number, stored: number) {
   return { delivery: delivery.status(() => true) };
 }
 
-/** Each round has the views of one poll; the last round repeats. */
+/** Runs awaitQueuedReadings against scripted polls. Each round holds the gateways' views for one poll; the last one repeats. */
 async function wait(...rounds: ReturnType<typeof view>[][]) {
   const clock = new VirtualClock();
   let polls = 0;

@@ -30,7 +30,7 @@ describe("the doctor's dashboard query", () => {
     };
     const isThere = async (mark: number): Promise<boolean> =>
       hasMark(await queryStore(endpoints, dashboardStatement('d', mark)), mark);
-    // Two probes in one 10 s bucket, the first with the lower mark.
+    // Both probes fall into one 10 s bucket, and the first has the lower mark. The query must find each of them.
     expect(await isThere(7)).toBe(true);
     expect(await isThere(4_000_000_000)).toBe(true);
     expect(await isThere(8)).toBe(false);

@@ -19,7 +19,7 @@ async function prepared(how: 'up' | 'serve' = 'up'): Promise<TestMesh> {
   return mesh;
 }
 
-/** Puts the marker into a reading, a tag, a retained message, a dead letter, the KV store, a shadow and an artifact. */
+/** Puts the MARKER text into a reading, a tag, a retained message, a dead letter, the KV store, a shadow and an artifact. */
 async function plant(mesh: TestMesh): Promise<void> {
   const { username, password, store } = mesh.endpoints;
   const { client } = await connectTo(mesh, { username, password });

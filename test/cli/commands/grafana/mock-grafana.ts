@@ -40,7 +40,7 @@ export class MockGrafana {
   readonly dashboards = new Map<string, SavedDashboard>();
   /** Every request other than GET that succeeded. */
   readonly writes: string[] = [];
-  /** The only addresses that it connects to; any other is refused without a connection. */
+  /** The only data source URLs that this mock connects to. It refuses any other without opening a connection. */
   readonly reachable: Set<string>;
   readonly #server = http.createServer(async (request, response) => {
     const { method = '', url = '' } = request;
@@ -118,7 +118,7 @@ export class MockGrafana {
     }
   }
 
-  /** An update replaces everything except the secrets that it leaves out. */
+  /** Creates or updates a data source. An update replaces every setting, but keeps the secrets that the request omits. */
   #saveDataSource(body: DataSource, old?: DataSource): Reply {
     if (!body.name || !body.type || !body.access || !UID.test(body.uid)) return failure(400, 'bad request data');
     if ([...this.dataSources.values()].some(({ uid, name }) => name === body.name && uid !== body.uid))

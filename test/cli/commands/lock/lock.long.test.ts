@@ -96,7 +96,7 @@ describe('lattice lock', () => {
     const goOn = site.gateways.hang();
     try {
       holder.kill('SIGTERM');
-      // It keeps trying to release the lock, or the others would wait an hour.
+      // After the first SIGTERM the holder keeps trying to release the lock, or the other clients would wait an hour for it.
       expect(await Promise.race([holder.ended, delay(systemClock, 2_000)])).toBeUndefined();
       holder.kill('SIGTERM');
       expect(await holder.ended).toBe(3);

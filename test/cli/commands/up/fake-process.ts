@@ -11,7 +11,7 @@ await hostService(async () => {
   return {
     detail: {},
     async stop() {
-      // Long enough to reveal a next stage that does not wait.
+      // Stop slowly, so that the test notices if the supervisor stops the next process without waiting for this one.
       await sleep(30);
       note('stop');
       clearInterval(alive);

@@ -30,7 +30,7 @@ it('starts no devices behind the stop of a mesh that was still starting', async 
       onRestarting: () => {},
       entry: fileURLToPath(new URL('fake-process.ts', import.meta.url)),
       portBase,
-      // The warning comes while paths are being probed, the longest phase of startup.
+      // Stop at the first warning, which comes while the data paths are being probed, the longest phase of startup.
       onWarning: () => {
         stopped ??= run.stop();
         resolve();
@@ -40,7 +40,7 @@ it('starts no devices behind the stop of a mesh that was still starting', async 
   void run.start();
   await warned;
   await stopped;
-  // Long enough for a wrongly started process to record it.
+  // Wait long enough for a wrongly started process to record its start in the notes file.
   await sleep(5_000);
   expect(readFileSync(notesPath, 'utf8')).not.toMatch(/start (sim|shim)/);
 });

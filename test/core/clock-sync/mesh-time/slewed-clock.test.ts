@@ -79,7 +79,7 @@ describe('SlewedClock', () => {
         const look = (): void => {
           const { ms } = clock.at(nowMs);
           const passedMs = nowMs - before.atMs;
-          // A double resolves current dates to about 0.25 µs.
+          // Allow 1 µs for rounding: a double resolves current dates to about 0.25 µs.
           expect(ms - before.ms).toBeGreaterThanOrEqual(passedMs * (1 - 500e-6) - 1e-3);
           expect(ms - before.ms).toBeLessThanOrEqual(passedMs * (1 + 500e-6) + 1e-3);
           expect(ms).toBeGreaterThanOrEqual(before.ms);

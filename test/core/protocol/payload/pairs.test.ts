@@ -40,7 +40,7 @@ it.each(['Error: no sensor', 'mode=eco', 'a==1', 'weather,room=a t=1', 'dGVtcD0y
 );
 
 it('refuses a long list of words in linear time', () => {
-  // Far over the payload limit, so that a quadratic search would exceed the test's timeout.
+  // The input is far over the payload limit, so that a quadratic search would exceed the test's timeout.
   expect(parsePairs(`a=${',a'.repeat(200_000)}`)).toBeUndefined();
 });
 

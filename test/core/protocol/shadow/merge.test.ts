@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { difference, isSame, mergePatch, type ShadowState } from '../../../../core/protocol/index.ts';
 
-/** States never contain nulls. */
+/** Generates shadow states. They contain no nulls, since null means deletion in a merge patch. */
 const value = fc.letrec<{ value: unknown; state: ShadowState }>((tie) => ({
   value: fc.oneof(
     { depthSize: 'small' },

@@ -44,7 +44,7 @@ export class CountingGateway {
     this.note(reading, keptMs);
   }
 
-  /** `keptMs` is the reading's receive time, if another gateway owned the shard then. */
+  /** Counts a reading in the statistics. Pass `keptMs`, its receive time, if another gateway owned the shard at that time. */
   note(reading: StampedReading, keptMs?: number): void {
     const batch = new ReadingBatch();
     const shape = this.table.rowOf(reading.site, reading.device).shapeOf(reading.metrics);

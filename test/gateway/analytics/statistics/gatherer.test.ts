@@ -9,7 +9,7 @@ import { CountingGateway, readingOf } from './gateways.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-/** Longer than gateways take to replicate their counts. */
+/** Time after which counts are final. Longer than gateways take to replicate their counts. */
 const SETTLED_MS = 11_000;
 
 let clock: VirtualClock;
@@ -72,12 +72,12 @@ describe('a gateway that counts', () => {
     }
     a.tell(b);
     b.owns(nextReading());
-    // None of the readings reached the store, so the standby buffers all that it kept.
+    // None of the readings reached the store, so standby gateway b ingests all of them again.
     for (const { reading, keptMs } of kept) await b.take(reading, keptMs);
     for (let n = 0; n < 4; n++) await b.take(nextReading());
     settle(b);
     expect(countAt(b)).toBe(24);
-    // a restarts with the rest in its buffer, and learns that b has taken over.
+    // Gateway a restarts with the remaining readings in its buffer, and learns that gateway b has taken over.
     a.shards.clear();
     await a.restart();
     b.tell(a);
@@ -106,12 +106,12 @@ describe('a gateway that counts', () => {
       a.owns(nextReading());
       a.gatherer.start();
       await a.take(nextReading());
-      // a stalls, so its timers do not run.
+      // Gateway a stalls, so its timers do not run, and gateway b takes over its shard.
       const missed = Array.from({ length: 15 }, () => ({ reading: nextReading(), keptMs: clock.wallMs() }));
       b.owns(nextReading());
       for (const { reading, keptMs } of missed) await b.take(reading, keptMs);
       if (then === 'goes on') await b.take(nextReading());
-      // a resumes, and ingests its backlog before it learns of the new shard map.
+      // Gateway a resumes, and ingests its backlog before it learns of the new shard map.
       for (const { reading } of missed) await a.take(reading);
       a.shards.clear();
       settle(b);
@@ -208,7 +208,7 @@ describe('a gateway that counts', () => {
     }
     expect(countAt(a)).toBe(200);
     expect(ask(a, 'max(temperature) last 24h').rows).toEqual([{ value: 199, count: 200 }]);
-    // Fine windows remain for about 70 minutes, and coarser ones before that.
+    // One-minute windows are kept for about 70 minutes. Older data is merged into coarser windows.
     const cells = a.state.sizes.entries - a.state.sizes.removals;
     expect(cells).toBeLessThan(2 * (70 + 15) + 10);
     clock.advance(25 * HOUR_MS);
@@ -229,7 +229,7 @@ describe('a gateway that counts', () => {
       return a.state.sizes.entries;
     };
     const before = await entriesAfter(4);
-    // Only ten-minute windows are still added.
+    // After the first hours, the state grows only by its ten-minute windows.
     expect((await entriesAfter(4)) - before).toBeLessThan(2 * 30);
     expect(countAt(a)).toBe(480);
   });

@@ -57,7 +57,7 @@ describe('a site of clocks', () => {
     site.run(2_000);
     for (const name of ['a', 'b', 'c']) expect(site.at(name).ms).toBeCloseTo(shownMs + site.nowMs - setAtMs, 1);
     expect(site.notes.filter(([, kind]) => kind === 'set')).toHaveLength(3);
-    // A later leader continues the counter, so its next `set` is accepted too.
+    // A later leader continues the count of manual time changes, so the members accept its `set` too.
     site.lead('b', 2);
     site.run(2_000);
     site.do('b', { type: 'set', shownMs: WALL_MS, uncertaintyMs: 0, kind: 'relative' });

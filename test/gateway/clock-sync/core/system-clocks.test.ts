@@ -5,7 +5,7 @@ const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 24 * HOUR_MS;
 const WRONG = { '3 hours behind': -3 * HOUR_MS, 'in 1970': -WALL_MS, 'a year ahead': YEAR_MS };
 const NO_DOUBT = [undefined, undefined, undefined];
-/** A site must follow within 15 s, and a broker needs the remainder. */
+/** The gateways' share of the 15 s in which a site must follow a corrected system clock. The brokers need the rest. */
 const FOLLOWS_WITHIN_MS = 5_000;
 
 function running(walls: Record<string, number>): Site {

@@ -82,7 +82,7 @@ describe('an answer', () => {
     expect(estimate).toMatchObject({ atMonotonicMs: 1_010, stratum: 2, refid: '127.0.0.1' });
     expect(estimate?.offsetMs).toBeCloseTo(TRUE_OFFSET_MS, 3);
     expect(estimate?.delayMs).toBeCloseTo(10, 3);
-    // Half the delay, half the root delay, root dispersion, precision of both, drift in 10 ms.
+    // Uncertainty = half the delay + half the root delay + root dispersion + both clocks' precision + drift over 10 ms.
     expect(estimate?.uncertaintyMs).toBeCloseTo(5 + 31.25 + 31.25 + 0.001 + 0.00095 + 0.00015, 3);
   });
 
@@ -235,7 +235,7 @@ describe('what is stated', () => {
           trueMs += wait;
           const estimate = association.estimate(monotonic(trueMs));
           const utcMs = monotonic(trueMs) + (estimate?.offsetMs ?? Number.NaN);
-          // A double resolves current dates only to about 0.25 µs.
+          // Subtract 0.5 µs for rounding: a double resolves current dates only to about 0.25 µs.
           const errorMs = Math.abs(utcMs - (trueMs + TRUE_OFFSET_MS)) - 0.000_5;
           expect(errorMs).toBeLessThanOrEqual(estimate?.uncertaintyMs ?? Number.NaN);
         }

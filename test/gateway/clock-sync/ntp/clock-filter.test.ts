@@ -35,7 +35,7 @@ describe('the clock filter', () => {
   it('prefers a fresh sample once the better one has aged by what it was better', () => {
     const filter = new ClockFilter(PPM);
     filter.add(sample({ delayMs: 4 }));
-    // Half of 6 ms is 1 ms more than half of 4; at 15 ppm that is 66.7 s.
+    // A 6 ms delay means 1 ms more uncertainty than a 4 ms one, so the older sample wins until it has aged 66.7 s at 15 ppm.
     filter.add(sample({ delayMs: 6, atMonotonicMs: 60_000 }));
     expect(filter.best(60_000)?.sample.delayMs).toBe(4);
     filter.add(sample({ delayMs: 6, atMonotonicMs: 70_000 }));

@@ -31,7 +31,7 @@ const ahead = (monotonicMs: number): MeshReading => ({
   uncertaintyMs: 1,
 });
 
-/** Measures again if a busy machine delayed one direction of the exchange more than the other. */
+/** Asserts that a client measures the offset AHEAD_MS. Retries, since a busy machine can delay one direction more than the other. */
 async function expectPlanted(offsetMs: () => Promise<number>): Promise<void> {
   await eventually(async () => expect(Math.abs((await offsetMs()) - AHEAD_MS)).toBeLessThan(25));
 }

@@ -56,7 +56,7 @@ describe('a stamp', () => {
         const exact = (BigInt(seconds) << 32n) + (BigInt(part) << 11n);
         const back = stampOfMs(stampToMs(exact));
         const offBy = back > exact ? back - exact : exact - back;
-        // Half of 2^-12 ms, in units of 2^-32 s.
+        // The error may be half a double's step of 2^-12 ms, which is 525 in NTP's units of 2^-32 s.
         expect(offBy).toBeLessThanOrEqual(525n);
       }),
     );

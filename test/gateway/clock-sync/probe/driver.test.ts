@@ -204,7 +204,7 @@ describe('an end of clock probes', () => {
     network.waitedMsMax = 1.01;
     network.clock.advance(10);
     expect(network.exchanges).toHaveLength(1);
-    // Local lag does not count as an unanswered probe, so it triggers no change of path.
+    // A probe rejected for local event loop lag does not count as unanswered, so it triggers no switch to another transport.
     network.clock.advance(5_000);
     expect(network.of('a').counters()).toMatchObject({ exchanges: 1, rejectedLag: 2, unanswered: 0 });
     expect(network.unanswered).toEqual([]);

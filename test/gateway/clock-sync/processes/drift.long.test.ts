@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000;
 const LIBRARY = '/usr/$LIB/faketime/libfaketimeMT.so.1';
 /** Allowed offset between two processes on a busy machine. bench:clock has the targets for an idle one. */
 const APART_MS_MAX = 1;
-/** Less than half the steady lead of a clock with 200 ppm of uncompensated drift. */
+/** Limit on the offset once drift is compensated: under half the steady lead of a clock with 200 ppm of uncompensated drift. */
 const CORRECTED_MS_MAX = 0.35;
 const DRIFT_PPM = 200;
 const DRIFT_PPM_OFF_MAX = 40;
@@ -91,7 +91,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
   });
 
   it('find out how fast the one goes, and make up for it', async () => {
-    // Until the frequency is estimated, each correction lags by the drift during a round: 200 ppm of 4 s.
+    // Retry until the drift rate has been estimated. Before that, each correction lags by one round's drift: 200 ppm of 4 s.
     await eventually(async () => {
       const [{ frequencyPpm: honestPpm }, { frequencyPpm: fastPpm }] = [await honest.read(), await fast.read()];
       expect(Math.abs(fastPpm - honestPpm + DRIFT_PPM)).toBeLessThan(DRIFT_PPM_OFF_MAX);

@@ -8,10 +8,10 @@ import { SAMPLE_MS } from '../../../bench/clock/member-spec.ts';
 import { ClockSite, type Member } from '../../../bench/clock/site.ts';
 import { eventually } from '../../../support/eventually.ts';
 
-/** Limit on how far mesh time may move. A larger stated uncertainty, as on a busy machine, raises it. */
+/** Limit on how far mesh time may shift against the monotonic clock. A larger stated uncertainty, as on a busy machine, raises it. */
 const MOVED_MS_MAX = 1;
 const RATE_PPM_MAX = 500;
-/** The clock may be corrected between a sample's nominal time and its reading. */
+/** Extra tolerance, because the clock may be corrected between a sample's nominal time and the moment it is read. */
 const READ_LATE_MS = 0.02;
 
 describe('the clocks of gateways whose master is killed', () => {
@@ -62,7 +62,10 @@ describe('the clocks of gateways whose master is killed', () => {
   });
 });
 
-/** How small the error is depends on the machine's load: test/simulation/clock checks that in virtual time, and bench:clock measures it. */
+/**
+ * Asserts that a member agrees with the master within their stated uncertainty. The size of the error depends on the machine's
+ * load, so it is left to test/simulation/clock and bench:clock.
+ */
 function expectAgreement(member: Member, master: Member, fromMs: number): void {
   const ofMaster = new Map(master.samples.map(([atMs, , uncertaintyMs]) => [atMs, uncertaintyMs]));
   const errors = errorsOf(member.samples, master.samples, fromMs);

@@ -18,7 +18,7 @@ export interface ChronydOptions {
   localStratum?: number;
   /** Parent of chronyd's temporary folder. */
   parent?: string;
-  /** In faketime syntax, such as `+2s`. */
+  /** An offset for chronyd's clock in faketime syntax, such as `+2s`. */
   fakeTime?: string;
 }
 

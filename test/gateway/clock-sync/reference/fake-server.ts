@@ -4,7 +4,7 @@ import type { Clock } from '../../../../core/time/index.ts';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 
-/** The true value of UTC minus monotonic time. Any value works within one process. */
+/** The simulated true offset of UTC from monotonic time. Any value works within one process. */
 export const TRUE_OFFSET_MS = 1_790_000_000_000;
 
 /** Returns the replies to send for a request, all at once. */

@@ -18,7 +18,7 @@ import { skipWithoutIpv6 } from '../../../support/ipv6.ts';
 import { SteppedClock } from '../../../support/stepped-clock.ts';
 import { FakeServer, TRUE_OFFSET_MS } from './fake-server.ts';
 
-/** Shared by the servers and the reference. A reply is read before the next poll is due, however long the process stalls. */
+/** The clock of the fake servers and the NTP reference. With it, a reply is read before the next poll is due, even after a stall. */
 let steppedClock: SteppedClock;
 beforeEach(() => {
   steppedClock = new SteppedClock();

@@ -68,7 +68,7 @@ test('who was revoked cannot enrol again with the same key, and can with a new o
 test('a key that was revoked signs nothing more, under whatever other name it is known', async () => {
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   const [anna, operator] = [author('anna'), author('operator')];
-  // A data folder's account was renamed but kept its key.
+  // A second author with the same key, as when a data folder's account was renamed.
   const renamed = { name: 'anna-2', key: anna.key };
   for (const one of [anna, renamed, operator]) await enrolAuthor(options, SITE_KEY, one);
   expect(await revokeAuditAuthor({ ...options, author: operator }, 'anna')).toMatchObject({ succeeded: true });

@@ -35,7 +35,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** Retries, because the request may reach a leader that was just removed. */
+/** Adds a voter. Retries, because the request may reach a leader that was just removed. */
 const add = (name: Name): Promise<unknown> => {
   const change = { change: 'add', name, address: `127.0.0.1:${ports[name]}`, role: 'voter' } as const;
   return eventually(() => gateways.g1.changeMembers([change], 1_000));

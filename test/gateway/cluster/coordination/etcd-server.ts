@@ -55,7 +55,7 @@ function etcdArguments(folder: string, url: string, peerUrl: string): string[] {
     ...['--name', 'one', '--data-dir', folder, '--log-level', 'error'],
     ...['--listen-client-urls', url, '--advertise-client-urls', url],
     ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl, '--initial-cluster', `one=${peerUrl}`],
-    // A 500 ms election timeout allows one-second leases.
+    // Shorten the election timeout to 500 ms, so that etcd grants leases as short as one second.
     ...['--heartbeat-interval', '50', '--election-timeout', '500'],
   ];
 }

@@ -25,7 +25,7 @@ test('every value comes back as it was', () => {
       const state = replicaNamed('a');
       for (const [nth, each] of values.entries()) state.write(at(`=${nth}`), each);
       const { entries } = decodeDelta(encodeDelta(state.since(new Map())));
-      // JSON has no -0 within objects.
+      // Compare as JSON text, since a -0 inside an object is encoded as JSON and comes back as 0.
       expect(entries.map((entry) => JSON.stringify(entry.value))).toEqual(values.map((each) => JSON.stringify(each)));
       entries.forEach((entry, nth) => {
         const [written, read] = [values[nth], entry.value];

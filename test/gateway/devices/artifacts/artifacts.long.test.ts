@@ -18,7 +18,7 @@ const MIB = 1024 * 1024;
 /** Five chunks, the last of which is short. */
 const FIRMWARE = randomBytes(MIB + 100);
 
-/** Each command starts a process. */
+/** A long timeout, because each CLI command starts a process. */
 const COMMANDS_TIMEOUT_MS = 180_000;
 
 let site: CliSite;
@@ -114,7 +114,7 @@ it('lets a device read from any gateway, and change nothing', async () => {
     );
     expect(Buffer.concat(read.map((bytes) => Buffer.from(bytes))).equals(FIRMWARE)).toBe(true);
     expect((await fetch(`${url}/chunks/${chunks[0]}`)).status).toBe(401);
-    // The plain device password is valid only at brokers.
+    // The gateway rejects the device's MQTT password, which is valid only at brokers.
     expect((await fetch(`${url}/chunks/${chunks[0]}`, { headers: as('cam-7', PASSWORD) })).status).toBe(401);
     expect((await fetch(url, { headers: DEVICE })).status).toBe(401);
     const change = { method: 'PUT', body: 'x', headers: { ...DEVICE, 'content-type': 'application/octet-stream' } };

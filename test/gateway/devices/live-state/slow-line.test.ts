@@ -12,7 +12,7 @@ import { SlowLine, type SlowLineOptions } from './slow-line.ts';
 
 const linkKey = 'what the two sites share';
 const MIB = 1024 * 1024;
-/** 1 Mbit/s, with a broker's link queue limit. */
+/** A 1 Mbit/s line that queues at most as many bytes as a link between brokers does. */
 const SLOW = { bytesPerSecond: 125_000, delayMs: 50, queueBytesMax: MIB };
 
 function twoSites(options: Omit<SlowLineOptions, 'clock'> = SLOW) {

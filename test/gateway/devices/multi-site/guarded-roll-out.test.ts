@@ -51,6 +51,6 @@ test('a roll-out to another site can be halted though that site goes away in the
     await recovery.sweep();
     await delay(clock, 400);
   }
-  // Halting writes the progress key, so no multi-site transaction may still lock it.
+  // The progress key must be unlocked by now, because halting a rollout has to write it.
   expect(await readCommitted(group, [PROGRESS]).then(() => 'free', codeOf)).toBe('free');
 });

@@ -53,7 +53,7 @@ export class RollupBench {
     await this.#stopServer();
   }
 
-  /** Stores readings as a gateway does, and marks their minutes as touched unless `isTold` is false. */
+  /** Stores readings as a gateway does, and marks their minutes as needing a rollup unless `isTold` is false. */
   async measure(readings: [device: string, atMs: number, metrics: Fields][], { isTold = true } = {}): Promise<void> {
     const points = readings.map(([device, atMs, metrics]): Point => {
       this.#measured.set(`${device}/${atMs}`, { device, atMs, metrics });

@@ -104,7 +104,7 @@ describe('rollups', () => {
       const { store } = bench;
       const job = bench.job({
         query: (statement, signal) => store.query(statement, signal),
-        // The write succeeds, but the leader is deposed before it records the progress.
+        // The write succeeds, but the leader loses its leadership before it records the progress.
         writeFenced: (...write) => store.writeFenced(...write).finally(() => ++runs <= 6 && lead.abort()),
       });
       isOver = await bench.run(runs + 1, job, lead.signal).then(

@@ -64,7 +64,7 @@ async function runJob(name: string): Promise<{ outcome: string; detail: string }
 
 async function restart(settings: object): Promise<void> {
   await node.interrupt();
-  // Only the test runs the jobs.
+  // Schedule the jobs for 29 February, so that only the test runs them.
   node.configure({ gateway: { jobs: { rollups: '0 0 29 2 *', retention: '0 0 29 2 *' }, ...settings } });
   await node.up();
 }

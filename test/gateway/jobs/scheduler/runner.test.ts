@@ -226,7 +226,7 @@ describe('the jobs of a site', () => {
     const a = bench.gateway('a');
     const goOn = bench.store.hang();
     await a.lead(1);
-    // Longer than the claim's timeout, to force a retry.
+    // Advance past the timeout for claiming the job, to force a retry.
     for (let second = 0; second < 12; second++) {
       bench.clock.advance(1_000);
       await settled();

@@ -54,7 +54,7 @@ describe('a cron schedule', () => {
     ['0 0 0 13 * fri', [2, 9, 13, 16]],
     ['0 0 * * 7', [4, 11, 18, 25]],
     ['0 0 5,13 * *', [5, 13]],
-    // A field that starts with * counts as unrestricted, so both must match.
+    // As in cron, a day field that starts with * counts as unrestricted, so day of month and day of week must both match.
     ['0 0 */2 * 5', [9, 23]],
     ['@weekly', [4, 11]],
   ])('%s runs on the days %j of January 2026, as in crontab', (expression, days) => {

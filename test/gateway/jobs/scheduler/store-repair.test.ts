@@ -51,7 +51,7 @@ describe('the job that compares stores', () => {
   it('calls a store complete once all from before its start was compared', async () => {
     const { clock, a, b, run } = setUp();
     expect(await run()).toBe('all stores are in sync');
-    // Points written just before the store started may still be in flight to the other store.
+    // The store is not marked complete yet: points written just before it started may still be in flight to the other store.
     expect(a.noteComplete).not.toHaveBeenCalled();
     clock.advance(5 * MINUTE_MS);
     await run();

@@ -184,7 +184,7 @@ describe('a socket for clock probes', () => {
       socket.setPeers(socket === a ? peers : [{ name: 'a', host: '127.0.0.1', port: 1 }]);
       await eventually(() => expect(socket.restarts).toBe(1));
     }
-    // Packets in flight at the count may still arrive, so retry until both counters have advanced.
+    // Packets that were in flight when `before` was taken may still arrive, so retry until both counters have advanced.
     await eventually(() => {
       a.probe('b', 1, 1);
       expect(exchanges.length).toBeGreaterThan(before.exchanges);

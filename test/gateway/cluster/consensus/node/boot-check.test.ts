@@ -9,7 +9,7 @@ describe('a member with an empty disk', () => {
     const majority = Math.floor(members / 2) + 1;
     for (let answers = 0; answers < members; answers++) {
       const verdict = bootVerdict(Array(answers).fill(UNKNOWN), { ...ASKER, voters: members });
-      // The members that have not responded could form a majority with this one.
+      // It must wait while the members that have not responded could form a majority with it.
       const mayBeCountedOn = members > 1 && members - 1 - answers >= majority - 1;
       expect(verdict, `${answers} answers`).toBe(mayBeCountedOn ? 'wait' : 'begin');
     }

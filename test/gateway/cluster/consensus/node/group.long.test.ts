@@ -145,7 +145,7 @@ describe('the members', () => {
     await leader.coordinator.put('a', '1');
     const [asked] = others(leader) as [SiteMember];
     await asked.group.changeMembers([{ change: 'remove', name: leader.name }], 5_000);
-    // The old leader may be the last to persist its own removal.
+    // Wait for the old leader to step down, since it may be the last member to persist its own removal.
     await eventually(() => expect(leader.group.status?.role).not.toBe('StateLeader'));
     const successor = await eventually(() => {
       const found = others(leader).find(({ group }) => group.status?.role === 'StateLeader');
@@ -193,7 +193,8 @@ describe('the members', () => {
     await eventually(() => expect(other.group.status?.role).toBe('StateLeader'));
     await removed.kill();
     const back = await site.startMember(removed.name);
-    // The id must be restored from disk at once. Until the leader resent it, the member could vote twice in one term.
+    // The member's Raft id must be restored from disk at once. If it waited for the leader to resend it, it could vote twice in a
+    // term.
     expect(back.group.status?.id).toBe(4);
     other.transport.sendStream = sendStream;
     await other.coordinator.put('a', '1');
@@ -220,7 +221,7 @@ describe('the members', () => {
     const seen: unknown[] = [];
     removed.group.on('members', () => seen.push(removed.group.status?.id));
     await leader.kill();
-    // The other three still know the removed member by its old id, which would be enough for it to bootstrap.
+    // Heal the partition. The other three still know the removed member by its old id, which must not make it bootstrap again.
     site.mend();
     expect(await eventually(() => valueAt(cutOff[0] as SiteMember, 'acknowledged'))).toBe('yes');
     expect([seen, removed.group.status]).toEqual([[], undefined]);
@@ -248,7 +249,7 @@ describe('the members', () => {
     await rm(join(site.folder, follower.name), { recursive: true });
     const back = await site.startMember(follower.name);
     const address = site.addressOf(follower.name);
-    // It must not bootstrap under its original id from the configuration.
+    // Wait, then check that the restarted member has not bootstrapped under its original id from the configuration.
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     expect(back.group.status).toBeUndefined();
     await leader.group.changeMembers([{ change: 'add', name: back.name, address, role: 'voter' }], 5_000);
@@ -267,7 +268,7 @@ describe('the members', () => {
     expect(codeOf(await outside(back))).toBe('RAFT_STORAGE_DAMAGED');
     await leader.coordinator.put('a', '1');
     expect(back.group.status).toBeUndefined();
-    // It can rejoin as a new member without a restart.
+    // The member that lost its disk can rejoin as a new member without a restart.
     await leader.group.changeMembers([{ change: 'remove', name: back.name }], 5_000);
     await add(leader, back.name);
     expect(await eventually(() => valueAt(back, 'a'))).toBe('1');
@@ -296,7 +297,7 @@ describe('the members', () => {
     await Promise.all([leader.kill(), lost.kill()]);
     await rm(join(site.folder, lost.name), { recursive: true });
     const [stale, empty] = await Promise.all([site.startMember(away.name), site.startMember(lost.name)]);
-    // Long enough for the two to bootstrap wrongly without the third.
+    // Wait long enough for these two members to bootstrap without the third, which they must not do.
     await new Promise((resolve) => setTimeout(resolve, 1_500));
     expect([empty.group.status, stale.group.status?.leader]).toEqual([undefined, undefined]);
     const failure = outside(empty);

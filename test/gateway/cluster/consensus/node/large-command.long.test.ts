@@ -14,7 +14,7 @@ test('a command that fits into no message is refused, and the largest one that i
   const follower = site.all.find((each) => each !== leader) as SiteMember;
   for (const { group, coordinator } of [leader, follower]) {
     expect(await group.propose('too large', Buffer.alloc(8 * MIB), 1_000).catch(codeOf)).toBe('COORDINATION_REJECTED');
-    // The command matches no request, so there is no response.
+    // Do not await this proposal: its bytes are not a valid request, so it never gets a response.
     group.propose('largest', Buffer.alloc(8 * MIB - 128 * 1024, 'x'), 1_000).catch(() => {});
     await eventually(() => coordinator.put('a', '1', { timeoutMs: 3_000 }));
   }

@@ -110,7 +110,7 @@ describe('the pace of a follower', () => {
     let missed = 0;
     while (follower.nowMs < 600_000) {
       const blockedMs = draw();
-      // Two more turns of the event loop until the next heartbeat.
+      // The follower hears nothing while the leader is blocked, and then for one more heartbeat interval.
       const silenceMs = blockedMs + HEARTBEAT_MS;
       if (follower.nowMs > 5_000 && silenceMs >= follower.electionMs) missed += 1;
       follower.hears(silenceMs).hearsOften(draw());

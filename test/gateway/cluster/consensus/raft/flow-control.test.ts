@@ -29,7 +29,7 @@ describe('flow control', () => {
     for (let at = 0; at < 3; at++) expect(sentTo2(leader.propose('x'))).toEqual([1]);
     expect(leader.progressOf(2).isPaused).toBe(true);
     for (let at = 0; at < 5; at++) expect(sentTo2(leader.propose('x'))).toEqual([]);
-    // Index 2 was the first of the three in flight. The queued entries go out in one message.
+    // Acknowledging index 2, the first of three in flight, frees one slot, and the five queued entries go out in one message.
     expect(sentTo2(leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 2 }))).reduce((a, b) => a + b)).toBe(5);
     expect(leader.progressOf(2).isPaused).toBe(true);
   });

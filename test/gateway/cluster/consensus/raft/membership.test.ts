@@ -170,7 +170,7 @@ describe('joint consensus (thesis, section 4.3)', () => {
     network.isolate(2).propose(1, 'without the old half');
     expect(network.at(1).commit).toBe(before);
     network.recover().isolate(3).isolate(4).tick(1).propose(1, 'without the new half');
-    // Only the first proposal commits, because the new half has already acknowledged it.
+    // Only the first proposal commits, because the incoming voters of the joint configuration have already acknowledged it.
     expect(network.at(1).commit).toBe(before + 1);
     network.recover().tick(1, 2);
     expect(network.at(1).commit).toBe(before + 2);
@@ -187,7 +187,7 @@ describe('joint consensus (thesis, section 4.3)', () => {
   it('a leader that takes over in the middle leaves it', () => {
     const network = group();
     const leader = network.at(1);
-    // 1 applies the change and fails before it can leave the joint configuration.
+    // Member 1 applies the change and fails before it can leave the joint configuration.
     leader.node.proposeConfChange(changeOf([add(3), add(4)]));
     network.ignore('MsgProp').cut(1, 3).cut(1, 4).settle();
     expect(members(network.at(2))).toBe('(1 2 3 4)&&(1 2)');

@@ -199,14 +199,14 @@ describe('section 5.3: log replication', () => {
   });
 
   it.each([
-    // A committed entry always matches.
+    // The append follows a committed entry, which always matches.
     [0, 0, { index: 1, reject: false, rejectHint: 0, logTerm: 0 }],
     [1, 1, { index: 1, reject: false, rejectHint: 0, logTerm: 0 }],
-    // Matches an uncommitted entry.
+    // The append follows an uncommitted entry that matches.
     [2, 2, { index: 2, reject: false, rejectHint: 0, logTerm: 0 }],
-    // The term at that index differs.
+    // The follower's entry at the append's previous index has a different term.
     [1, 2, { index: 2, reject: true, rejectHint: 1, logTerm: 1 }],
-    // Past the end of the log.
+    // The append's previous index is past the end of the follower's log.
     [3, 3, { index: 3, reject: true, rejectHint: 2, logTerm: 2 }],
   ])('a follower whose log is 1 2 answers an append after %i/%i', (logTerm, index, answer) => {
     const follower = new Member(1, { terms: [1, 2], hardState: { term: 1, vote: 0, commit: 1 } });

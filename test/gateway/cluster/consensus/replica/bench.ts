@@ -88,7 +88,7 @@ export class Disk {
     this.#hold({ ...this.found, snapshot, entries });
   }
 
-  /** Everything in a snapshot is committed. RaftStorage makes the same adjustment on open. */
+  /** Stores the state with the commit index raised to the snapshot's index, as RaftStorage does on open: a snapshot is committed. */
   #hold({ snapshot, hardState, entries }: Recovered): void {
     const commit = Math.max(hardState.commit, snapshot?.metadata.index ?? 0);
     this.found = { snapshot, hardState: { ...hardState, commit }, entries };

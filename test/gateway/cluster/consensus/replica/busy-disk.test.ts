@@ -16,7 +16,7 @@ const machine = (): StateMachine => ({
 });
 
 test('disks that take longer for what is asked than a proposal waits before it is made again go on answering', () => {
-  // 2 MiB in flight at 5 MB/s: the disks can handle 160 requests per second.
+  // With 2 MiB in flight and disks that write 5 MB/s, the group can handle 160 requests per second.
   const group = new TimedGroup({ syncMs: 10, diskBytesPerMs: 5_243, machine });
   group.step(1, { type: 'stand' });
   group.clock.advance(200);

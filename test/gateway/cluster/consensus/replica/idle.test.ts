@@ -17,7 +17,7 @@ test('a lone leader is not idle while a membership change waits for its retry', 
   bench.unstick(member);
   expect(member.answersTo('add')).toEqual([]);
 
-  // An idle member's next tick comes only after the request's timeout.
+  // Tick only while the member is busy: once it is idle, its next tick would come only after the request's timeout.
   for (let tick = 0; tick < 200 && !replica.isIdle; tick++) bench.tick();
   expect(member.answersTo('add')).toEqual([expect.objectContaining({ type: 'answer' })]);
 });

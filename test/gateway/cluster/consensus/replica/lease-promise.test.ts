@@ -9,7 +9,8 @@ test('a member that has answered a leader keeps to its lease, though a late answ
   bench.propose(1, 'r1', 'old');
   bench.tick(20);
 
-  // 1 is briefly cut off, the others campaign, and 3 reaches a higher term. Its later messages to 2 are delayed.
+  // Leader 1 is briefly cut off, the others campaign, and member 3 reaches a higher term. Its later messages to member 2 are
+  // delayed.
   const late: Message[] = [];
   const isCut = ({ from, to }: Message): boolean => from === 1 || to === 1;
   bench.isLost = (message) => {
@@ -22,12 +23,12 @@ test('a member that has answered a leader keeps to its lease, though a late answ
   bench.elect(2);
   expect(late.map(({ type }) => type)).toEqual(['MsgVote', 'MsgPreVoteResp']);
 
-  // 1 returns briefly and 2 follows it again, so 1 holds a lease.
+  // Leader 1 returns briefly and member 2 follows it again, so the leader holds a lease.
   bench.isLost = ({ from, to }) => from === 3 || to === 3;
   bench.tick(4);
   expect(bench.member(2).replica.status.lead).toBe(1);
 
-  // 1 is cut off again, the delayed messages arrive in order, and 3 campaigns after its timeout.
+  // Leader 1 is cut off again, the delayed messages arrive in order, and member 3 campaigns after its timeout.
   bench.isLost = isCut;
   for (const message of late) bench.step(2, { type: 'message', message });
   bench.tick(6);

@@ -221,7 +221,8 @@ describe('lease reads', () => {
     const bench = withLeases();
     bench.elect(1);
     bench.tick(5);
-    // MsgTimeoutNow may still arrive at any time, and its election ignores the lease.
+    // Withhold MsgTimeoutNow. Lease reads must stay off, since it could still arrive and start an election that ignores the
+    // lease.
     bench.isLost = ({ type }) => type === 'MsgTimeoutNow';
     bench.step(1, { type: 'transfer', to: 2 });
     expect(isAnsweredAtOnce(bench, 1, 'q1')).toBe(false);

@@ -5,7 +5,7 @@ test('nothing is left of reads that were refused while nothing could be applied'
   const reads = new Reads(1, 20, () => {});
   const refused: string[] = [];
   let looks = 0;
-  // Any comparison of this index shows that an expired read was kept.
+  // This fake index counts how often it is compared. Any comparison shows that an expired read was kept.
   const look = (): number => {
     looks += 1;
     return 10;

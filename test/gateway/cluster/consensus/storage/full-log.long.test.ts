@@ -28,7 +28,7 @@ function hollow(disk: PowerCutFs): LogFs {
   });
 }
 
-/** Small enough that the full log has no room even for a record without entries. */
+/** The payload size of the last entries. Small enough that the full log has no room left even for a record without entries. */
 const SIZE = 60;
 
 test('a log that has grown to its bound, since no checkpoint could be written, takes entries again after one', async () => {
@@ -49,7 +49,7 @@ test('a log that has grown to its bound, since no checkpoint could be written, t
   }
   expect(code).toBe('LOG_FULL');
 
-  // A member would keep retrying both writes.
+  // Both writes must succeed, or a member would retry them forever.
   expect(await storage.checkpoint(snapshotAt(index - 2, 1)).catch(codeOf)).toBeUndefined();
   expect(await storage.persist(batchAt(index - 1, SIZE)).catch(codeOf)).toBeUndefined();
 });

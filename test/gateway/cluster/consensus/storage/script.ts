@@ -125,7 +125,7 @@ export class ScriptedMember {
     this.#checkpointed(snapshot);
   }
 
-  /** The gateway writes checkpoints concurrently with votes and entries. */
+  /** Writes a checkpoint concurrently with a vote, as the gateway does with votes and entries. */
   async #checkpointBesideVote(): Promise<void> {
     const snapshot = this.#stateNow();
     if (snapshot === undefined) return;

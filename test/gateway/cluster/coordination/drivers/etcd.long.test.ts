@@ -173,7 +173,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       expect((await batches.next()).value.revision).toBe(revision);
       const next = batches.next();
       next.catch(() => {});
-      // Otherwise the auth token would be in the part of the log that etcd replays.
+      // Write and wait before the kill, so that the auth token is not in the part of the log that etcd replays on restart.
       await writer.put('b', '1');
       await new Promise((resolve) => setTimeout(resolve, 500));
       await server.kill();

@@ -16,7 +16,7 @@ test('a member of etcd that has failed is left alone while there are others, and
   expect(await ask(b, 'a fault of the request')).toBe('a fault of the request');
   expect(await ask(b)).toBe('answer');
   expect(await ask(b, away)).toBe(away);
-  // Both have failed, so neither is skipped.
+  // Both members have now failed, so the backoff skips neither of them.
   expect(await ask(a)).toBe('answer');
   expect(await ask(b)).toContain('trying another member');
   clock.advance(1_000);

@@ -18,7 +18,7 @@ test('nothing is stable before it is known who has to know, or while one of thes
 test('a report counts only once what the reporter knew is known here: a write made without the removal may still be on its way', () => {
   const stability = new Stability();
   stability.require(['b']);
-  // b has seen a's removal 1, but an earlier write of b has not arrived here yet.
+  // Replica b has seen replica a's removal (counter 1), but an earlier write of b has not arrived here yet.
   stability.note({ of: 'b', vector: vector({ a: 1, b: 1 }), at: vector({ a: 1, b: 1 }) }, vector({ a: 1 }));
   expect(stability.stable(vector({ a: 1 }))).toEqual(new Map());
   stability.review(vector({ a: 1, b: 1 }));

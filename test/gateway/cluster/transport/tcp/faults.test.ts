@@ -21,7 +21,7 @@ afterEach(async () => {
   for (const proxy of proxies.splice(0)) await proxy.close();
 });
 
-/** a reaches b through the proxy; b reaches a directly. */
+/** Connects two gateways: a reaches b through the fault proxy, and b reaches a directly. */
 async function connected(limits: Parameters<Gateways['open']>[1] = {}): Promise<{
   a: TcpTransport;
   b: TcpTransport;

@@ -151,7 +151,7 @@ describe.each([
 
 const KEY_SHARE = 51;
 
-/** RFC 8446, 4.1.3. */
+/** Lists the extension types in a TLS ServerHello (RFC 8446, 4.1.3). */
 function serverHelloExtensions(bytes: Buffer): number[] {
   const sessionIdAt = 5 + 4 + 2 + 32;
   const lengthAt = sessionIdAt + 1 + bytes.readUInt8(sessionIdAt) + 3;

@@ -73,7 +73,7 @@ describe('Progress', () => {
   });
 
   it.each([
-    // state, match, next, rejected, hint, decreased, next after
+    // Columns: state, match, next, rejected index, hint, whether next is decreased, and next afterwards.
     ['StateReplicate', 5, 10, 5, 5, false, 10],
     ['StateReplicate', 5, 10, 4, 4, false, 10],
     ['StateReplicate', 5, 10, 9, 9, true, 6],

@@ -80,7 +80,7 @@ export class Interaction {
         group.sendSnapshot(first!, second!);
         break;
       case 'set-randomized-election-timeout':
-        // Already applied by electionTimeouts().
+        // Nothing to do: electionTimeouts() applied this directive when the group was created.
         break;
       case 'stabilize':
         this.#stabilize(directive);
