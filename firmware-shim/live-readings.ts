@@ -165,7 +165,7 @@ export class LiveReadings {
     }
   }
 
-  /** Serialized. Failed writes are retried, within the memory limit. */
+  /** Writes waiting and unacknowledged readings to disk, one call at a time. Failed writes are retried, within the memory limit. */
   #keep(): Promise<void> {
     this.#keeping = this.#keeping.then(async () => {
       await this.#keepWaiting();

@@ -44,7 +44,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
     log,
   );
   if (launched !== undefined) return launched;
-  // The first signal starts a clean shutdown. A release on trial gets a second one from its supervisor, which must not kill it.
+  // Ignores repeated signals during shutdown: a release on trial also gets one from its supervisor, which must not kill it.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {});
   const restart = Promise.withResolvers<void>();
   let isToRestart = false;

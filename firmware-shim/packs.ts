@@ -7,7 +7,7 @@ export interface Item {
   span: Span;
 }
 
-/** Older readings go to `backfill`, since subscribers treat `state` as current. */
+/** Readings older than this are published to the `backfill` topic, since subscribers treat the `state` topic as current. */
 const LATE_MS = 60_000;
 const PACK_READINGS_MAX = 100;
 const PACK_BYTES_MAX = 32 * 1024;

@@ -4,7 +4,7 @@ import { writeFileAtomic } from '../core/files/index.ts';
 import type { Clock, Timer } from '../core/time/index.ts';
 import { type Span, Spans } from './spans.ts';
 
-/** Infrequent, to limit card wear. A stale file only costs a check after a crash. */
+/** How often the unpublished positions are saved: rarely, to limit SD card wear. A stale file only costs a check after a crash. */
 const FLUSH_INTERVAL_MS = 5_000;
 const SPAN = /^(\d{1,15})(?:-(\d{1,15}))?$/;
 
@@ -41,7 +41,7 @@ export class Published {
     return published;
   }
 
-  /** All earlier positions are published. */
+  /** The lowest unpublished log position; all earlier ones are published. */
   get position(): number {
     return this.#left.first;
   }

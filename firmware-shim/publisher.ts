@@ -64,11 +64,11 @@ export class Publisher {
     this.#running ??= this.#start();
   }
 
-  /** First declares the records that the log dropped while no gap could be published. */
+  /** Starts publishing, beginning with gap messages for the records that the log dropped while none could be sent. */
   async #start(): Promise<void> {
     const { log, cursor, published } = this.#options;
     this.#takeDropped();
-    // The cursor is saved more often than the published positions.
+    // Marks everything before the log cursor as published, since the cursor is saved more often than the published positions.
     const known = { from: log.firstPosition, to: cursor.position };
     if (known.from < known.to) {
       this.#unread.remove(known);
@@ -142,7 +142,7 @@ export class Publisher {
       this.#packer.add(this.#numbered(stamped, record.position), record.position, timestamps.nowMs());
     }
     this.#packer.flush();
-    // The span has no records.
+    // Reports the whole span as a gap if the log has no records in it.
     if (position === from) this.#takeGap({ from, to });
     this.#readTo = position;
   }

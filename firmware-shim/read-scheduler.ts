@@ -10,7 +10,7 @@ const TIMEOUTS_MS = {
 };
 export type ReadKind = keyof typeof TIMEOUTS_MS;
 
-/** Further reads would only wait for the bus. */
+/** The most concurrent 1-Wire reads; more would only wait for the bus. */
 const ONE_WIRE_READS_MAX = 2;
 
 export interface ReadRequest<T> {

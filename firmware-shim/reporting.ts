@@ -1,7 +1,7 @@
 import type { MetricValue, Values } from '../core/protocol/index.ts';
 import type { Settings } from './settings.ts';
 
-/** Default maximum silence for a value within its dead-band, and so the longest wait for a new subscriber. */
+/** By default, a value that stays within its dead-band is republished after this long, so a new subscriber waits no longer. */
 const SILENT_MS_MAX = 600_000;
 
 /**

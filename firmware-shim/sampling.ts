@@ -20,7 +20,7 @@ export interface SamplingDeps {
   recorder: Pick<Recorder, 'recordOwn'>;
 }
 
-/** Allowed sampling delay, for slow drivers and cards. */
+/** How late a sample may be before the shim counts as unhealthy; it allows for slow drivers and SD cards. */
 const LATE_MS_MAX = 30_000;
 
 /** Samples the machine's sensors periodically and records the values selected for publishing. */

@@ -34,7 +34,7 @@ export class SensorNames {
     return this.#names;
   }
 
-  /** `present` holds all connected sensors. Returns undefined if there are too many. */
+  /** Returns the sensor's metric name, assigning one if needed; undefined if there are too many. `present` has all connected sensors. */
   nameOf(sensor: string, metric: string, present: ReadonlySet<string>): string | undefined {
     const known = this.#names.get(sensor);
     if (known !== undefined) return known;

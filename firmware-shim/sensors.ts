@@ -17,7 +17,7 @@ import { ReadScheduler } from './read-scheduler.ts';
 import type { SensorFs } from './sensor-fs.ts';
 import { SensorNames } from './sensor-names.ts';
 
-/** In naming order, except that all external devices are named first. */
+/** The sensor drivers, in the order in which their sensors get metric names, except that external devices come first. */
 const DRIVERS = {
   iio: scanIio,
   oneWire: scanOneWire,
@@ -85,7 +85,7 @@ export class Sensors {
       measurements.map(async (measurement) => {
         const { driver, device } = measurement;
         if (device === undefined) return;
-        // The read that started a slow device delivers its values.
+        // Skips a slow device that an earlier read() is still measuring; that call delivers its values.
         const isJoining = this.#scheduler.isPending(device.id);
         if (isJoining && onSlow !== undefined && device.kind !== 'fast') return;
         measurement.samples = await this.#scheduler.run({
@@ -116,7 +116,7 @@ export class Sensors {
     return found.map((each) => ('channels' in each ? { driver, device: each } : { driver, samples: [each] }));
   }
 
-  /** A pending external device reserves its names, so that they do not depend on which device responds first. */
+  /** Assigns metric names. An external device still being measured gets its names too, so they do not depend on response order. */
   #assignNames(measurements: readonly Measurement[]): void {
     const metrics = new Map<string, string>();
     for (const { driver, device, samples } of measurements) {

@@ -41,7 +41,7 @@ const DRAIN_TIMEOUT_MS = 2_000;
 /** Limits the wait for a running sample: thermometers may take ten seconds, but shutdown has only four. */
 const SAMPLE_TIMEOUT_MS = 1_000;
 const SEGMENT_BYTES = 4 * 1024 * 1024;
-/** The size limit is enforced by dropping whole segments, so there must be several. */
+/** The fewest log segments: the size limit is enforced by dropping whole segments, so there must be several. */
 const SEGMENTS_MIN = 8;
 const CURSOR = 'publisher';
 

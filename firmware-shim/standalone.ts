@@ -4,7 +4,7 @@ import { systemClock } from '../core/time/index.ts';
 import { runShim } from './main.ts';
 
 const GC_DELAY_MS = 10_000;
-/** V8 flushes bytecode that has not run for this many collections. */
+/** The number of garbage collections to run: V8 flushes bytecode that has not run for this many. */
 const GC_RUNS = 12;
 
 /* The shim's standalone entry point, which `lattice flash` bundles into one file. */
@@ -25,5 +25,5 @@ try {
   process.stderr.write(`${errorLine(error)}\n`);
   process.exitCode = exitCodeOf(error);
 }
-// Closing sockets must not delay the exit.
+// Exits explicitly, so that sockets that are still closing do not delay it.
 process.exit();

@@ -13,18 +13,21 @@ import packageJson from '../package.json' with { type: 'json' };
  */
 const NOT_SOURCE = ['node_modules', 'dist', 'test', 'docs'];
 /**
- * Only `dependencies` are installed with the package: they read their own files, or are required on first use. All other libraries
- * are bundled. The bundler itself is needed only when running from source.
+ * Libraries that are not bundled. `dependencies` are installed with the package, since they read their own files or are required
+ * on first use. The bundler itself is needed only when running from source.
  */
 const EXTERNAL = [...Object.keys(packageJson.dependencies), 'rolldown', 'bufferutil', 'utf-8-validate'].map(
   (name) => new RegExp(`^${name}(/|$)`),
 );
-/** These name their location only in comments, or for features that Lattice does not use: log transports, forked tasks, gRPC servers. */
+/**
+ * Libraries that are safe to bundle although they mention __dirname or import.meta: they do so only in comments, or for features
+ * that Lattice does not use (log transports, forked tasks, gRPC servers).
+ */
 const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron|@grpc\/grpc-js)\//;
 
 process.chdir(join(import.meta.dirname, '..'));
 const folders = [...new Set(globSync('*/**/*.ts', { exclude: NOT_SOURCE }).map((file) => file.split('/')[0]))];
-// Taken first, so that an edit during the build leaves it stale.
+// Sources are fingerprinted before the build, so that an edit made during it marks the build as stale.
 const sources = globSync(['lattice.ts', 'package{,-lock}.json', ...folders.map((folder) => `${folder}/**`)]);
 const fingerprints = Object.fromEntries(sources.map((path) => [path, fingerprint(path)]));
 const entries = globSync(['lattice.ts', '*/index.ts', 'core/*/index.ts', 'core/{clock-sync,device,net}/*/index.ts'], {
@@ -45,7 +48,7 @@ const { output } = await build({
     chunkFileNames: 'chunks/[name].js',
     keepNames: true,
     comments: false,
-    // Node.js hides some deprecation warnings for code under node_modules, which a checkout's bundle is not (mqtt: url.parse).
+    // Silences deprecation warnings (mqtt's url.parse), which Node.js hides under node_modules but not in a checkout's bundle.
     intro: ({ isEntry, name }) => (isEntry && !name.endsWith('index') ? 'process.noDeprecation ||= true;' : ''),
   },
 });
@@ -104,7 +107,7 @@ function etcdProtos(): Plugin {
   };
 }
 
-/** Importing node:http as an ES module evaluates all its getters, which loads undici. As CommonJS they stay lazy. */
+/** Loads node:http as CommonJS, where its getters stay lazy. An ES import evaluates them all, which loads undici. */
 function lazyHttp(): Plugin {
   return {
     name: 'lazy-http',
@@ -113,7 +116,7 @@ function lazyHttp(): Plugin {
   };
 }
 
-/** Routes validate with zod. Fastify would still load its JSON Schema compilers, which are three quarters of its code. */
+/** Stubs out Fastify's JSON Schema compilers, which are three quarters of its code; routes validate with zod instead. */
 function withoutJsonSchemas(): Plugin {
   const stub =
     "module.exports = () => () => { throw new Error('The build omits JSON Schema; see scripts/build.ts.'); };";
@@ -127,7 +130,7 @@ function withoutJsonSchemas(): Plugin {
   };
 }
 
-/** V8 keeps each file's source in memory, at two bytes per character if any is beyond Latin-1. */
+/** Escapes characters beyond Latin-1, since even one makes V8 keep a file's source in memory at two bytes per character. */
 function oneByteSource(): Plugin {
   const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return {

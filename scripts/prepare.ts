@@ -2,8 +2,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 
 /* Run by npm after `npm ci`, before `npm pack`, and for an install from git: builds the package. */
 
-// For a git URL, npm runs `npm install` in a temporary clone. That inherits --global, so it installs no dependencies and
-// replaces the package's destination with a link to the clone, which is deleted afterwards.
+// Refuses a global install from a git URL. npm runs `npm install` in a temporary clone, which inherits --global: it installs no
+// dependencies, and replaces the package's destination with a link to the clone, which is deleted afterwards.
 const gitUrl = process.env['_PACOTE_NO_PREPARE_'];
 if (gitUrl !== undefined && process.env['npm_config_global'] === 'true') {
   process.stderr.write(
@@ -12,8 +12,8 @@ if (gitUrl !== undefined && process.env['npm_config_global'] === 'true') {
   process.exit(1);
 }
 
-// Before Node.js 20.19 (and 22.12), npm silently skips rolldown's native binding, which the build and the tests need.
-// With --omit=dev, it skips all of the build's dependencies.
+// Reinstalls dependencies if rolldown, which the build and the tests need, does not load. Before Node.js 20.19 (and 22.12), npm
+// silently skips its native binding; with --omit=dev, npm skips all of the build's dependencies.
 if (spawnSync(process.execPath, ['--import=rolldown', '--eval=0']).status !== 0) {
   process.stderr.write(`Installing the build's dependencies with Node.js ${process.versions.node} …\n`);
   execFileSync('npm', ['ci', '--ignore-scripts', '--include=dev', '--global=false', '--prefix=.'], {

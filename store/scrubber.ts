@@ -12,13 +12,13 @@ export interface ScrubberOptions {
   log: Pick<Logger, 'info' | 'warn' | 'error'>;
 }
 
-/** A pass reads at most 10 MB/s. */
+/** Bytes verified between pauses, which limits scrubbing to 10 MB/s. */
 const TURN_BYTES = 256 * 1024;
 const TURN_PAUSE_MS = 25;
 /** The pause between passes grows with the store: a minute up to 0.7 MB, a day from 1 GB. */
 const REST = { msPerByte: 0.0864, msMin: 60_000, msMax: 86_400_000 };
 const HEAL_WAIT_MS = { min: 2_000, max: 30_000 };
-/** An attempt may compare the whole store, so the wait is also a multiple of its duration. */
+/** The wait between repair attempts is at least this multiple of an attempt's duration, since one may compare the whole store. */
 const HEAL_REST_FACTOR = 4;
 
 /** Continuously reads all chunks to find damage before a query does, and heals it from replicas. */

@@ -52,7 +52,7 @@ export async function startStore(
   const shared = await openGroup(config, { engine, running, clock, log });
   const appDeps = { engine, authenticator, limits, running, clock, site, log, shared };
   const app = buildStoreApp(appDeps);
-  // Captured before TLS wraps them, since in-process connections need no TLS.
+  // Saves the connection listeners before TLS wraps them, since in-process connections need no TLS.
   const plainListeners = app.server.listeners('connection');
   try {
     await engine.createDatabase(config.database);

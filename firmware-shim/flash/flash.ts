@@ -38,7 +38,7 @@ export interface FlashOptions extends IdentityOptions {
 }
 
 const GIB = 1024 ** 3;
-/** Left free on the boot partition for the system's later use. */
+/** Space left free on the boot partition for the operating system's later use. */
 const SPARE_BYTES = 8 * 1024 * 1024;
 
 export function candidatesFor(options: FlashOptions): Promise<string> {
@@ -115,7 +115,7 @@ export async function reprovision(
   try {
     const limits = limitsOf(options);
     const boot = await bootFilesOnCard((await choose(targetPath, limits)).path);
-    // Only firstrun.sh leaves no trace on a card that has booted.
+    // Falls back to `firstrun`, the only first-boot mechanism that leaves no trace on a card that has booted.
     const init = options.init ?? findFirstBoot(boot.read, 'firstrun');
     const plans = await plansOf(await identitiesOf(options, prompter, note), boot, { ...options, init });
     const { identity, files, firstBoot } = plans[0] as CardPlan;

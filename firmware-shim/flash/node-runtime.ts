@@ -18,7 +18,7 @@ export interface RuntimeSource {
   sizeBytes: number;
 }
 
-/** The digest is from Node's signed list: https://nodejs.org/dist/v24.21.0/SHASUMS256.txt.asc */
+/** The pinned Node.js download. Its digest is from Node's signed list: https://nodejs.org/dist/v24.21.0/SHASUMS256.txt.asc */
 const NODEJS_ORG: RuntimeSource = {
   url: `https://nodejs.org/dist/v24.21.0/${RELEASE}.tar.gz`,
   sha256: '724282c3b43aec998aa9527380465b45d229e021b58035f5f4f63095eabfe5d5',

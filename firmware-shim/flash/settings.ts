@@ -30,7 +30,7 @@ export interface IdentityOptions {
   site?: string;
   broker?: string[];
   siteKeyFile?: string;
-  /** Stands in for the site key when `data` is a login context. */
+  /** Gets passwords and public keys from a remote site, in place of the site key, when `data` names a `lattice login` context. */
   remoteKeys?: {
     devicePassword(device: string, issue: number): Promise<string>;
     publicKeys(): Promise<{ artifacts: string }>;
@@ -65,7 +65,7 @@ export async function identitiesOf(
   const site = options.site ?? endpointsOf(dataDir)?.site ?? SITE;
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
   const given = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
-  // The check compares with this machine's interfaces.
+  // Broker URLs are checked only for a local mesh, since the check compares them with this machine's interfaces.
   const mesh = options.remoteKeys === undefined ? meshToCheck(options, dataDir) : undefined;
   const direct = new Set<string>();
   for (const broker of given) {
@@ -130,7 +130,7 @@ function isAdvertised(url: string, dataDir: string): boolean {
   return mesh !== undefined && deviceBrokerUrls(mesh).some((each) => hostOf(each) === hostOf(url));
 }
 
-/** A card with a CA that is not PEM would never connect. */
+/** Reads and validates --ca-file, since a card whose CA is not PEM would never connect. */
 function caIn(caFile: string | undefined): string | undefined {
   try {
     return readDeviceTls({ caFile }).ca;
@@ -143,7 +143,7 @@ function readableEndpoints(dataDir: string): Endpoints | undefined {
   try {
     return loadEndpoints(dataDir);
   } catch {
-    // With --broker and --site a card needs nothing from mesh.json.
+    // An unreadable mesh.json is not an error: with --broker and --site, a card needs nothing from it.
     return undefined;
   }
 }
@@ -194,7 +194,7 @@ async function secretsOf(
   };
 }
 
-/** The issue number for a new password; see core/auth/issued-passwords.ts. */
+/** The issue number for a new password: the Unix time in seconds. See core/auth/issued-passwords.ts. */
 function issueNow(): number {
   return Math.floor(systemClock.wallMs() / 1_000);
 }
@@ -226,7 +226,7 @@ async function sshKeysOf(files: readonly string[]): Promise<string[]> {
   return plain;
 }
 
-/** Spaces at either end belong to a password; a byte order mark and line endings do not. */
+/** Reads a password file, stripping a byte order mark and line endings but keeping spaces at either end. */
 async function passwordIn(option: string, path: string): Promise<string> {
   return (await contentOf(option, path)).replace(/^\ufeff|[\r\n]+$/g, '');
 }

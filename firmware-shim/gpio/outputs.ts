@@ -66,7 +66,7 @@ export class GpioOutputs {
       this.#version = undefined;
     });
     const version = await this.#version;
-    // The kernel gives a line to one process at a time.
+    // Stops the previous gpioset first, since the kernel gives a GPIO line to one process at a time.
     await this.#release(name);
     const holder = spawn(`${folder}gpioset`, setArguments(version, line, value), { stdio: ['pipe', 'pipe', 'pipe'] });
     let complaint = '';

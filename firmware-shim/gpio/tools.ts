@@ -20,7 +20,7 @@ export function getArguments(version: ToolsVersion, line: GpioLine): string[] {
     : ['--numeric', ...wiring(2, line), `${line.line}`];
 }
 
-/** Version 1 exits when its stdin closes, and so with the shim. Version 2 relies on the service manager to stop it. */
+/** Arguments for gpioset. Version 1 exits with the shim, when its stdin closes; version 2 relies on the service manager. */
 export function setArguments(version: ToolsVersion, line: GpioLine, value: boolean): string[] {
   const setting = `${line.line}=${Number(value)}`;
   return version === 1

@@ -36,7 +36,7 @@ export async function listenOnSocket(options: SocketServerOptions): Promise<{ cl
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
-    // Clients may disconnect at any time.
+    // A socket error only closes that connection, since clients may disconnect at any time.
     socket.on('error', () => socket.destroy());
     void serve(socket, accept);
   });
@@ -98,7 +98,7 @@ async function serve(socket: Socket, accept: (line: string) => Promise<void>): P
     }
   };
   try {
-    // A half-closed client still needs its responses, but Node.js 24.16 would close the socket here by default.
+    // Keeps the socket open when input ends (Node.js 24.16 would close it), since a half-closed client still needs its responses.
     for await (const chunk of socket.iterator({ destroyOnReturn: false })) await answer(splitter.push(chunk));
     await answer(splitter.end());
     socket.end();

@@ -19,7 +19,7 @@ export interface ShimTime {
   readonly hears: readonly TopicKind[];
   /** Call on connect: starts time sync, and limits the wait for it to `waitMsMax`. */
   linkUp(): void;
-  /** Handles a message on one of those topics. */
+  /** Handles a message on one of the time sync topics in `hears`. */
   heard(payload: Uint8Array): void;
   stop(): Promise<void>;
 }
@@ -56,7 +56,7 @@ export async function openShimTime(
   const osBoot = await osBootIdOf(deps.fs, deps.random);
   const last = await lastRecord(deps.readings);
   const osBoots = withCurrentBoot(await readOsBoots(path), osBoot, last);
-  // A full disk must not block startup; the next sync rewrites the file.
+  // A write error is only logged, so that a full disk does not block startup; the next clock sync rewrites the file.
   await writeOsBoots(path, osBoots).catch((error: unknown) =>
     log.error({ code: codeOf(error), err: messageOf(error) }, 'could not save the clock state'),
   );

@@ -3,13 +3,13 @@ import { PPM, shownAt } from '../../core/clock-sync/mesh-time/index.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
 
 /*
- * Maps each boot's monotonic clock to mesh time, so that readings taken before clock sync can be timestamped later.
+ * Maps each OS boot's monotonic clock to mesh time, so that readings taken before clock sync can be timestamped later.
  *
- * Each run of the shim adds a line (a linear mapping) at its first sync, and a reading uses the first line after it. A boot that
- * never synced is estimated once a later boot syncs: it lies between the last known time and the next boot's start. Its last
- * reading is placed just before that start, unless its wall clock gave a time within the interval.
+ * Each run of the shim adds a linear mapping (a TimeLine) at its first sync, and a reading uses the first mapping made after it.
+ * A boot that never synced is estimated once a later boot syncs: it lies between the last known time and the next boot's start.
+ * Its last reading is placed just before that start, unless its wall clock gave a time within the interval.
  *
- * The monotonic clock stops during suspend, so a suspend between a reading and its line causes an error of that length.
+ * The monotonic clock stops during suspend, so a suspend between a reading and its mapping causes an error of that length.
  *
  * Results are never revised, so a republished reading keeps its timestamp.
  */
@@ -57,7 +57,7 @@ const LINES_MAX = 16;
 /** A timestamp with more uncertainty does not count as synchronized. */
 export const SYNC_UNCERTAINTY_MS_MAX = 1_000;
 
-/** Appends the current boot, and notes the last record on the boot that it belongs to. */
+/** Appends the current OS boot to the boot history, and saves the newest log record's times in the boot that wrote it. */
 export function withCurrentBoot(osBoots: readonly OsBoot[], present: string, last: LastRecord | undefined): OsBoot[] {
   const known = osBoots.map((osBoot) => ({ ...osBoot }));
   if (last?.kind === 'unstamped' && !known.some(({ id }) => id === last.osBoot))
@@ -73,7 +73,7 @@ export function withCurrentBoot(osBoots: readonly OsBoot[], present: string, las
   return known.slice(-BOOTS_MAX);
 }
 
-/** Adds a line to the current boot, and estimates the preceding boots that never synced. */
+/** Adds a monotonic-to-mesh-time mapping to the current OS boot, and estimates the start of earlier boots that never synced. */
 export function withLine(osBoots: readonly OsBoot[], line: TimeLine): OsBoot[] {
   const changed = osBoots.map((osBoot) => ({ ...osBoot }));
   const present = changed.at(-1) as OsBoot;
@@ -90,8 +90,8 @@ export function withLine(osBoots: readonly OsBoot[], line: TimeLine): OsBoot[] {
 }
 
 /**
- * The mesh time of a moment in a boot; undefined while unknown. The current boot needs a line after the moment, which this run
- * will add, unless the wait for it has been abandoned (`isLast`).
+ * Converts a monotonic time in an OS boot to mesh time; undefined while unknown. The current boot needs a clock sync after that
+ * time, unless the shim has stopped waiting for one (`isLast`).
  */
 export function momentIn(
   osBoots: readonly OsBoot[],

@@ -15,8 +15,8 @@ export interface TimestampsOptions {
 }
 
 /**
- * Smaller backward steps, as between two runs, are clamped to keep readings in order. A larger one means that mesh time was set,
- * and is accepted.
+ * Timestamps that step back by less than this, as between two runs, are clamped to keep readings in order. A larger step means
+ * that mesh time was set, and is accepted.
  */
 const ORDER_MS_MAX = 1_000;
 
@@ -93,7 +93,7 @@ export class Timestamps {
     signal.removeEventListener('abort', onAbort);
   }
 
-  /** Resets the ordering clamp, for when publishing jumps back in the log. */
+  /** Lets published timestamps go backwards again, for when publishing jumps back in the log. */
   resetOrder(): void {
     this.#publishedMs = Number.NEGATIVE_INFINITY;
   }
@@ -126,9 +126,9 @@ function inOrder(stampMs: number, lastMs: number): number {
   return stampMs < lastMs && lastMs - stampMs <= ORDER_MS_MAX ? lastMs : stampMs;
 }
 
-/** A machine without an RTC starts in 1970, which is worse than no timestamp. */
+/** Timestamps by the system clock. An implausibly early time gives no timestamp: a machine without an RTC starts in 1970. */
 function byWall(wallMs: number): Stamp {
   if (wallMs < READING_LIMITS.pastWallMs) return { tsMs: undefined, timeQuality: 'none' };
-  // Only `est`, since the system clock may not be disciplined.
+  // The time quality is only `est` (estimated), since the system clock may not be synchronized.
   return { tsMs: Math.round(wallMs), timeQuality: 'est' };
 }

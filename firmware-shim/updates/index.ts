@@ -59,7 +59,7 @@ export async function launch(config: UpdatesConfig, args: readonly string[], log
     folder: folderOf(config, log),
     args,
     clock: systemClock,
-    // A backstop for a trial release that fails to roll itself back.
+    // Stops a release that is still on trial after twice its deadline, in case it fails to roll itself back.
     trialMsMax: 2 * updates.withinMs,
     onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'release management failed'),
   });

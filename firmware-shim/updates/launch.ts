@@ -5,8 +5,8 @@ import { type Clock, delay, repeat, type Timer } from '../../core/time/index.ts'
 import type { ReleaseFolder } from './release-folder.ts';
 
 /*
- * The factory program always starts first, and launches the selected release. A confirmed release replaces the process. One on
- * trial runs as a supervised child, in case it cannot roll itself back.
+ * The program installed at flash time always starts first, and launches the selected OTA release. A confirmed release replaces
+ * the process. A release on trial runs as a supervised child, in case it cannot roll itself back.
  */
 
 /** Set in the environment of a launched release. */
@@ -14,7 +14,7 @@ const RELEASE_VARIABLE = 'LATTICE_RELEASE';
 /** The launcher's arguments as JSON, so that a release that replaced it can start it again. */
 const LAUNCHER_VARIABLE = 'LATTICE_LAUNCHER';
 const POLL_MS = 500;
-/** Between two starts of a release on trial. */
+/** The pause between two starts of a release on trial. */
 const PAUSE_MS = 1_000;
 /** Grace period between SIGTERM and SIGKILL. */
 const END_TIMEOUT_MS = 10_000;
@@ -65,7 +65,7 @@ export async function launchRelease(options: LaunchOptions): Promise<number | un
   }
 }
 
-/** Re-executes the factory program. Returns in a supervised release, whose parent does the restart. */
+/** Re-executes the program installed at flash time. Does nothing in a supervised release, whose parent does the restart. */
 export function startAgain(): void {
   const launcher = process.env[LAUNCHER_VARIABLE];
   if (isRelease() && launcher === undefined) return;
@@ -77,7 +77,7 @@ export function startAgain(): void {
 
 async function started({ folder, onFault }: LaunchOptions): Promise<UpdateState> {
   let { state } = stepUpdate(await folder.load(), { type: 'started' });
-  // A full disk must not stop the device from starting.
+  // A save error is only reported, since a full disk must not stop the device from starting.
   await folder.save(state).catch(onFault);
   while (state.runs !== undefined && (await folder.programOf(state)) === undefined) {
     ({ state } = stepUpdate(state, { type: 'lost' }));
@@ -109,7 +109,7 @@ async function supervise(
   const looking = repeat(clock, POLL_MS, async () => {
     isLate = clock.monotonicMs() - startedMs > trialMsMax;
     const isOnTrial = await folder.load().then(({ trial }) => trial !== undefined, onFault);
-    // A confirmed release is restarted without supervision.
+    // Stops the child if its trial has timed out, or if it is confirmed and can restart without supervision.
     if (isLate || isOnTrial === false) end();
   });
   try {

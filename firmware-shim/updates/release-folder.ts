@@ -47,7 +47,7 @@ const savedSchema = z.object({
 export interface ReleaseFolderOptions {
   directory: string;
   fs?: SlotFs;
-  /** The state is unreadable, so the device falls back to the factory program. */
+  /** Called if state.json is unreadable; the device then falls back to the program installed at flash time. */
   onDamaged: (reason: string) => void;
 }
 
@@ -68,7 +68,7 @@ export class ReleaseFolder implements ReleaseStore {
   /** The selected program's path, if it is present and intact. */
   async programOf({ runs }: Pick<UpdateState, 'runs'>): Promise<string | undefined> {
     if (runs === undefined) return undefined;
-    // Not via the link, which is stale if the state could not be saved.
+    // Uses the slot's folder rather than the `current` link, which is stale if the state could not be saved.
     const folder = join(this.#directory, runs);
     const program = join(folder, PROGRAM);
     return (await this.#isWhole(program, await this.#chunksIn(folder))) ? program : undefined;
@@ -117,7 +117,7 @@ export class ReleaseFolder implements ReleaseStore {
     // The slot's program may be this release (after a power cut) or share its start, so reuse the matching chunks.
     if (await this.#isThere(program)) await fs.rename(program, part);
     let written = await this.#countRight(part, chunks);
-    // The rest is half-written or from another release.
+    // Truncates after the matching chunks; the rest is half-written or from another release.
     if ((await fs.readAt(part, written * CHUNK_BYTES, 1)).length > 0) await fs.truncate(part, written * CHUNK_BYTES);
     return {
       get written() {

@@ -10,7 +10,7 @@ export interface RowLayout {
 export interface RowShape {
   key: string;
   readonly layout: RowLayout;
-  /** Cached by the engine: the key's last position in a policy's index. */
+  /** Cached by the engine: where this series key was last found in a retention policy's KeyIndex. */
   keyAt: number;
 }
 

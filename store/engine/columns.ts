@@ -15,7 +15,7 @@ export interface Column {
 /** One series' points, in rows [from, to), with strictly ascending timestamps. */
 export interface Run {
   readonly era: number;
-  /** ns since the start of the era. */
+  /** Timestamps in ns since the start of the era, an eight-week time partition (era.ts). */
   readonly timesNs: Float64Array;
   readonly from: number;
   readonly to: number;
@@ -53,7 +53,7 @@ export class ColumnBuilder implements Column {
   copy(at: number, source: Column, from: number, to: number): void {
     const { values, texts } = source;
     for (let row = from, into = at; row < to; row++, into++) {
-      // Strings usually repeat, which saves the lookup.
+      // A string that repeats the previous row's, as most do, reuses its index without a lookup.
       if (texts === undefined) this.values[into] = values[row] as number;
       else if (row > from && values[row] === values[row - 1]) this.values[into] = this.values[into - 1] as number;
       else this.set(into, source, row);

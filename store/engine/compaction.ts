@@ -4,15 +4,15 @@ import type { StoredFile } from './points.ts';
 import { type Deletion, isDeleted } from './read/index.ts';
 
 /*
- * Size-tiered compaction (O'Neil et al. 1996). Each seal leaves a small file that every query must check, so four or more
+ * Size-tiered compaction (O'Neil et al. 1996). Each flush leaves a small file that every query must check, so four or more
  * adjacent files of similar size are merged; a point is rewritten once per fourfold growth. Only adjacent files merge, to
- * preserve write order. A damaged file is skipped until its loss is healed or accepted.
+ * preserve write order. A damaged file is skipped until its points are restored from a replica or an operator accepts the loss.
  */
 const FILES_MIN = 4;
 const FILES_MAX = 16;
 const GROWTH = 4;
 const TIER_BYTES = 256 * 1024;
-/** Merging beyond this is slow and gains nothing. */
+/** The most rows in a merged file; larger merges are slow and gain nothing. */
 const ROWS_MAX = 64_000_000;
 /** A file expires with its newest point, so it may span at most a quarter of the retention period. */
 const PARTS_OF_RETENTION = 4n;
@@ -67,8 +67,8 @@ function longest(
       if (next.lastNs > lastNs) lastNs = next.lastNs;
       if (next.lastNs < goesFirstNs) goesFirstNs = next.lastNs;
       const partNs = durationNs / PARTS_OF_RETENTION;
-      // Clamped to now, so that a device's fast clock does not block merging for years. A long span caused by a slow clock is
-      // fine too if all the files expire at about the same time.
+      // The span ends at now at the latest, so that a device's fast clock does not block merging for years. A long span caused by
+      // a slow clock is also allowed if all the files expire at about the same time.
       const spanNs = (lastNs < nowNs ? lastNs : nowNs) - firstNs;
       const isTooLong = durationNs !== 0n && spanNs > partNs && lastNs - goesFirstNs > partNs;
       if (rows > ROWS_MAX || isTooLong) break;

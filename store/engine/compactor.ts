@@ -14,11 +14,11 @@ export interface CompactorOptions {
   places: Places;
   clock: Clock;
   expiry: ExpiryClock;
-  /** Head size that triggers a seal; writes block at twice this. */
+  /** The size of in-memory points that triggers a flush to chunk files; writes block at twice this. */
   headBytesMax: number;
-  /** A long log also triggers a seal: a repeated string takes eight bytes in memory but its full length in the log. */
+  /** A long write-ahead log also triggers a flush: a repeated string takes eight bytes in memory but its full length in the log. */
   isLogLong(): boolean;
-  /** Separate threads, so that a long compaction never delays writes. */
+  /** Flushes (`sealer`) and compactions run on separate threads, so that a long compaction never delays writes. */
   sealer: JobRunner;
   compactor: JobRunner;
   /** Called once all points before this log position are in chunk files. */
@@ -35,10 +35,10 @@ export class Compactor {
   #sealing: Promise<void> | undefined;
   /** Points before this log position are in chunk files. */
   #position = 0;
-  /** The seal in progress. */
+  /** The flush to chunk files that is in progress. */
   #turn: Promise<void> = Promise.resolve();
   #compacting: Promise<void> = Promise.resolve();
-  /** The last seal's error; cleared by a successful seal. */
+  /** The last flush's error; cleared by a successful flush. */
   #failure: LatticeError | undefined;
   seals = 0;
   compactions = 0;
@@ -48,7 +48,7 @@ export class Compactor {
     this.#options = options;
   }
 
-  /** Call after each state change. Starts a seal if the head is full or the log is long. */
+  /** Call after each state change. Starts a flush to chunk files if the in-memory points or the log have grown too large. */
   sealIfDue(): void {
     const { points } = this.#state;
     const { headBytesMax, isLogLong } = this.#options;
@@ -61,7 +61,7 @@ export class Compactor {
     return this.#state.points.memoryBytes >= 2 * this.#options.headBytesMax;
   }
 
-  /** Resolves when the head has room. Rejects with the seal's error, such as DISK_FULL. */
+  /** Resolves when there is room for more in-memory points. Rejects with the flush's error, such as DISK_FULL. */
   async room(): Promise<void> {
     while (this.isFull) {
       this.#assertWorking();
@@ -70,7 +70,7 @@ export class Compactor {
     }
   }
 
-  /** Seals all points written so far. Rejects with DISK_FULL or DISK_FAILED. */
+  /** Flushes all points written so far to chunk files. Rejects with DISK_FULL or DISK_FAILED. */
   async seal(): Promise<void> {
     this.#state.freeze();
     const last = this.#state.points.frozen.at(-1) as Batch;
@@ -133,7 +133,7 @@ export class Compactor {
     });
   }
 
-  /** Rewrites a file without its unreadable chunks, unless it has more damage than `expendable`. */
+  /** Rewrites a chunk file without its unreadable chunks, unless it has damage beyond that listed in `expendable`. */
   rewrite(id: number, expendable: FileDamage): Promise<void> {
     return this.#queue(async () => {
       const stored = this.#state.points.files.find(({ file }) => file.id === id);
@@ -147,7 +147,7 @@ export class Compactor {
     return this.#queue(() => this.#options.compactor.run({ type: 'backup', places: this.#options.places, directory }));
   }
 
-  /** Safe at any time: unsealed points are in the log, and an aborted merge leaves its inputs intact. */
+  /** Safe at any time: unflushed points are in the write-ahead log, and an aborted merge leaves its inputs intact. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#options.compactor.abandon();
@@ -173,7 +173,7 @@ export class Compactor {
       await turn;
       if (this.#failure !== undefined) await delay(this.#options.clock, RETRY_MS, this.#closing.signal);
     }
-    // Cleared synchronously: a batch frozen before the promise settles must start a new seal.
+    // Cleared synchronously, so that a batch queued before this promise settles starts a new flush.
     this.#sealing = undefined;
     this.#queue(() => this.#mergeSome()).catch(() => {});
   }
@@ -181,13 +181,13 @@ export class Compactor {
   async #sealOne(batch: Batch): Promise<void> {
     const { points, catalogue } = this.#state;
     const { places, sealer, onSealed } = this.#options;
-    // Failed appends give up their log positions, so the batch's end is only known once all have settled.
+    // Waits for the batch's log appends: failed ones give up their positions, so its end position is only known afterwards.
     await Promise.allSettled([...batch.appends]);
     const files = filesOf(batch, {
       newId: () => catalogue.newId(),
       nowNs: (policy) => this.#options.expiry.nowNs(policy),
     });
-    // An empty batch may have started before the previous batch's records were durable.
+    // Never moves the position back: an empty batch may have started before the previous batch's records were durable.
     this.#position = Math.max(this.#position, batch.nextPosition);
     const position = ['putState', 'log_position', this.#position] as const;
     const nextId = ['putState', 'next_id', catalogue.newId()] as const;
@@ -208,7 +208,8 @@ export class Compactor {
     } catch (error) {
       this.#failure =
         codeOf(error) === undefined ? new LatticeError('DISK_FAILED', messageOf(error)) : (error as LatticeError);
-      // A crashed thread may already have added these files to the catalogue, and the retry writes new ones.
+      // Drops this attempt's files in the retry, which writes new ones: a crashed thread may already have added them to the
+      // catalogue.
       if (!(error instanceof LatticeError)) batch.changes.push(...files.map(({ id }) => ['dropFile', id] as const));
       return;
     }
@@ -216,7 +217,7 @@ export class Compactor {
     collectDroppedTables(batch.memory.bytes);
   }
 
-  /** Writes changes to the catalogue file. Only the sealer thread does so, which serializes them. */
+  /** Writes changes to the catalogue file. Only the flush thread (`sealer`) does so, which serializes them. */
   async #note(changes: CatalogueChange[]): Promise<void> {
     const { places, sealer, clock } = this.#options;
     const { signal } = this.#closing;
@@ -285,7 +286,7 @@ export class Compactor {
         ...result.files.map((file) => ['addFile', file.id, policy.id, generation] as const),
       ]);
     } catch (error) {
-      // During shutdown the catalogue may or may not list the file; the next start cleans up.
+      // Keeps the new file during shutdown, when the catalogue may or may not list it; the next start cleans up.
       if (!this.#closing.signal.aborted) rmSync(chunkPath(places, id), { force: true });
       throw error;
     }
@@ -296,7 +297,7 @@ export class Compactor {
     return result.files.reduce((sum, { rows }) => sum + rows, 0);
   }
 
-  /** Drops a deletion once every file that it covers was written after it, and so excludes the deleted points. */
+  /** Drops a tombstone once every file that it covers was written after it, and so excludes the deleted points. */
   #forgetDeletions(policy: PolicyRecord): void {
     const { points, catalogue } = this.#state;
     for (const measurement of policy.measurements.values()) {

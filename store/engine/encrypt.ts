@@ -15,7 +15,8 @@ export async function checkStoreFormats(places: Places): Promise<void> {
 export async function encryptStoreFiles(places: Places): Promise<void> {
   if (keyFor(places.catalogue) === undefined) return;
   try {
-    // The catalogue goes first: a version without encryption refuses it, but would mistake encrypted chunks for damage.
+    // Encrypts the catalogue first: a Lattice version without encryption refuses it, but would mistake encrypted chunks for
+    // damage.
     encryptCatalogue(places.catalogue);
     for (const path of chunkFilesOf(places).filter(isPlainChunkFile)) {
       encryptChunkFile(path, `${places.chunks}/encrypting.tmp`);

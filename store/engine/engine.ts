@@ -64,7 +64,7 @@ export class ColumnarEngine implements Engine {
   #pointsQuarantined = 0;
   #fenced = 0;
 
-  /** Use openEngine. */
+  /** Do not call directly; use openEngine. */
   constructor({ state, log, compactor, damage, clock, expiry, catalogueFile, writeQueueBytesMax }: EngineParts) {
     this.damage = damage;
     this.#state = state;
@@ -150,7 +150,7 @@ export class ColumnarEngine implements Engine {
       let { body, rows } = request;
       let outcome: WriteOutcome | undefined;
       for (;;) {
-        // Another waiting writer may have filled the head again.
+        // Loops, since another waiting writer may have filled the in-memory buffer again.
         while (this.#compactor.isFull) await this.#compactor.room();
         this.#assertOpen();
         const turn = await this.#commit({ ...request, body, rows }, nowMs);
@@ -158,7 +158,7 @@ export class ColumnarEngine implements Engine {
         body = body.subarray(turn.taken);
         rows = undefined;
         if (body.byteLength === 0 || outcome.fencedBy !== undefined) return outcome;
-        // Yields explicitly, since a slice that stores nothing does not await the disk.
+        // Yields to the event loop, since a slice of the body that stores nothing does not await the disk.
         await new Promise((resolve) => setImmediate(resolve));
       }
     } finally {
@@ -167,7 +167,7 @@ export class ColumnarEngine implements Engine {
   }
 
   async expire(): Promise<number> {
-    // Sweep first: it frees disk space, which the log needs too.
+    // Removes expired files first, since that frees disk space, which the log needs too.
     const points = await this.#compactor.sweep();
     await dropExpiredSeries(this.#state, {
       nowNs: this.#view.nowNs,
@@ -196,7 +196,7 @@ export class ColumnarEngine implements Engine {
         commit: async (write) => (await this.#commit(write, this.#clock.wallMs())).outcome,
         seal: () => this.#compactor.seal(),
         save: async (backlog) => {
-          // The database may have been dropped and recreated meanwhile.
+          // Saves the backlog only if the database has not been dropped or recreated meanwhile.
           if (this.#state.catalogue.databases.get(database) === record)
             await this.#change({ type: 'rolledUp', database, backlog });
         },
@@ -269,7 +269,7 @@ export class ColumnarEngine implements Engine {
         await this.#append(encodeWrite(request, without(request.body.subarray(0, taken), refused), nowMs));
       }
     } finally {
-      // Also after a log-full error, since sealing frees log space.
+      // Runs even after a log-full error, since flushing to chunk files frees log space.
       this.#compactor.sealIfDue();
     }
     return { outcome, taken };
@@ -282,7 +282,7 @@ export class ColumnarEngine implements Engine {
     try {
       await this.#append(encodeChange(change, nowMs));
     } catch {
-      // The change is already applied and later writes depend on it. It missed the log, so persist it by sealing.
+      // The log append failed, so persist the change by a flush instead: it is already applied, and later writes depend on it.
       await this.#compactor.seal();
     }
     this.#compactor.sealIfDue();

@@ -28,7 +28,7 @@ export function toTimeNs(era: number, offsetNs: number): bigint {
   return eraStartNs(era) + BigInt(offsetNs);
 }
 
-/** The timestamp's offset in `era`; -1 if it is earlier, ERA_NS if later. */
+/** The timestamp's offset in ns from the start of `era` (an eight-week period); -1 if it is earlier, ERA_NS if later. */
 export function offsetIn(era: number, time: EraTime): number {
   if (time.era === era) return time.offsetNs;
   return time.era < era ? -1 : ERA_NS;

@@ -26,7 +26,7 @@ export async function dropExpiredSeries(
     for (const measurement of policy.measurements.values()) {
       const all = [...measurement.seriesByKey.values()];
       for (let start = 0; start < all.length; start += TURN_SERIES) {
-        // The measurement may have been dropped or recreated during the yield.
+        // Stops if the measurement was dropped or recreated while this loop yielded.
         const isThere = policy.measurements.get(measurement.name) === measurement;
         if (!isThere || policy.durationNs === 0n || isClosed()) break;
         const oldestNs = nowNs(policy) - policy.durationNs;
@@ -53,6 +53,6 @@ function hasExpired(series: SeriesRecord, points: Points, oldestNs: bigint): boo
     series.newestMs = Number(toTimeNs(run.era, run.timesNs[run.to - 1] as number) / NS_PER_MS);
     return false;
   }
-  // Points in an unreadable file may be readable again after a restart.
+  // Keeps the series while any file is unreadable, since its points may be readable again after a restart.
   return !points.lacksFiles;
 }

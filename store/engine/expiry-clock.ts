@@ -52,7 +52,7 @@ export class ExpiryClock {
     return wallMs;
   }
 
-  /** The time from which a policy's duration counts back. In a site's database it lags while old points must be kept. */
+  /** The time from which a retention period counts back. In a site's database it lags while rollups still need old points. */
   nowNs(policy?: PolicyRecord): bigint {
     const oldestMs = policy?.durationNs ? horizonMs(policy, this.#options.clock.wallMs()) : undefined;
     if (policy !== undefined && oldestMs !== undefined) return BigInt(oldestMs) * NS_PER_MS + policy.durationNs;

@@ -12,7 +12,7 @@ export function isRollupPolicy({ name, isDefault }: PolicyRecord): boolean {
   return isDefault || Object.hasOwn(ROLLUP_BUCKET_MS, name);
 }
 
-/** Infinity means forever. */
+/** The policy's retention period in ms; Infinity means forever. */
 export function keepMsOf(policy: Pick<PolicyRecord, 'durationNs'> | undefined): number {
   return Number((policy?.durationNs ?? 0n) / 1_000_000n) || Number.POSITIVE_INFINITY;
 }

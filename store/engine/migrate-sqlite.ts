@@ -46,7 +46,7 @@ export async function migrateSqliteRows(dataDir: string, engine: Engine): Promis
   return points;
 }
 
-/** A running earlier version holds an SQLite lock on this file. */
+/** Throws DATA_LOCKED if an earlier Lattice version is running, which holds an SQLite lock on this file. */
 function assertUnused(dataDir: string): void {
   const db = new DatabaseSync(`${dataDir}/lock`);
   try {

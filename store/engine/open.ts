@@ -32,7 +32,7 @@ export interface EngineOptions {
   fs?: LogFs;
   /** Default: 2 GiB. */
   logBytesMax?: number;
-  /** Runs seals and compactions. Default: worker threads. */
+  /** Runs flushes and compactions. Default: worker threads. */
   helper?: () => JobRunner;
   /** Called when a damaged log or catalogue file is repaired without loss on opening. */
   onRepaired?: (path: string) => void;
@@ -43,10 +43,10 @@ const MIB = 1024 * 1024;
 /** Room in a log record besides the body. */
 const RECORD_HEAD_BYTES = 64 * 1024;
 const LOG_BYTES_MAX = 2048 * MIB;
-/** The log fill ratio that forces a seal; the rest absorbs writes during the seal. */
+/** In-memory points are flushed to chunk files once the write-ahead log is this full; the rest absorbs writes during the flush. */
 const LOG_PART_PACKED = 1 / 4;
 const REPLAY_BYTES = 4 * MIB;
-/** Verified before the first request. The rest is left to the paced scrub. */
+/** Bytes of chunk files verified before the first request. The background scrubber verifies the rest. */
 const SCRUB_BYTES = 32 * MIB;
 
 /**
@@ -135,7 +135,8 @@ function load(state: StoreState, places: Places, log: SegmentedLog, { dataDir, o
   for (const { scope, token } of stored.fences) state.fences.set(scope, token);
   const known = new Set(stored.files.map(({ id }) => id));
   for (const name of found) {
-    // Orphaned by a crash between a file's creation or removal and the catalogue update.
+    // Removes files that the catalogue does not list, left by a crash between creating or removing a file and the catalogue
+    // update.
     if (!known.has(chunkFileId(name) as number)) removeChunkFile(`${places.chunks}/${name}`);
   }
   state.points.addFiles(
@@ -173,7 +174,7 @@ async function replay(
       state.points.active.nextPosition = position;
     }
     compactor.sealIfDue();
-    // On a full disk, continue anyway so that queries work: these points fitted in memory before.
+    // Ignores a failed flush on a full disk, so that queries still work: these points fitted in memory before.
     if (compactor.isFull) await compactor.room().catch(() => {});
   }
   logLoss.add(log.durablePosition - position, previousMs, 0);

@@ -9,7 +9,7 @@ export function filesOf(
 ): SealJob['files'] {
   const byPolicy = Map.groupBy(batch.tables, ([measurement]) => measurement.policy);
   return [...byPolicy].map(([policy, tables]) => ({
-    // Allocated now: a later deletion gets a greater id, which shows that this file does not reflect it.
+    // The file id is allocated now, so that a later deletion gets a greater id, which shows that the file still has those points.
     id: newId(),
     policy: policy.id,
     generation: batch.generation,

@@ -6,13 +6,13 @@ import { type HeadMemory, HeadTable } from './head/index.ts';
 import { fileSources, headSource, readRuns, type Source } from './read/index.ts';
 import { watch } from './rollup-watch.ts';
 
-/** The points written since the last seal, or those being sealed. */
+/** In-memory points that are flushed to chunk files together: the newest writes, or earlier ones awaiting their flush. */
 export interface Batch {
   readonly memory: HeadMemory;
   /** The log position after the batch's last durable record. */
   nextPosition: number;
   readonly appends: Set<Promise<unknown>>;
-  /** Set when the batch is frozen; later batches have greater generations. */
+  /** A sequence number, set when the batch is closed for flushing; later batches have greater ones. */
   generation: number;
   /** Catalogue changes to commit with these points. */
   changes: CatalogueChange[];
@@ -29,15 +29,15 @@ export interface StoredFile {
   readonly lastNs: bigint;
 }
 
-/** All points: in the head, in batches being sealed, and in chunk files. */
+/** All of the store's points: in the active in-memory batch, in batches being flushed, and in chunk files. */
 export class Points {
   active = newBatch();
-  /** Oldest first. */
+  /** Batches that take no more writes and await their flush, oldest first. */
   readonly frozen: Batch[] = [];
-  /** In generation order. */
+  /** Chunk files, oldest writes first. */
   files: StoredFile[] = [];
   readonly cache: ChunkCache;
-  /** Damage counted outside the current files. */
+  /** Counts a restored catalogue file, and the damaged chunks of files that have since been removed. */
   #damagedBefore = 0;
 
   constructor(cacheBytesMax: number) {
@@ -84,7 +84,7 @@ export class Points {
     return table;
   }
 
-  /** Queues the active batch for sealing, with the catalogue's changes, and starts a new one. */
+  /** Queues the active batch for flushing to chunk files, with the catalogue's changes, and starts a new one. */
   freeze(generation: number, changes: CatalogueChange[]): void {
     const batch = this.active;
     batch.generation = generation;
@@ -98,7 +98,7 @@ export class Points {
     this.active.nextPosition = batch.nextPosition;
   }
 
-  /** Replaces a sealed batch with its files. */
+  /** Replaces a flushed in-memory batch with the chunk files written from it. */
   sealed(batch: Batch, files: readonly StoredFile[]): void {
     this.frozen.splice(this.frozen.indexOf(batch), 1);
     this.addFiles(files);
@@ -178,7 +178,7 @@ export interface RunQuery {
   fromNs: bigint;
   toNs: bigint;
   isDescending: boolean;
-  /** Earlier points have expired. */
+  /** The retention cutoff: earlier points have expired. */
   oldest: bigint | undefined;
 }
 

@@ -12,15 +12,15 @@ const NOTED_MAX = 1_024;
 export interface StoredBacklog {
   spans: Span[];
   time: SiteTime;
-  /** Earlier readings may have expired, possibly under a previous retention setting. */
+  /** Readings before this time may have expired, possibly under a previous retention setting. */
   expiredBeforeMs?: number | undefined;
-  /** Readings from `fromMs` on may have wrong timestamps. They are kept for `leftMs` of trusted time so that they can be corrected. */
+  /** Suspends expiry from `fromMs` on, for `leftMs` of trusted time, so that readings with wrong timestamps can be corrected. */
   hold?: { fromMs: number; leftMs: number } | undefined;
 }
 
 /**
- * The minutes of a database whose rollups may be stale. Their points do not expire. It starts as all time, so that data from
- * older versions gets rolled up.
+ * The minutes of a database whose rollups may be stale; their points do not expire. The backlog initially covers all time, so
+ * that data from older versions gets rolled up.
  */
 export class RollupBacklog {
   time: SiteTime = { disputedMs: 0 };
@@ -40,7 +40,7 @@ export class RollupBacklog {
     return Math.min(...[this.#spans[0]?.[0], this.#taken[0]?.[0], this.hold?.fromMs].map((ms) => ms ?? ALL_TIME[1]));
   }
 
-  /** Points from this time on are already in the backlog. */
+  /** Writes with timestamps from this time on need not be tracked, since the backlog already covers them. */
   get watchedUntilMs(): number {
     const [fromMs, toMs] = this.#spans.at(-1) ?? [0, 0];
     return toMs >= ALL_TIME[1] ? fromMs : ALL_TIME[1];
@@ -59,8 +59,8 @@ export class RollupBacklog {
   }
 
   /**
-   * Returns the spans before `untilMs`, a minute boundary. They stay in the backlog until `finish`; concurrent writes stay beyond
-   * that.
+   * Returns the backlog's spans before `untilMs`, a minute boundary. They stay in the backlog until `finish`, and minutes written
+   * in the meantime stay after it too.
    */
   take(untilMs: number): Span[] {
     this.#fold();

@@ -1,6 +1,6 @@
 import { bucketStart, inBuckets, minus, type Span, union } from '../../core/time/index.ts';
 
-/** Beyond this, the shortest span is dropped and queries read its raw readings. */
+/** The most verified time spans kept. Beyond this, the shortest is dropped and queries read its raw readings. */
 const VERIFIED_MAX = 1_024;
 /** Changed buckets are buffered up to this many, then folded into spans. */
 const NOTED_MAX = 4_096;
@@ -17,7 +17,7 @@ export interface StoredRollups {
 export class RollupState {
   readonly bucketMs: number;
   #verified: Span[];
-  /** Written but not yet verified. */
+  /** Time spans whose rollups are written but not yet compared with the raw readings. */
   #pending: Span[];
   #isChanged = false;
   #checking: Span | undefined;
@@ -43,7 +43,7 @@ export class RollupState {
     return this.#pending;
   }
 
-  /** Readings from this time on need not be reported. */
+  /** Writes with timestamps from this time on need not be tracked, since no rollup there is verified or being checked. */
   get watchedUntilMs(): number {
     return Math.max(
       this.#verified.at(-1)?.[1] ?? Number.NEGATIVE_INFINITY,

@@ -14,7 +14,7 @@ function rollupsOf({ name, policy }: MeasurementRecord): RollupState[] {
 }
 
 /**
- * Makes a table report rows that can invalidate rollups: every rollup row, and readings for times already rolled up. Current
+ * Makes a table report rows that can invalidate rollups: every rollup row, and readings for times already rolled up. Other
  * readings cost only a comparison.
  */
 export function watch(table: HeadTable, measurement: MeasurementRecord): void {
@@ -33,7 +33,7 @@ export function watch(table: HeadTable, measurement: MeasurementRecord): void {
   });
 }
 
-/** Call after a database's backlog has shrunk. */
+/** Updates which writes the in-memory tables report to the rollup backlog. Call after the backlog has shrunk. */
 export function watchAll({ policies }: DatabaseRecord): void {
   for (const { measurements } of policies.values()) {
     const measurement = measurements.get(MEASUREMENTS.reading);

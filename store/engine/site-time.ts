@@ -3,7 +3,7 @@
  * persisted. Until then it advances by uptime alone, so expired points really are that old.
  */
 const HOUR_MS = 3_600_000;
-/** An unset clock starts in 1970 and will not run for ten years. */
+/** Times before this come from an unset clock, which starts in 1970 and will not run for ten years. */
 export const UNSET_CLOCK_BEFORE_MS = Date.UTC(1980, 0);
 
 export interface SiteTime {
@@ -20,7 +20,7 @@ export interface TimeReport {
   elapsedMs: number;
   /** The store's own estimate, against which the first report is checked. */
   ownMs: number;
-  /** Caps the wait at the retention period: by then all readings from before a jump have expired, whichever clock is right. */
+  /** The longest that a forward jump is distrusted: the retention period, after which earlier readings expire by either clock. */
   waitMsMax: number;
 }
 

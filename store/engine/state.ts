@@ -54,7 +54,7 @@ export class StoreState {
     };
   }
 
-  /** May consume only part of a long body: see `taken`. */
+  /** Applies a write request. It may consume only part of a long body; the result's `taken` says how many bytes. */
   write(request: WriteRequest, nowMs: number, expiryNs: ExpiryTime): IngestResult {
     const fencedBy = request.fence && this.#admit(request.fence);
     if (fencedBy !== undefined) return nothingOf(request, fencedBy);
@@ -170,7 +170,7 @@ export class StoreState {
       this.#deleteRange(home, rollups);
       database.backlog.add([rollups.recompute]);
     }
-    // The delete removes the whole buckets in which it ends, so recompute those too.
+    // Also recomputes the rollup buckets at the end of the deleted range, which the delete removes whole.
     const endMs = Number(range.toNs / NS_PER_MS);
     database.backlog.add([[endMs - 1, endMs + 1]]);
   }
@@ -191,7 +191,7 @@ export class StoreState {
     }
   }
 
-  /** Closes the active batch so that it can be sealed. */
+  /** Closes the active batch of in-memory points, so that it can be flushed to chunk files. */
   freeze(): void {
     const generation = this.catalogue.newId();
     this.points.freeze(generation, this.catalogue.takeChanges());
@@ -230,7 +230,7 @@ export class StoreState {
     this.catalogue.removeMeasurement(measurement);
   }
 
-  /** Adds a tombstone for the existing points; later writes get a later generation and survive. */
+  /** Adds a tombstone that deletes the existing points in the range, but not those written later. */
   #deleteRange(measurement: MeasurementRecord, { keys, fromNs, toNs }: PointRange): void {
     const found = keys.flatMap((key) => measurement.seriesByKey.get(key) ?? []);
     if (found.length === 0) return;

@@ -66,7 +66,7 @@ export interface Rollup {
   readonly measurement: Measurement;
   /** Spans of whole buckets (ms) in which the rollups match the readings and neither has expired. */
   verified(): Span[];
-  /** Spans written but not yet compared with the readings. */
+  /** Time spans whose rollups are written but not yet compared with the readings. */
   pending(): readonly Span[];
   /** Tracks changes in the span until endCheck or abandonCheck. One check at a time. */
   beginCheck(span: Span): void;
@@ -117,11 +117,11 @@ export interface WriteRequest {
   stampUnitNs: bigint;
   /** The writer's fencing token. Nothing is stored if a later token has been seen. */
   fence?: FencingToken | undefined;
-  /** Migrated or repaired data, which is exempt from limits. */
+  /** True for migrated or repaired data, which is exempt from the series and field limits. */
   isOld?: boolean;
 }
 
-/** Every point not reported here is stored and synced. */
+/** The result of a write. Every point not reported here as malformed or dropped is stored and synced. */
 export interface WriteOutcome {
   stored: number;
   /** Parse errors, worded as in InfluxDB. */
@@ -139,7 +139,7 @@ export interface EngineStats {
   series: number;
   pointsWritten: number;
   pointsDropped: number;
-  /** Dropped points that belonged to new series over a limit. */
+  /** Points dropped because their new series exceeded a cardinality limit. */
   pointsQuarantined: number;
   /** Log syncs; concurrent writes share one. */
   commits: number;
@@ -148,7 +148,7 @@ export interface EngineStats {
   bytes: number;
   /** The chunk files' share of `bytes`. */
   chunkBytes: number;
-  /** Memory used by unsealed points. */
+  /** Memory used by points not yet flushed to chunk files. */
   headBytes: number;
   cacheBytes: number;
   /** Unreadable chunks and log records since startup. */
@@ -158,11 +158,11 @@ export interface EngineStats {
 export interface Loss {
   /** A sentence that names the file and the lost data. */
   readonly text: string;
-  /** Damaged chunks or log records. */
+  /** The number of damaged chunks or log records. */
   readonly parts: number;
   /** The affected ranges, if known. */
   readonly extents: readonly LostExtent[] | undefined;
-  /** Clears the loss once it is healed or accepted. Rejects with DISK_FULL or DISK_FAILED. */
+  /** Clears the loss once a replica has restored the points or an operator accepts it. Rejects with DISK_FULL or DISK_FAILED. */
   settle(): Promise<void>;
 }
 
@@ -174,12 +174,12 @@ export interface LostExtent {
   /** Both ends are inclusive. */
   fromNs: bigint;
   toNs: bigint;
-  /** The minimum number of points in the extent once it is healed. */
+  /** The fewest points that this range must have for the loss to count as restored. */
   rowsMin: number;
 }
 
 export interface StoreDamage {
-  /** Known losses that are neither healed nor accepted. They survive a restart. */
+  /** Known data losses that no replica has restored and no operator has accepted. They survive a restart. */
   losses(): Loss[];
   /** Verifies the next chunks, about `bytesMax` of them. Returns true at the end of a pass over all files. */
   scrub(bytesMax: number): boolean;

@@ -89,7 +89,7 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
   };
 }
 
-/** Only the readings of the default policy are rolled up. */
+/** The measurement's rollups at one level; undefined outside the default policy, whose readings alone are rolled up. */
 function rollupView(source: MeasurementRecord, level: RollupLevel, context: ViewContext): Rollup | undefined {
   const home = source.policy.database.policies.get(level)?.measurements.get(source.name);
   if (home?.rollup === undefined || !source.policy.isDefault) return undefined;
@@ -101,7 +101,8 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
     measurement: measurementView(home, context),
     verified() {
       const horizons = [source.policy, policy].map((one) => Number(context.nowNs(one) / NS_PER_MS) - keepMsOf(one));
-      // The backlog can move the horizon back, to times whose points have already expired.
+      // Also applies the plain retention cutoff, since the rollup backlog can move `horizons` back to points that already
+      // expired.
       const dueMs =
         (policy.database.backlog.time.nowMs ?? ALL_TIME[0]) - Math.min(keepMsOf(source.policy), keepMsOf(policy));
       const oldestMs = bucketStart(Math.max(dueMs, ...horizons), bucketMs) + 2 * bucketMs;

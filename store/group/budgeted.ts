@@ -13,7 +13,7 @@ export function budgeted(running: RunningQueries, clock: Pick<Clock, 'monotonicM
         try {
           running.hold(query, bytes);
         } catch (cause) {
-          // Never STORE_BUSY, which the coordinator would treat as this member being offline.
+          // Reports QUERY_LIMIT rather than STORE_BUSY, which the coordinator would treat as this member being offline.
           throw new LatticeError('QUERY_LIMIT', messageOf(cause), { cause });
         }
       });

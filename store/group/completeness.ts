@@ -10,14 +10,14 @@ import type { PartSources } from './shared-measurement.ts';
 export const COMPLETENESS = {
   /** A new disk: only the other stores have the earlier data. */
   new: 0,
-  /** Complete before the restart; writes missed while down are still to come. */
+  /** The store was complete before it restarted, but may lack the writes that it missed while down. */
   restarted: 1,
   /** Compared with the other stores since startup. */
   compared: 2,
 } as const;
 
 const MARK = 'complete';
-/** A `behind` report expires after this long; gateways repeat it more often while it holds. */
+/** A gateway's report that a store lacks readings expires after this long; gateways repeat it more often while it is true. */
 const BEHIND_MS = 15_000;
 
 /** Tracks whether this store has been repaired (since startup, or ever), and which group members the gateways report as behind. */
@@ -26,7 +26,7 @@ export class Completeness {
   readonly #clock: Clock;
   readonly #startedMs: number;
   #rank: number;
-  /** Expiry time by member name. */
+  /** When each report that a member lacks readings expires, by member name. */
   readonly #behind = new Map<string, number>();
 
   constructor(dataDir: string, clock: Clock) {
@@ -75,7 +75,7 @@ export function sourcesByPart(
   const longestMs = Math.max(...[...schemas.values()].map(({ uptimeMs }) => uptimeMs));
   const rankOf = (member: number): number => schemas.get(member)?.completeness ?? COMPLETENESS.new;
   const scoreOf = (member: number): number => {
-    // A member that is behind lacks the newest, most queried readings, but still ranks above a new one.
+    // A member reported as lacking the newest, most queried readings ranks lower, but still above one with a new disk.
     if (isBehind(member)) return Math.min(2 * rankOf(member), 2 * COMPLETENESS.restarted - 0.5);
     const isLate = (schemas.get(member)?.uptimeMs ?? 0) < longestMs - TOGETHER_MS;
     return 2 * rankOf(member) + Number(!isLate);

@@ -164,7 +164,7 @@ function databaseOf(name: string, policies: readonly RetentionPolicy[]): Databas
     policy: (wanted) => policies.find((policy) => policy.name === wanted),
     get defaultPolicy() {
       const defaults = policies.filter(({ isDefault }) => isDefault);
-      // A new store may still have its initial default policy.
+      // Prefers another default policy to the initial one, which a newly added store may still have as its default.
       return defaults.find((policy) => policy.name !== DEFAULT_POLICY) ?? defaults[0];
     },
   };

@@ -26,13 +26,13 @@ export interface Healing {
   pause(): Promise<void>;
 }
 
-/** Rows times fields of one page. */
+/** The most values (rows times fields) fetched in one page. */
 const PAGE_VALUES = 32_768;
 const ALL_TIME = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n };
 
 /**
- * Copies a loss's missing points from the other stores; if its extent is unknown, compares everything. Resolves true if the loss
- * is healed: every shard has another owner that is complete and undamaged.
+ * Copies lost points from the other stores; if the lost range is unknown, compares everything. Resolves true if all are restored:
+ * every shard has another owner that is complete and undamaged.
  */
 export async function heal(loss: Loss, healing: Healing): Promise<boolean> {
   const { members, own, schemas, placement, engine } = healing;
@@ -81,7 +81,7 @@ async function copyPolicy(
         const rows = pageOf(new HeldPoints(found, fields, range).runs(range), fields, range);
         const lacking = lackingOf(engine, place, key, fields, rows);
         if (lacking.length > 0) {
-          // The lost log record may be the one that created the database or policy.
+          // Creates the database and policy if missing, since the lost log record may be the one that created them.
           await engine.createDatabase(database);
           if (engine.database(database)?.policy(policy.name) === undefined)
             await engine.createPolicy(database, policy.name, policy);
@@ -102,7 +102,7 @@ function lackingOf(engine: Engine, place: Place, key: string, fields: readonly F
   const series = measurement?.find(key);
   const [first, last] = [rows[0], rows.at(-1)];
   if (measurement === undefined || series === undefined || first === undefined || last === undefined) return rows;
-  // Id -1 matches no column.
+  // A field that this store lacks gets id -1, which matches no column.
   const ownFields = fields.map((field) => measurement.fields.get(field.name) ?? { ...field, id: -1 });
   const range = { fromNs: first[0], toNs: last[0], descending: false, rowsMax: 2 * rows.length };
   const own = new Map(measurement.page(series, ownFields, range).map((row) => [row[0], row]));

@@ -48,7 +48,7 @@ export class HeldPoints {
     const begins = descending
       ? toNs <= this.#toNs && toNs >= this.#fromNs
       : fromNs >= this.#fromNs && fromNs <= this.#toNs;
-    // The row limit was applied over these fields; with fewer fields, some rows would not count.
+    // Truncated points serve only a request for the same fields: with fewer, some rows would not count toward the row limit.
     if (!this.#isCut || !begins || fields.length !== this.#places.size) return false;
     return this.#rowsWithAny({ fromNs, toNs, descending }) >= rowsMax;
   }
@@ -86,7 +86,7 @@ export class HeldPoints {
   }
 }
 
-/** Merges the runs into one per era, in time order. */
+/** Merges several stores' points into one time-ordered run per era (time partition). */
 function united(runs: readonly Run[]): Run[] {
   const eras = [...Map.groupBy(runs, ({ era }) => era)].sort(([a], [b]) => a - b);
   return eras.map(([, some]) => mergeRuns(some));

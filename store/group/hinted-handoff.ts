@@ -2,7 +2,7 @@ import type { WriteRequest } from '../engine/index.ts';
 import type { Member } from './member.ts';
 import { MemberOffline } from './remote-member.ts';
 
-/** Total for all members. Writes beyond it, and all hints after a restart, are left to repair. */
+/** The most bytes of missed writes kept for all members. Writes beyond it, and all kept ones after a restart, are left to repair. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /**
@@ -27,7 +27,7 @@ export class HintedHandoff {
     this.#bytes += byteLength;
     const kept = this.#byMember.get(member) ?? [];
     this.#byMember.set(member, kept);
-    // Another owner already checked the fencing token; a newer token must not block the replay.
+    // Drops the fencing token, which another owner already checked, so that a newer token cannot block the replay.
     kept.push({ ...request, fence: undefined });
   }
 

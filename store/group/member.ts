@@ -50,7 +50,7 @@ export interface ColumnsRequest extends Selection {
   bytesMax: number;
 }
 
-/** One series' points in one era, in time order, with a column per requested field. */
+/** One series' points in one era (eight-week time partition), in time order, with a column per requested field. */
 export interface Piece {
   era: number;
   timesNs: Float64Array;
@@ -60,7 +60,7 @@ export interface Piece {
 export interface SeriesPoints {
   /** In time order. */
   pieces: Piece[];
-  /** Truncated at `rowsMax`. */
+  /** True if the points were truncated at the request's `rowsMax`. */
   isCut: boolean;
 }
 

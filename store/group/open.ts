@@ -18,7 +18,10 @@ export interface SharedStore {
   completeness: Completeness;
 }
 
-/** Opens the configured store group. A standalone store gets undefined, and is marked complete in case it joins a group later. */
+/**
+ * Opens the configured store group. For a standalone store it returns undefined, and marks the data as complete in case the store
+ * joins a group later.
+ */
 export async function openGroup(
   { group, limits, dataDir, ...keys }: Pick<StoreProcessConfig, 'group' | 'limits' | 'dataDir'> & KeySource,
   {
@@ -30,7 +33,7 @@ export async function openGroup(
 ): Promise<SharedStore | undefined> {
   const completeness = new Completeness(dataDir, clock);
   if (group === undefined) {
-    // A missing mark only slows down a later join, so a full disk must not block startup.
+    // Ignores a write error, so that a full disk does not block startup; a missing marker file only slows down a later join.
     if (completeness.rank === COMPLETENESS.new) await completeness.note().catch(() => {});
     return undefined;
   }

@@ -136,7 +136,7 @@ export class OwnMember implements Member {
   ): Promise<FoldsAnswer> {
     const measurement = this.#measurement(selection);
     if (measurement === undefined) return { rows: 0, windows: lists.map(() => calls.map(() => [])) };
-    // A field may be missing on this store, or have a different type here.
+    // Looks up each field locally, since it may be missing on this store or have a different type here.
     const known = calls.map((call) => ({ call, field: measurement.fields.get(call.field) }));
     if (known.some(({ call, field }) => field !== undefined && field.type !== call.type)) {
       return { rows: 0, windows: undefined };
@@ -149,7 +149,7 @@ export class OwnMember implements Member {
       if (Math.floor(rows / TURN_ROWS) !== Math.floor((rows + some) / TURN_ROWS)) await this.#pause();
       rows += some;
     };
-    // Joining `last` across stores needs exact timestamps, which rollups lack.
+    // Reads raw points for `last`, since combining it across stores needs exact timestamps, which rollups lack.
     const isJoinedByStamp = here.some(({ name }) => name === 'last');
     const parts = isJoinedByStamp ? [selection] : partsOf(measurement, here, selection, grid);
     const windows: FoldsAnswer['windows'] = [];
@@ -187,7 +187,7 @@ export class OwnMember implements Member {
         return engine.dropDatabase(change.name);
       case 'createPolicy':
       case 'alterPolicy':
-        // A store that was down may lack the database.
+        // Creates the database first, since a store that was down may lack it.
         await engine.createDatabase(change.database);
         return engine.createPolicy(change.database, change.name, change);
       case 'dropPolicy':
@@ -210,7 +210,7 @@ export class OwnMember implements Member {
   async write(request: WriteRequest): Promise<WriteOutcome> {
     const { database, policy } = request;
     try {
-      // The store may have lost its disk and not be repaired yet.
+      // Creates a missing database, since this store may have lost its disk and not be repaired yet.
       if (!this.#has(database)) await this.#engine.createDatabase(database);
       if (policy === undefined || this.#has(database, policy)) return await this.#engine.write(request);
     } catch (error) {
@@ -276,7 +276,7 @@ function firstRows(run: Run, columns: readonly (Column | undefined)[], wanted: n
   return isDescending ? { from: at + 1, to: run.to, taken } : { from: run.from, to: at, taken };
 }
 
-/** Copied, because the head's columns keep changing. */
+/** Copies rows of a run, since the in-memory columns behind it keep changing. */
 function copyOf(run: Run, columns: readonly (Column | undefined)[], from: number, to: number): Piece {
   return {
     era: run.era,

@@ -27,7 +27,7 @@ import type {
 import { outcomeSchema, schemaSchema, seriesSchema, toJson } from './requests.ts';
 import { decodeEnds, decodeFolds, decodePoints } from './responses.ts';
 
-/** A healthy store returns its schema almost at once. */
+/** The timeout for a schema request, which a healthy store answers almost at once. */
 const QUICK_TIMEOUT_MS = 2_000;
 const SLOW_TIMEOUT_MS = 10_000;
 /** Ping interval during a long request. */

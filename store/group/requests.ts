@@ -55,7 +55,7 @@ export const schemaSchema = z.object({
   databases: z.array(z.object({ name, policies: z.array(policySchema) })),
   completeness: z.int(),
   uptimeMs: z.number(),
-  // Earlier versions omit it.
+  // Defaults to empty, since earlier Lattice versions omit this field.
   behind: z.array(name).default([]),
 });
 export const behindSchema = z.object({ members: z.array(name) });

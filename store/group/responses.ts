@@ -63,7 +63,7 @@ export function decodePoints(frame: Buffer): SeriesPoints[] {
 const foldsSchema = z.object({ rows: z.int(), isExact: z.boolean() });
 const COLUMNS_PER_CALL = 4;
 
-/** Four columns per list and function: windows, values, and for selectors the eras and offsets. */
+/** Encodes partial aggregates as four columns per series list and function: windows, values, and a selector's eras and offsets. */
 export function encodeFolds({ rows, windows }: FoldsAnswer): Buffer {
   const columns = (windows ?? []).flat().flatMap((each) => {
     const times = each.flatMap(({ timeNs }) => (timeNs === undefined ? [] : [toEraTime(timeNs)]));

@@ -7,7 +7,7 @@ import type { SharedStore } from './open.ts';
 import { behindSchema, changeSchema, columnsSchema, endsSchema, foldsSchema, placeSchema, toJson } from './requests.ts';
 import { encodeEnds, encodeFolds, encodePoints } from './responses.ts';
 
-/** A warning must fit in an HTTP header. */
+/** Warnings are truncated to this length, so that they fit in an HTTP header. */
 const WARNING_LENGTH_MAX = 1_500;
 
 /** Admits only the site's machine accounts. Resolves false if it has already sent a refusal. */
@@ -63,7 +63,7 @@ function fenceOf(request: FastifyRequest): FencingToken | undefined {
   return header === undefined ? undefined : parseFence(String(header));
 }
 
-/** Throws an error with status 400. */
+/** Parses and validates a JSON request body. Throws an error with status 400. */
 function read<S extends z.ZodType>(request: FastifyRequest, schema: S): z.output<S> {
   const parsed = schema.safeParse(JSON.parse((request.body as Buffer).toString('utf8')));
   if (parsed.success) return parsed.data;

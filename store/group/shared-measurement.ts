@@ -9,7 +9,7 @@ import { NONE, type SharedSeries } from './shared-series.ts';
 export interface PartSources {
   /** Reachable members, best first. The first that has a series is queried for it. */
   order: readonly number[];
-  /** No member is known to be complete, so all that have a series are queried. */
+  /** True if no member is known to have complete data, so every member that has a series is queried. */
   isUnited: boolean;
 }
 
@@ -43,7 +43,7 @@ export class SharedMeasurement implements RemoteMeasurement {
     this.#reading = reading;
   }
 
-  /** Call before running the statement. */
+  /** Sets the merged series list of all members. Call before running the statement. */
   takeSeries(shared: SharedSeries): void {
     this.#shared = shared;
   }
@@ -56,7 +56,7 @@ export class SharedMeasurement implements RemoteMeasurement {
     return this.#loaded.list.find((one) => one.key === key);
   }
 
-  /** Each member applies its own rollups. */
+  /** The coordinator uses no rollups; each member applies its own. */
   rollups(): [] {
     return [];
   }
@@ -205,7 +205,7 @@ export class SharedMeasurement implements RemoteMeasurement {
     return members;
   }
 
-  /** Empty if only unreachable stores have the series; the result is then marked partial. */
+  /** The members to query for a series. Empty if only unreachable stores have it; the result is then marked partial. */
   #sourcesOf(series: number): readonly number[] {
     const { parts, idsOf } = this.#loaded;
     const { order, isUnited } = this.#reading.sourcesOf(parts[series] as number);

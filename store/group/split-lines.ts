@@ -2,7 +2,7 @@ import { newLine, parseLineAt, parseSeriesKey } from '../../core/line-protocol/i
 import { partOf } from '../../core/store-client/index.ts';
 
 const NEWLINE = 0x0a;
-/** Size of the partition cache; senders repeat their series keys. */
+/** The most series keys whose partition is cached; senders repeat their keys. */
 const KEYS_MAX = 10_000;
 
 /**
@@ -35,7 +35,7 @@ export class LineSplitter {
           part = unreadable;
         },
       });
-      // Undefined for comments and empty lines.
+      // `part` is undefined for comments and empty lines, which are skipped.
       if (part !== undefined) {
         const own = pieces.get(part) ?? [];
         pieces.set(part, own);
@@ -50,7 +50,7 @@ export class LineSplitter {
     const known = this.#partsOf.get(key);
     if (known !== undefined) return known;
     const series = parseSeriesKey(key);
-    // The store that receives an invalid key reports the error.
+    // An invalid series key goes to partition 0, whose store reports the error.
     const part = typeof series === 'string' ? 0 : partOf(series.measurement, series.tags.get(this.#placedBy));
     if (this.#partsOf.size >= KEYS_MAX) this.#partsOf.clear();
     this.#partsOf.set(key, part);

@@ -17,7 +17,7 @@ export interface SpreadOptions {
 }
 
 const NS_PER_MS = 1_000_000n;
-/** Malformed lines can go to any partition. */
+/** The partition that gets malformed lines; any would do, since its store only reports the error. */
 const UNREADABLE_PART = 0;
 
 /** Writes each line to its partition's owners. Rejects if some partition had no successful owner; the sender should then retry. */
@@ -56,7 +56,7 @@ async function writeTo(
   // One owner that has seen a higher token is enough to fence the write.
   const fenced = outcomes.find(({ fencedBy }) => fencedBy !== undefined);
   if (fenced !== undefined) return fenced;
-  // An owner marked down gets a hint even if it accepted the write, to keep the order with its earlier hints.
+  // Queues the write for an owner marked down even if it accepted it, so that replaying its missed writes keeps their order.
   for (const owner of owners) if (isDown(owner) || !asked.includes(owner)) onMissed(owner, request);
   return first;
 }

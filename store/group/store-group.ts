@@ -21,7 +21,7 @@ export interface StoreGroupOptions {
   /** In configuration order. */
   members: readonly Member[];
   placement: Placement;
-  /** The partitioning tag. */
+  /** The tag whose value decides a series' partition. */
   placedBy: string;
   engine: Engine;
   clock: Clock;
@@ -107,7 +107,7 @@ export class StoreGroup {
       onDown: (error) => this.#noteDown(error.member, error),
       onMissed: (member, missed) => {
         this.#missed.keep(member, missed);
-        // The member may have been marked up again during the write.
+        // Marks the member down again, in case it was marked up during the write, so that the missed write is delivered.
         this.#markDown(member);
       },
     });
@@ -121,7 +121,7 @@ export class StoreGroup {
       await new Promise((resolve) => setImmediate(resolve));
       this.#closing.signal.throwIfAborted();
     };
-    // Not via #ask, which would mark a member that is still starting as down.
+    // Requests schemas directly, since #ask would mark a member that is still starting as down.
     const answers = await Promise.allSettled(members.map((member) => member.schema(true)));
     const schemas = new Map(
       answers.flatMap((one, at) => (one.status === 'fulfilled' ? [[at, one.value] as const] : [])),
@@ -253,7 +253,7 @@ export class StoreGroup {
     void this.#awaitReturn(at);
   }
 
-  /** Never rejects. */
+  /** Polls a down member until it responds and has received its missed writes, then marks it up. Never rejects. */
   async #awaitReturn(at: number): Promise<void> {
     const { clock, log } = this.#options;
     const { signal } = this.#closing;
@@ -267,7 +267,7 @@ export class StoreGroup {
           () => true,
           () => false,
         );
-      // The member may have missed another write meanwhile.
+      // Keeps polling if the member has missed another write meanwhile.
       if (!isBack || this.#missed.has(at)) continue;
       this.#down.delete(at);
       log.info({ member: member.name, dropped: this.#missed.dropped }, 'store cluster member reachable again');

@@ -38,7 +38,7 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   });
   app.setNotFoundHandler((_request, reply) => sendError(reply, 404, 'not found'));
 
-  // Lets repair detect a restart.
+  // The start time in /health lets the repair job detect that this store has restarted.
   const startedMs = Math.round(deps.clock.wallMs());
   app.get('/ping', (_request, reply) => reply.code(204).send());
   app.get('/health', (_request, reply) =>

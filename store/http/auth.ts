@@ -29,7 +29,7 @@ export function mayDo(identity: Identity, right: Right): boolean {
 export function credentialsOf(authorization: string | undefined): { username: string; password: string } | undefined {
   const token = /^Token (.*)$/i.exec(authorization ?? '')?.[1];
   if (token === undefined) return parseBasicAuth(authorization);
-  // Node reads headers as Latin-1, which JavaScript clients send; Go clients send UTF-8.
+  // Decodes the token as UTF-8 if it is valid, as Go clients send it, or else as Latin-1, as JavaScript clients do.
   const bytes = Buffer.from(token, 'latin1');
   const text = isUtf8(bytes) ? bytes.toString('utf8') : token;
   const colon = text.indexOf(':');
@@ -39,7 +39,7 @@ export function credentialsOf(authorization: string | undefined): { username: st
 /** Each connection's last verified Authorization header. A password check costs more than storing a point. */
 const proven = new WeakMap<object, { authorization: string; identity: Identity }>();
 
-/** The fast path's login result, reused so that a wrong password is not counted twice. */
+/** The login result from the write fast path, reused so that throttling does not count a wrong password twice. */
 const tried = new WeakMap<object, { authorization: string; result: LoginResult }>();
 
 export function passOnLogin(socket: object, authorization: string, result: LoginResult): void {

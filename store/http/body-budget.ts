@@ -16,7 +16,7 @@ export class BodyBudget {
     this.#bytesMax = bytesMax;
   }
 
-  /** Returns a release function to call once, or undefined if over budget. A single body is always admitted. */
+  /** Reserves memory for a body. Returns a release function to call once, or undefined if over budget; a lone body always fits. */
   reserve(bytes: number): (() => void) | undefined {
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) return undefined;
     this.#bytes += bytes;
@@ -29,7 +29,7 @@ export class BodyBudget {
   hook(bodyBytesMax: number) {
     return async ({ headers }: FastifyRequest, reply: FastifyReply): Promise<FastifyReply | undefined> => {
       const bytes = headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : bodyBytesMax;
-      // Fastify rejects an oversized body without reading it.
+      // Reserves nothing for an oversized body, which Fastify rejects without reading it.
       if (bytes > bodyBytesMax) return undefined;
       const release = this.reserve(bytes);
       if (release === undefined) return sendError(reply, BUSY.status, BUSY.message, BUSY.code);

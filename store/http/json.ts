@@ -51,7 +51,7 @@ export class JsonEncoder implements Encoder {
   end(statementId: number, { messages, error }: Pick<StatementResult, 'messages' | 'error'>): string {
     if (error !== undefined && this.#closers.length >= DEPTH.series) {
       this.#markPartial(DEPTH.series);
-      // Clients of a chunked response may not look for an error beside rows.
+      // Puts the error in a chunk of its own, since clients of a chunked response may not look for an error beside rows.
       if (this.#options.chunkRows !== undefined) this.#endChunk();
     }
     this.#openResult(statementId);

@@ -43,7 +43,7 @@ export function maintenanceRoutes(app: FastifyInstance, { engine, authenticator,
     asOperator(async () => {
       const losses = engine.damage.losses();
       for (const loss of losses) {
-        // Heal first, so that only data that no other store has is written off.
+        // Restores what it can from other stores first, so that only data that no store has is accepted as lost.
         await shared?.group.heal(loss);
         await loss.settle();
       }

@@ -5,10 +5,10 @@ import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type RunningQueries, type RunningQuery, timedOut } from '../influxql/index.ts';
 
-/** A shorter body is sent whole, so that its status and headers can depend on the outcome. */
+/** A response shorter than this is sent whole, so that its status and headers can depend on the outcome. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 const WRITE_BYTES_MIN = 64 * 1024;
-/** Small enough that a slow client still shows progress. */
+/** The largest socket write: small enough that a slow client still shows progress. */
 const WRITE_BYTES_MAX = 128 * 1024;
 /** A query is aborted if its client reads nothing for this long. */
 export const STALL_MS = 30_000;
@@ -16,9 +16,9 @@ export const STALL_MS = 30_000;
 const ERROR_GRACE_MS = 2_000;
 /** A body that fits TCP's initial window of ten packets (RFC 6928) gains nothing from compression. */
 const GZIP_BYTES_MIN = 14_000;
-/** Higher levels barely shrink numbers and take several times as long. */
+/** The fastest gzip level; higher ones barely shrink numbers and take several times as long. */
 const GZIP = { level: constants.Z_BEST_SPEED };
-/** RFC 1952: deflate, no flags, no time, any system. */
+/** The gzip header (RFC 1952): deflate, no flags, no time, any system. */
 const GZIP_HEADER = Buffer.from('1f8b08000000000000ff', 'hex');
 
 export interface ResponseDeps {
@@ -125,7 +125,7 @@ export class QueryResponse {
     return deflateRawSync(bytes, { ...GZIP, finishFlush: constants.Z_SYNC_FLUSH });
   }
 
-  /** An empty last block, the CRC and the length. */
+  /** The gzip trailer: an empty last block, the CRC and the length. */
   #gzipEnd(): Buffer {
     const end = Buffer.from('03000000000000000000', 'hex');
     end.writeUInt32LE(this.#checksum, 2);

@@ -135,7 +135,7 @@ export function isRefusal(error: unknown): boolean {
 
 function* piecesOf(series: ResultSeries): Generator<ResultSeries> {
   const { values, name = '', tags = {} } = series;
-  // CSV repeats these in every row.
+  // Counts the name and tags toward every row's size, since CSV repeats them in each.
   const startBytes = Object.entries(tags).flat().join().length + name.length;
   let from = 0;
   do {

@@ -68,7 +68,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
     }
   };
   app.get('/query', answer);
-  // The body is read before authentication, as it may hold the credentials, so its memory is limited.
+  // Limits the memory for POST bodies, which are read before authentication since they may hold the credentials.
   const room = new BodyBudget(FORMS_BYTES_MAX);
   app.post('/query', { bodyLimit: FORM_BYTES_MAX, onRequest: room.hook(FORM_BYTES_MAX) }, answer);
 }

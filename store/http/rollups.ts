@@ -8,7 +8,7 @@ import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
 import { parametersOf } from './parameters.ts';
 
-/** Well within a client's timeout. */
+/** How long a request waits for the rollup run before responding `busy`; well within a client's timeout. */
 const WAIT_MS = 2_000;
 
 /**

@@ -16,7 +16,7 @@ export class Turns {
   }
 
   #next(): void {
-    // A query that was stopped only has to release its memory.
+    // A stopped query goes first, since it only has to release its memory.
     const ranks = this.#waiting.map(({ query }) => (query.stopped === undefined ? (this.#taken.get(query) ?? 0) : -1));
     const lowest = ranks.reduce((a, b) => Math.min(a, b));
     const at = lowest < 0 || this.#count++ % 2 === 0 ? ranks.indexOf(lowest) : 0;

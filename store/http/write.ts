@@ -81,7 +81,7 @@ function fromV2(parameters: URLSearchParams): URLSearchParams | WriteAnswer {
   return { status: 404, message: `bucket name "${bucket}" ${fault}` };
 }
 
-/** Clients that route points themselves pass `own=true`; other writes are distributed over the group. */
+/** The write's destination: the store group, or only this store if the client routes points itself and passes `own=true`. */
 export function storeFor(
   parameters: URLSearchParams,
   { engine, shared }: Pick<StoreAppDeps, 'engine' | 'shared'>,
@@ -135,7 +135,7 @@ function answerTo({ stored, malformed, dropped, dropReason, fencedBy }: WriteOut
     return { status: 409, message: `stale fencing token; the highest seen is ${fencedBy}`, code: 'FENCED' };
   }
   if (dropped > 0) {
-    // influxd omits malformed lines here. It accepts invalid UTF-8, though, so senders do not expect to lose those.
+    // Lists invalid UTF-8 lines too. influxd omits malformed lines here, but it accepts invalid UTF-8, so senders expect no loss.
     const reasons = [dropReason, ...malformed.filter((fault) => fault.endsWith(INVALID_UTF8))];
     return { status: 400, message: `partial write: ${reasons.join('\n')} dropped=${dropped}` };
   }

@@ -29,7 +29,7 @@ export function showCardinality(statement: CardinalityStatement, context: QueryC
     const name = of === 'MEASUREMENT' ? {} : { name: (some[0] as Found).measurement.name };
     return groupsOf(some, keys).flatMap(({ tags, members }): ResultSeries[] => {
       const count = countOf(statement, members);
-      // LIMIT and OFFSET apply to the rows of each series, and there is only one.
+      // Any OFFSET gives no result, since LIMIT and OFFSET apply to the rows of each series, and there is only one row.
       if (count === 0 || rows.offset > 0) return [];
       return [{ ...name, ...(keys.length > 0 && { tags }), columns: ['count'], values: [[count]], isTimed: false }];
     });
@@ -37,7 +37,7 @@ export function showCardinality(statement: CardinalityStatement, context: QueryC
   return { series };
 }
 
-/** influxd runs these as a SELECT, so they read one retention policy. */
+/** The series that a SHOW … CARDINALITY counts. It reads one retention policy, since influxd runs these as a SELECT. */
 function selected(statement: CardinalityStatement, context: QueryContext): Found[] {
   const { of, where } = statement;
   const { fromNs, toNs } = splitTime(where, context.nowNs);
@@ -50,7 +50,7 @@ function selected(statement: CardinalityStatement, context: QueryContext): Found
     return { ...source, database: database.name, policy: policyOf(context, database, source.policy).name };
   });
   const database = sources[0]?.database as string;
-  // countOf() applies the condition of TAG VALUES, in which `value` is not a field.
+  // Leaves the WHERE of TAG VALUES to countOf(), since `value` in it means the tag's value rather than a field.
   const found = seriesByMeasurement({ database, sources, ...(where && of !== 'TAG VALUES' && { where }) }, context);
   const refs = refsOf(where).filter(({ name, cast }) => cast !== 'tag' && (of !== 'TAG VALUES' || name !== 'value'));
   if (found.some(({ measurement }) => refs.some(({ name }) => measurement.fields.has(name)))) {

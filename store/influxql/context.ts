@@ -23,7 +23,7 @@ export interface QueryContext {
   running: RunningQueries;
   query: RunningQuery;
   accounts: readonly Pick<Account, 'username' | 'role'>[];
-  /** Without it, a SELECT returns all its rows at once. */
+  /** Receives rows as they are produced. Without it, a SELECT returns all its rows at once. */
   output?: StatementOutput;
 }
 

@@ -116,7 +116,7 @@ async function createDatabase(
       throw new LatticeError('QUERY_SYNTAX', 'retention policy conflicts with an existing policy');
     }
   }
-  // Even if the database exists, a group member may lack it.
+  // Creates the database even if it exists, since a member of the store group may lack it.
   await engine.createDatabase(name);
   if (policy === undefined || (known !== undefined && known.policies.length > 0)) return;
   if (known === undefined && policyName === DEFAULT_POLICY) await engine.alterPolicy(name, policyName, policy);

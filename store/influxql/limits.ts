@@ -1,8 +1,8 @@
 import type { Expr } from './ast.ts';
 
-/** Nesting of parentheses, calls and signs, on which the parser recurses. */
+/** The deepest nesting of parentheses, calls and signs, which limits the parser's recursion. */
 export const EXPRESSION_NESTING_MAX = 200;
-/** Operators between an expression's root and a leaf, on which the planner and evaluator recurse. */
+/** The most operators between an expression's root and a leaf, which limits the planner's and evaluator's recursion. */
 export const EXPRESSION_HEIGHT_MAX = 1_000;
 export const SUBQUERY_NESTING_MAX = 20;
 /** Limit on a query's total `regexSize`, because compiling blocks the store. */

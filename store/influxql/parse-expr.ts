@@ -2,7 +2,7 @@ import type { BinaryOp, Cast, Expr, LogicOp } from './ast.ts';
 import type { Cursor } from './cursor.ts';
 import { EXPRESSION_HEIGHT_MAX, EXPRESSION_NESTING_MAX, isHigher } from './limits.ts';
 
-/** Weakest first; all operators are left-associative. */
+/** Operator precedence, weakest first; all operators are left-associative. */
 const PRECEDENCE: Readonly<Record<string, number>> = {
   OR: 1,
   AND: 2,
@@ -36,7 +36,7 @@ export function parseExpr(cursor: Cursor): Expr {
   return expr;
 }
 
-/** Precedence climbing. */
+/** Parses binary operators by precedence climbing. */
 function parseBinary(cursor: Cursor, precedenceMin: number, depth: number): Expr {
   let left = parseUnary(cursor, depth);
   for (;;) {

@@ -17,7 +17,7 @@ export interface ScanOptions {
 
 export const PAGE_ROWS = 4_096;
 const PAGE_VALUES = 32 * PAGE_ROWS;
-/** A wider row counts as several rows. */
+/** A row counts toward the query's row limit once for every this many columns. */
 const ROW_COLUMNS = 10;
 
 /** Reads series page by page within a statement's limits, yielding to other requests between pages. */
@@ -76,7 +76,7 @@ export class Reader {
     this.#heldRows += rows;
   }
 
-  /** Reserves memory for a series list. Functions build their lists in sequence, so only the largest counts. */
+  /** Reserves memory for a series list. A statement's functions build their lists one after another, so only the largest counts. */
   holdSeries(bytes: number): void {
     if (bytes <= this.#seriesBytes) return;
     this.#context.running.hold(this.#context.query, bytes - this.#seriesBytes);

@@ -9,7 +9,7 @@ export interface RunningQuery {
   /** Set for the site's own queries, such as those of the rollup job. */
   readonly hasPriority: boolean;
   stopped: LatticeError | undefined;
-  /** Set while waiting for the client to read; ends the wait. */
+  /** Set while the query waits for its client to read; calling it ends the wait. */
   wake: (() => void) | undefined;
   heldBytes: number;
   /** End of the current time slice. */
@@ -29,7 +29,7 @@ export const INTERRUPTED = 'query interrupted';
 
 const ENDED = new LatticeError('QUERY_LIMIT', INTERRUPTED);
 
-/** The budget share that large queries may fill, and the largest share that counts as a small query. */
+/** Large queries may fill LARGE_SHARE of the memory budget; a query that needs at most SMALL_SHARE counts as small. */
 const LARGE_SHARE = 3 / 4;
 const SMALL_SHARE = 1 / 16;
 
@@ -92,7 +92,7 @@ export class RunningQueries {
     this.#heldBytes += bytes;
   }
 
-  /** The query ends at its next step, so its memory counts as free. */
+  /** Stops a query. Its memory counts as free at once, since it ends at its next step. */
   stop(query: RunningQuery, reason = ENDED): void {
     this.hold(query, -query.heldBytes);
     query.stopped ??= reason;
@@ -124,7 +124,7 @@ export class RunningQueries {
     }
   }
 
-  /** Prefers the largest query that is waiting for its client, then the largest overall. */
+  /** Picks a query to stop for its memory: the largest that is waiting for its client, or else the largest overall. */
   #victimFor(query: RunningQuery, wanted: number): RunningQuery | undefined {
     const others = this.list().filter((other) => other !== query && !other.hasPriority && other.heldBytes > 0);
     others.sort((a, b) => b.heldBytes - a.heldBytes);

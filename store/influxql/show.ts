@@ -59,11 +59,11 @@ export async function showContents(statement: Show, context: QueryContext): Prom
     );
   }
   if (statement.type !== 'showMeasurements' && rest !== undefined) checkTagOperators(rest);
-  // These two statements apply their own conditions.
+  // SHOW MEASUREMENTS and SHOW TAG VALUES evaluate the WHERE themselves, so their series are not filtered here.
   const hasOwnFilter = statement.type === 'showMeasurements' || statement.type === 'showTagValues';
   const found = seriesByMeasurement(hasOwnFilter ? unfiltered : statement, context);
   const result = contentsOf(statement, found, rest);
-  // influxd also ignores field conditions here, and Grafana's query editor may send them.
+  // Field conditions give a warning rather than an error: influxd ignores them too, and Grafana's query editor may send them.
   const ignored = refsOf(statement.type === 'showMeasurements' ? undefined : rest).find(({ name, cast }) => {
     if (cast === 'tag' || (name === 'value' && statement.type === 'showTagValues')) return false;
     return found.some(({ measurement }) => measurement.fields.has(name));

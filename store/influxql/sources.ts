@@ -24,7 +24,7 @@ export function matching(policy: RetentionPolicy, match: string | RE2JS): Measur
 const tagKeys = new WeakMap<readonly Series[], readonly string[]>();
 const tagValues = new WeakMap<readonly Series[], Map<string, readonly string[]>>();
 
-/** Distinct and sorted. */
+/** The distinct tag keys of these series, sorted. */
 export function tagKeysIn(some: readonly Series[]): readonly string[] {
   let keys = tagKeys.get(some);
   if (keys === undefined) {
@@ -36,7 +36,7 @@ export function tagKeysIn(some: readonly Series[]): readonly string[] {
   return keys;
 }
 
-/** Distinct and sorted. */
+/** The distinct values of one tag in these series, sorted. */
 export function tagValuesIn(some: readonly Series[], key: string): readonly string[] {
   const byKey = tagValues.get(some) ?? new Map<string, readonly string[]>();
   tagValues.set(some, byKey);

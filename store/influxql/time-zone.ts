@@ -10,7 +10,7 @@ const cache = new Map<string, bigint>();
 const formats = new Map<string, Intl.DateTimeFormat>();
 const FORMATS_MAX = 100;
 
-/** Positive east of UTC. */
+/** The time zone's offset from UTC at a timestamp; positive east of UTC. */
 export function zoneOffsetNs(zone: string, timeNs: bigint): bigint {
   const ms = Number(timeNs / NS_PER_MS);
   const dayMs = Math.floor(ms / MS_PER_DAY) * MS_PER_DAY;

@@ -9,9 +9,9 @@ const DOT = 0x2e;
 const ZERO = 0x30;
 const LOWER_I = 0x69;
 const MILLION = 1_000_000;
-/** As in -0.0000012345678901234567, with room for the `i` of an integer. */
+/** The longest printed number, such as -0.0000012345678901234567, with room for the `i` of an integer. */
 const NUMBER_BYTES_MAX = 26;
-/** Includes the leading space and the line break. */
+/** The longest printed timestamp, including the leading space and the line break. */
 const TIMESTAMP_BYTES_MAX = 21;
 const LAYOUTS_MAX = 1_024;
 /** Strings that need no escaping or encoding. */
@@ -31,7 +31,7 @@ export class RowPrinter {
   readonly #shapes = new Map<number, PrintedShape>();
   readonly #layouts = new Map<string, PrintedLayout>();
 
-  /** Call in send order, since writes refer to earlier declarations. */
+  /** Call in the order in which writes were sent, since a write may use series that an earlier one declared. */
   print({ declarations, numbers, strings }: RowWrite): { body: Buffer; rows: BodyRows } {
     for (const { id, key, fields } of declarations) {
       if (this.#layouts.size >= LAYOUTS_MAX) this.#layouts.clear();
@@ -68,7 +68,7 @@ export class RowPrinter {
         else if (typeof text === 'string') end = printAscii(body, end, text);
         else {
           end = printBytes(body, end, text);
-          // Leave escapes and lone surrogates to the parser.
+          // Marks the line as not pre-parsed, so that the parser handles its escapes and lone surrogates.
           shapes[line] = undefined;
         }
         if (type === 'integer') body[end++] = LOWER_I;

@@ -31,7 +31,7 @@ export function serveLocally(port: MessagePort, deps: StoreAppDeps, accept: (soc
     const target = targetOf(parameters, identity);
     if ('status' in target) return target;
     const destination = storeFor(parameters, deps);
-    // A group splits the body, which would invalidate `rows`.
+    // Passes the pre-parsed `rows` only to the local engine; a store group splits the body, which would invalidate them.
     return writeTo(destination, { ...target, body, rows: destination === deps.engine ? rows : undefined }, deps);
   };
 

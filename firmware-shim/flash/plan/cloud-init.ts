@@ -11,7 +11,7 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
   const { node, instance, wifi } = identity;
   const wasFlashed = read('cmdline.txt')?.includes('ds=nocloud;i=lattice-');
   const users = usersOf(identity) ?? (wasFlashed ? parseDocument(read('user-data') ?? '').toJS()?.users : undefined);
-  // `enable_ssh` is ignored by cloud-init.
+  // Enables SSH with systemctl, since cloud-init ignores the `enable_ssh` key.
   const enableSsh = users === undefined ? '' : 'systemctl enable --now --no-block ssh; ';
   const register = `[ -f $d/lattice/install.sh ] || continue; ${enableSsh}exec sh $d/lattice/install.sh register`;
   const userData = {
@@ -19,8 +19,8 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
     manage_etc_hosts: true,
     ssh_pwauth: false,
     users,
-    // `runcmd` would wait for multi-user.target, which the user-name dialog (userconfig.service) blocks. `bootcmd` runs early in
-    // every boot, and does nothing once the installer has removed itself.
+    // Uses `bootcmd`, since `runcmd` would wait for multi-user.target, which the user-name dialog (userconfig.service) blocks. It
+    // runs early in every boot, and does nothing once the installer has removed itself.
     bootcmd: [['sh', '-c', `for d in /boot/firmware /boot; do ${register}; done`]],
   };
   const files: Record<string, string> = {
@@ -29,7 +29,7 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
   };
   if (wifi !== undefined) files['network-config'] = networkConfig(wifi);
   else if (wasFlashed && read('network-config') === undefined) {
-    // For a new instance, cloud-init would replace the installed network configuration with its fallback.
+    // Disables network setup; for a new instance id, cloud-init would replace the installed configuration with its fallback.
     files['network-config'] = yaml11({ network: { config: 'disabled' } });
   }
   // With the instance id on the command line, cloud-init need not reread the card on later boots.
@@ -53,7 +53,10 @@ function networkConfig({ ssid, psk, country }: Wifi): string {
   });
 }
 
-/** cloud-init reads YAML 1.1, in which a plain `NO` is false, `12:30` is a number and U+2028 is a line break. */
+/**
+ * Serializes with every string quoted: cloud-init reads YAML 1.1, where a plain `NO` is false, `12:30` a number and U+2028 a line
+ * break.
+ */
 function yaml11(value: object): string {
   return stringify(value, { lineWidth: 0, defaultStringType: 'QUOTE_DOUBLE', defaultKeyType: 'PLAIN' }).replace(
     /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g,

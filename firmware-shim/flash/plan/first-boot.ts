@@ -40,7 +40,7 @@ export function firstBootFiles(form: FirstBoot, identity: NodeIdentity, read: Re
   }
 }
 
-/** Parameters left by an earlier flash or by Raspberry Pi Imager. */
+/** Matches the kernel parameters left by an earlier flash or by Raspberry Pi Imager, which are removed. */
 const OURS = /^(ds=nocloud|systemd\.(run|run_success_action|unit)=)/;
 const REGDOM = 'cfg80211.ieee80211_regdom=';
 

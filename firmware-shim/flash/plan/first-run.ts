@@ -13,9 +13,10 @@ function shellQuoted(text: string): string {
 export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   const custom = '/usr/lib/raspberrypi-sys-mods/imager_custom';
   const userconf = '/usr/lib/userconf-pi/userconf';
-  // Debian 12 brought an initramfs, NetworkManager and the mount point /boot/firmware.
+  // Detects images older than Debian 12, which brought an initramfs, NetworkManager and the mount point /boot/firmware.
   const isBeforeBookworm = read('issue.txt') !== undefined && !read('config.txt')?.includes('auto_initramfs');
-  // The initramfs corrects /boot in cmdline.txt, but only for the next boot; only the `init=` of a new image reboots in between.
+  // Where the boot partition is mounted when firstrun.sh runs. The initramfs corrects /boot in cmdline.txt only for the next
+  // boot, and only a new image, which has `init=`, reboots before the script runs.
   const mountPoint = isBeforeBookworm || /\binit=/.test(read('cmdline.txt') ?? '') ? '/boot' : '/boot/firmware';
   // A card that is reprovisioned before its first boot keeps the settings that it has yet to apply.
   const earlier = (read('firstrun.sh') ?? '').split('\n').map((line) => line.trim());
@@ -23,7 +24,7 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
   const commands = [`${custom} set_hostname ${shellQuoted(node)}`];
   if (sshKeys.length === 0) commands.push(...kept(`${custom} enable_ssh`), ...kept(userconf));
   else {
-    // imager_custom passes keys through dash's `echo`, which interprets backslashes.
+    // Doubles backslashes, since imager_custom passes keys through dash's `echo`, which interprets them.
     const keys = sshKeys.map((key) => shellQuoted(key.replaceAll('\\', '\\\\')));
     // userconf cancels the user-name dialog. The account gets no password.
     commands.push(`${custom} enable_ssh -k ${keys.join(' ')}`, `${userconf} ${shellQuoted(user)} ''`);

@@ -4,7 +4,7 @@ export interface NodeIdentity {
   /** The device name and host name. */
   node: string;
   site: string;
-  /** New for each flash, which triggers first-boot setup. */
+  /** The instance id. It is new for each flash, which makes the device run its first-boot setup. */
   instance: string;
   brokers: readonly string[];
   password: string;

@@ -27,7 +27,7 @@ export interface PlanInput {
 }
 
 const FOLDER = 'lattice';
-/** card/status.sh replaces it. */
+/** The initial text of the card's status file; card/status.sh replaces it once the device runs. */
 const INITIAL_STATUS =
   'This card has not run for a minute since it was flashed, or its first boot did not start the installer.\n';
 const WITH_WIFI = ['network-config', 'firstrun.sh', 'rpi-preseed.toml'];
@@ -78,7 +78,7 @@ function shimYaml({ node, site, brokers, password, ca, releaseKeys }: NodeIdenti
     socketGroup: true,
     ...(releaseKeys.length === 0 ? {} : { updates: { keys: [...releaseKeys] } }),
     buffer: { wear: 'low' },
-    // Triggers lattice-reboot.path, since the shim is not allowed to reboot.
+    // Creating this file triggers the systemd unit lattice-reboot.path, since the shim itself is not allowed to reboot.
     rebootCommand: ['touch', '/run/lattice/reboot'],
   });
 }
@@ -105,7 +105,7 @@ export const manifestSchema = z.object({
   site: z.string(),
   instance: z.string(),
   image: z.string(),
-  /** The image after its boot partition. */
+  /** The byte range and digest of the part of the image that follows the boot partition. */
   rest: z.object({ fromByte: z.int(), toByte: z.int(), sha256: z.string() }),
   /** Digests of all boot partition files, by path. */
   files: z.record(z.string(), z.string()),

@@ -3,9 +3,9 @@ import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS, type SensorModel } from '../../
 import type { ReadBootFile } from './first-boots.ts';
 
 const ENABLE_I2C = 'dtparam=i2c_arm=on';
-/** GPIO 0 and 1 are reserved for HATs, and 2 and 3 are the I²C bus. */
+/** The pins available for sensors. GPIO 0 and 1 are reserved for HATs, and 2 and 3 are the I²C bus. */
 const GPIO_PINS = Array.from({ length: 24 }, (_, index) => DEFAULT_GPIO + index);
-/** The firmware ignores the rest of a longer line. */
+/** The longest line in config.txt; the Pi's firmware ignores the rest of a longer one. */
 const LINE_LENGTH_MAX = 98;
 export const I2C_OVERLAY_PATH = 'overlays/i2c-sensor.dtbo';
 
@@ -87,7 +87,8 @@ export function configLines(
   const otherLines = overlay?.map(overlayLine) ?? earlier.filter((line) => !isSensorLine(line));
   for (const line of sensorLines) {
     const parameter = /^dtoverlay=i2c-sensor,(\w+)/.exec(line)?.[1];
-    // A compiled overlay lists its parameters as NUL-terminated strings. The firmware skips an unknown one silently.
+    // Checks that the image's overlay knows the sensor, since the firmware silently skips an unknown parameter. A compiled
+    // overlay lists its parameters as NUL-terminated strings.
     if (
       sensors !== undefined &&
       parameter !== undefined &&

@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 
 export interface Wifi {
   ssid: string;
-  /** 64 hexadecimal digits. */
+  /** The WPA pre-shared key, as 64 hexadecimal digits. */
   psk: string;
   /** ISO 3166 alpha-2; selects the allowed channels. */
   country: string;
@@ -33,7 +33,7 @@ export function isKeyfileSafe(ssid: string): boolean {
 export function countryOf(text = ''): string {
   const code = text.toUpperCase();
   const regions = new Intl.DisplayNames('en', { type: 'region', fallback: 'none' });
-  // Unicode's list of regions also has groups and placeholders.
+  // Excludes the groups (EU, UN) and placeholders (ZZ) in Unicode's list of regions.
   const isRegion = /^(?!EU|EZ|UN|QO|XA|XB|ZZ)[A-Z]{2}$/.test(code) && regions.of(code) !== undefined;
   if (isRegion && new Intl.Locale(`und-${code}`).region === code) return code;
   const given = text === '' ? '' : `, not "${text}"`;

@@ -33,13 +33,13 @@ const CHIP_PART = /^(mmcblk\d+)boot\d$/;
 
 export function parseLsblk(json: string): BlockDevice[] {
   const { blockdevices } = z.object({ blockdevices: z.array(deviceSchema) }).parse(JSON.parse(json));
-  // lsblk reports every MMC device as hotplug, even a laptop's built-in eMMC.
+  // Clears `hotplug` for built-in eMMC chips, since lsblk reports every MMC device as hotplug.
   const builtIn = new Set(blockdevices.flatMap(({ name }) => CHIP_PART.exec(name) ?? []));
   return blockdevices.map((device) => (builtIn.has(device.name) ? { ...device, hotplug: false } : device));
 }
 
 export interface TargetLimits {
-  /** A larger disk is more likely someone's backup than a Pi's card. */
+  /** The largest disk that may be written: a larger one is more likely someone's backup than a Pi's card. */
   sizeBytesMax: number;
   /** Also accept loop and network block devices. */
   allowVirtual: boolean;
@@ -48,7 +48,7 @@ export interface TargetLimits {
 /** RAM disks are never cards, although zram is sometimes listed as removable. */
 const MEMORY = /^(zram|ram)\d/;
 
-/** Network block devices have the type `disk`. */
+/** Network block devices are recognized by name, since lsblk gives them the type `disk`. */
 const NETWORK = /^nbd\d/;
 
 /** Why a device must not be written, phrased to follow its name; undefined if it is safe. */

@@ -7,7 +7,7 @@ import type { Image } from '../image.ts';
 import { SECTOR_BYTES } from './partition-table.ts';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
-/** Without periodic syncs, the page cache would absorb everything and the final sync would seem to hang. */
+/** Bytes written between syncs. Without them, the page cache would absorb everything and the final sync would seem to hang. */
 const SYNC_BYTES = 32 * 1024 * 1024;
 
 export type Progress = (doneBytes: number) => void;

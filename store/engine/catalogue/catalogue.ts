@@ -16,11 +16,11 @@ export interface MeasurementRecord {
   readonly policy: PolicyRecord;
   readonly fields: Map<string, Field>;
   readonly seriesByKey: Map<string, SeriesRecord>;
-  /** Cached, sorted by key; cleared on a change. */
+  /** The series sorted by key; a cache that is cleared when a series is added or removed. */
   sorted: readonly SeriesRecord[] | undefined;
-  /** Ids are never reused, so a dropped series' leftover points stay invisible. */
+  /** The next series id. Ids are never reused, so a dropped series' leftover points stay invisible. */
   nextSeries: number;
-  /** Unsealed points, by era. */
+  /** In-memory points not yet flushed to chunk files, by era (eight-week time partition). */
   readonly tables: Map<number, HeadTable>;
   table: HeadTable | undefined;
   /** Cached field layouts of recent lines. */
@@ -49,7 +49,7 @@ export interface DatabaseRecord {
 
 /**
  * The in-memory schema: databases, policies, measurements, fields and series. Changes reach the catalogue file with the next
- * seal; until then the log can rebuild them.
+ * flush to chunk files; until then the write-ahead log can rebuild them.
  */
 export class Catalogue {
   readonly databases = new Map<string, DatabaseRecord>();
@@ -114,7 +114,7 @@ export class Catalogue {
       });
     }
     for (const { measurementId, verified, pending } of stored.rollups) {
-      // The row with a database's id holds its backlog.
+      // A `rollup` row whose measurement id is a database's id holds that database's rollup backlog.
       databases.get(measurementId)?.backlog.restore(JSON.parse(pending));
       const home = measurements.get(measurementId);
       if (home?.rollup === undefined) continue;
@@ -188,7 +188,7 @@ export class Catalogue {
     return field;
   }
 
-  /** The key must be canonical. */
+  /** Adds a series. The key must be canonical: tags sorted, and escaped as in line protocol. */
   addSeries(measurement: MeasurementRecord, key: string): SeriesRecord {
     const series = this.#putSeries(measurement, measurement.nextSeries, key);
     this.note(['addSeries', measurement.id, series.id, series.key]);
@@ -223,7 +223,7 @@ export class Catalogue {
     this.note(['putPolicy', id, database.id, name, durationNs, Number(isDefault)]);
   }
 
-  /** nextSeries is persisted only when the stored series do not imply it. */
+  /** Queues the measurement's catalogue row for writing. nextSeries is persisted only when the stored series do not imply it. */
   #noteMeasurement({ id, policy, name, nextSeries }: MeasurementRecord): void {
     this.note(['putMeasurement', id, policy.id, name, nextSeries]);
   }

@@ -46,7 +46,7 @@ export function renewCopy(path: string, version: number): void {
 }
 
 function writeCopy(path: string, version: number): void {
-  // A remaining WAL (another reader, or a full disk) holds changes that a copy would lose.
+  // Refuses to copy while SQLite's WAL file remains (another reader, or a full disk), since the copy would lack its changes.
   if (existsSync(`${path}-wal`)) throw new Error(`${path} is incomplete without its write-ahead log`);
   const bytes = readFileSync(path);
   const trailer = Buffer.alloc(TRAILER_BYTES);

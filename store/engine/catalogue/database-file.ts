@@ -108,7 +108,7 @@ export interface StoredCatalogue {
   files: { id: number; policyId: number; generation: number }[];
   deletions: { id: number; measurementId: number; series: string; fromNs: string; toNs: string; generation: number }[];
   fences: { scope: string; token: number }[];
-  /** Spans as JSON. */
+  /** `verified` and `pending` are lists of time spans, as JSON. */
   rollups: { measurementId: number; verified: string; pending: string }[];
   state: { name: string; value: number }[];
 }
@@ -128,7 +128,7 @@ const SELECTS: Readonly<Record<keyof StoredCatalogue, string>> = {
   state: 'SELECT name, value FROM state',
 };
 
-/** SQLite's `user_version` is 0 until the schema exists. */
+/** Describes the catalogue's format version if it is too new. Version 0 is fine: it means that the schema does not exist yet. */
 function unknownForm(form: number): string | undefined {
   return form > FORM ? unknownVersion(form, [1, FORM]) : undefined;
 }
@@ -165,7 +165,7 @@ function open(path: string, inMemory?: DatabaseSync, isExclusive = false): Datab
     return db;
   } catch (error) {
     db.close();
-    // A full disk has no room for the WAL's shared index; exclusive mode keeps it in memory.
+    // Retries in exclusive mode on a full disk, which has no room for the WAL's shared index; that mode keeps it in memory.
     const isFull = (error as { errcode?: number }).errcode === SQLITE_IOERR_SHMSIZE;
     if (isFull && !isExclusive) return open(path, undefined, true);
     throw error;
@@ -215,7 +215,7 @@ export function encryptCatalogue(path: string): void {
   const key = keyFor(path);
   if (key === undefined || isCatalogueLost(path)) return;
   const isPlain = !isEncryptedFile(path) && !isEncryptedFile(`${path}.copy`);
-  // This checkpoints the WAL, or repairs the file from its copy.
+  // Reading the plain catalogue checkpoints its WAL, or repairs the file from its copy.
   if (isPlain) readPlainCatalogue(path);
   if (isPlain || (existsSync(`${path}.copy`) && !isEncryptedFile(`${path}.copy`))) {
     const db = isPlain ? open(path) : openImage(readImage(path, key)?.bytes);
@@ -245,7 +245,8 @@ function isEncryptedFile(path: string): boolean {
 export function readPlainCatalogue(path: string): StoredCatalogue & { isRestored: boolean } {
   const copy = readCopy(path);
   const first = copy === undefined || isAsCopied(path, copy) ? undefined : tryRead(path);
-  // A crash between a change and its copy leaves the file newer; one of the same version must have the same bytes.
+  // Keeps a file that is newer than its copy, as after a crash between the two writes. At the same version, they must be
+  // identical.
   const isNewer = first !== undefined && copy !== undefined && versionOf(first) > copy.version;
   if (isNewer) {
     renewCopy(path, versionOf(first));
@@ -275,7 +276,7 @@ function tryRead(path: string): StoredCatalogue | undefined {
   try {
     return read(path);
   } catch {
-    // The format was checked before, so an unknown one is damage too.
+    // An unknown format version also counts as corruption here, since the format was checked earlier.
     return undefined;
   }
 }

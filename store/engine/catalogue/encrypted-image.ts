@@ -58,7 +58,7 @@ export function openImage(bytes: Buffer | undefined): DatabaseSync {
   if (typeof db.deserialize !== 'function') {
     throw new LatticeError('USAGE', `An encrypted store needs Node.js 24.16 or later; this is ${process.version}.`);
   }
-  // Bytes 18 and 19 of the header select SQLite's write-ahead log, which a database in memory cannot have.
+  // Sets header bytes 18 and 19 to turn off SQLite's write-ahead log, which an in-memory database cannot have.
   if (bytes !== undefined) db.deserialize(Buffer.from(bytes).fill(1, 18, 20));
   db.exec('PRAGMA temp_store = MEMORY');
   return db;

@@ -4,7 +4,7 @@
  */
 const SLOTS_MIN = 64;
 const BYTES_MIN = 4_096;
-/** Only churn or an attack would exceed this; the index is then cleared. */
+/** The index is cleared at this many keys, which only series churn or an attack would reach. */
 const KEYS_MAX = 1_000_000;
 
 const SPACE = 0x20;
@@ -50,7 +50,7 @@ export class KeyIndex<T> {
     }
   }
 
-  /** Like find(), but compares the guess four bytes at a time. */
+  /** Like find(), but faster: it compares the predicted next key four bytes at a time. */
   findNext(bytes: Uint8Array, words: DataView, start: number, before: number): number {
     const guess = before < 0 ? 0 : (this.#following[before] as number);
     if (guess >= this.owners.length) return this.find(bytes, start, before);
@@ -89,7 +89,7 @@ export class KeyIndex<T> {
   }
 
   clear(): void {
-    // Every series removal calls this, and the slots can be a megabyte.
+    // Returns early if empty: every series removal calls this, and zeroing the slots can touch a megabyte.
     if (this.owners.length === 0) return;
     this.owners.length = 0;
     this.#used = 0;

@@ -17,7 +17,7 @@ export class SeriesRecord implements Series {
   readonly key: string;
   /** The last line's layout, as a guess for the next. */
   layout: Layout | undefined;
-  /** Incremented by every write or deletion. */
+  /** Incremented by every write or deletion in this series, so that cached values can be invalidated. */
   version = 0;
   /** The newest point's time, as cached by the last expiry check. */
   newestMs: number | undefined;

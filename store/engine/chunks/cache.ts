@@ -1,7 +1,7 @@
 import type { Chunk } from '../codec/index.ts';
 import type { ChunkFile } from './file.ts';
 
-/** An upper bound, used to build cache keys. */
+/** An upper bound on the chunks in a file, used to combine a file id and a chunk index into one cache key. */
 const CHUNKS_PER_FILE = 2 ** 24;
 
 /** An LRU cache of decoded chunks. */

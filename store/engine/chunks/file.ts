@@ -8,7 +8,7 @@ import { ENCRYPTED_FRAME_MAGIC, Entries, FOOTER_BYTES, FRAME_MAGIC, HEADER_BYTES
 import { markDamaged, readIndexCopy, renewIndexCopy } from './index-copy.ts';
 import { readAt, readTail, scanFrames } from './read-frames.ts';
 
-/** The contiguous entries [start, end) of one measurement and era. */
+/** The contiguous index entries [start, end) of one measurement and era (eight-week time partition). */
 export interface Group {
   era: number;
   start: number;
@@ -29,7 +29,7 @@ export class ChunkFile {
   readonly #damaged = new Set<number>();
   #needsRewrite = false;
 
-  /** Damage loses only the affected chunks. For `keepsCopy`, see index-copy.ts. */
+  /** Opens a chunk file; damage loses only the affected chunks. `keepsCopy` maintains a backup of its index (index-copy.ts). */
   constructor(id: number, path: string, keepsCopy = false) {
     this.id = id;
     this.path = path;
@@ -55,7 +55,7 @@ export class ChunkFile {
     return this.#file === undefined;
   }
 
-  /** The entries found unreadable so far. */
+  /** The indexes of the chunks found unreadable so far. */
   get damaged(): ReadonlySet<number> {
     return this.#damaged;
   }
@@ -64,7 +64,7 @@ export class ChunkFile {
     return this.#damaged.size > 0 || !this.isComplete;
   }
 
-  /** Also true for errors that reading corrects. */
+  /** True if the file is damaged, or has errors that reading corrects, such as a flipped bit. */
   get needsRewrite(): boolean {
     return this.#needsRewrite || this.isDamaged;
   }
@@ -83,7 +83,7 @@ export class ChunkFile {
     return this.#groups.get(measurement) ?? [];
   }
 
-  /** The first entry of a group that may hold the series. */
+  /** Binary search for the group's first index entry whose chunk may hold the series. */
   firstFor(group: Group, series: number): number {
     let low = group.start;
     let high = group.end;
@@ -111,7 +111,7 @@ export class ChunkFile {
     if (this.#damaged.has(at) || this.#file === undefined) return undefined;
     const frame = readAt(this.#file, this.entries.offset(at), HEADER_BYTES + this.entries.payloadBytes(at));
     if (frame === undefined) return this.#lose(at);
-    // Checks the index's copy of the header, which is the one that queries use.
+    // Computes the CRC with the index's copy of the frame header, since queries use that copy.
     const header = this.entries.header(at).subarray(8);
     const payload = frame.subarray(HEADER_BYTES);
     const syndrome = crc32(payload, crc32(header)) ^ frame.readUInt32LE(4);

@@ -22,7 +22,7 @@ export function checkChunkFormat(path: string): Promise<void> {
       const start = readAt(file, 0, HEADER_BYTES + KEY_ID_BYTES);
       if (start?.readUInt32LE(0) !== ENCRYPTED_FRAME_MAGIC) return;
       const [key, keyId] = [keyFor(path), start.subarray(HEADER_BYTES)];
-      // A different key id is just damage, unless the frame's CRC is valid.
+      // Reports a wrong key only if the first frame's CRC is valid; otherwise a different key id is just corruption.
       if (!key?.id.equals(keyId) && readFrame(file, 0, size)) requireKey(key, keyId, path);
     } finally {
       closeSync(file);

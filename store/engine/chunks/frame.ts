@@ -89,7 +89,7 @@ export interface FrameHeader {
   lastNs: number;
 }
 
-/** Leaves the CRC unset, since it also covers the payload. */
+/** Encodes a frame header, leaving the CRC unset since it also covers the payload. */
 export function encodeHeader(header: FrameHeader, payloadBytes: number): Buffer {
   const bytes = Buffer.alloc(HEADER_BYTES);
   bytes.writeUInt32LE(FRAME_MAGIC, 0);

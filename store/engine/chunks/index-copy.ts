@@ -40,6 +40,6 @@ function tryWrite(path: string, content: Buffer | string): void {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     writeFileSync(path, content, { mode: 0o600 });
   } catch {
-    // The next start tries again.
+    // Write errors are ignored; the next start tries again.
   }
 }

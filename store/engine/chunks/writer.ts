@@ -15,14 +15,14 @@ import {
   HEADER_BYTES,
 } from './frame.ts';
 
-/** Large enough to compress well, and small enough to read a series' last minutes quickly. */
+/** Rows per chunk: enough to compress well, and few enough to read a series' last minutes quickly. */
 const CHUNK_ROWS = 8_192;
 const CHUNK_COLUMNS = 256;
-/** A bad sector loses a whole chunk, so small files use smaller chunks. */
+/** Small files are still split into this many chunks, since a bad sector loses a whole chunk. */
 const CHUNKS_MIN = 32;
 const CHUNK_ROWS_MIN = 256;
 
-/** Writes a chunk file. Within each measurement and era, add runs in order of series and then time. */
+/** Writes a chunk file. Within each measurement and era (time partition), add points in order of series and then time. */
 export class ChunkFileWriter {
   readonly #path: string;
   readonly #file: number;
@@ -60,7 +60,7 @@ export class ChunkFileWriter {
     return this.#offset;
   }
 
-  /** Starts a measurement and era; `places` is the measurement's field count. */
+  /** Starts the chunks of a measurement and era (time partition); `places` is the measurement's field count. */
   begin(measurement: number, era: number, places: number): void {
     this.#flush();
     this.#measurement = measurement;

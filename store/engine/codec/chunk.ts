@@ -4,8 +4,8 @@ import { packIntegers, unpackIntegers } from './packed-integers.ts';
 import { SectionReader, type SectionWriter } from './words.ts';
 
 /*
- * A chunk holds rows of one measurement and era, sorted by series and then time. A busy series fills its own chunks, and
- * thousands of sparse ones share one.
+ * A chunk holds rows of one measurement and era (eight-week time partition), sorted by series and then time. A busy series fills
+ * its own chunks, and thousands of sparse ones share one.
  *
  *   u32 x 4     rows, series, columns, the time unit's power of ten (sensors mostly use ms)
  *   integers    series ids; rows per series; first timestamp per series; timestamp deltas

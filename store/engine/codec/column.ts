@@ -12,7 +12,7 @@ import type { SectionReader, SectionWriter } from './words.ts';
  *   blob           if any: rows and digits of integers beyond 2^53 (JSON)
  */
 const Flag = { texts: 1, packedTexts: 2, wide: 4 } as const;
-/** Below this, zstd's overhead exceeds its savings. */
+/** Strings shorter than this in total stay uncompressed, since zstd's overhead would exceed its savings. */
 const TEXT_BYTES_PACKED = 512;
 
 let present = new Float64Array(0);

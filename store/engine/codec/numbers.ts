@@ -12,7 +12,7 @@ const Form = { plain: 0, differences: 1, doubles: 2 } as const;
 
 const EXPONENT_MAX = 12;
 const POWERS_OF_TEN = Array.from({ length: EXPONENT_MAX + 1 }, (_, exponent) => 10 ** exponent);
-/** Differences of scaled values stay below 2^53. */
+/** The largest scaled value, chosen so that differences between scaled values stay below 2^53. */
 const SCALED_MAX = 2 ** 51;
 
 const scratch = { scaled: new Float64Array(0), differences: new Float64Array(0) };

@@ -30,7 +30,7 @@ export function packedBytes(values: Float64Array, count: number): number {
   return bits / 8;
 }
 
-/** The difference of any two values must be below 2^53. */
+/** Bit-packs integers in blocks. The difference of any two values must be below 2^53. */
 export function packIntegers(into: SectionWriter, values: Float64Array, count: number): void {
   const blocks = Math.ceil(count / BLOCK);
   const leasts = new Float64Array(blocks);

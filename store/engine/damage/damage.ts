@@ -20,10 +20,13 @@ export interface DamageParts {
 const NS_PER_MS = 1_000_000n;
 const EARLIEST_NS = -(2n ** 63n);
 
-/** Tracks data loss. A damaged file stays untouched, as the record of its loss, until the loss is healed or accepted. */
+/**
+ * Tracks data loss. A damaged file stays untouched, as the record of its loss, until a replica restores the points or an operator
+ * accepts the loss.
+ */
 export class Damage implements StoreDamage {
   readonly #parts: DamageParts;
-  /** The next chunk to scrub. Ids only grow, so a pass also covers files written during it. */
+  /** The next chunk for the scrubber to verify. File ids only grow, so a pass also covers files written during it. */
   #next = { id: 0, at: 0 };
 
   constructor(parts: DamageParts) {
@@ -38,7 +41,7 @@ export class Damage implements StoreDamage {
     return [...losses, { text: logLoss.text, parts: logLoss.records, extents: undefined, settle }];
   }
 
-  /** See Measurement.warnings. Includes the measurement's rollups, which queries may read instead. */
+  /** Describes known data loss in a range, including in the measurement's rollups, which queries may read instead. */
   warnings(record: MeasurementRecord, range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): string[] {
     const { state, logLoss } = this.#parts;
     const found = logLoss.records > 0 ? [logLoss.text] : [];
@@ -118,7 +121,7 @@ export class Damage implements StoreDamage {
     return this.#parts.compactor.seal();
   }
 
-  /** The rewrite may drop only the damage known now, not any found later. */
+  /** Returns a function that rewrites the file without the chunks known to be damaged now, but not any found later. */
   #rewriting({ id, damaged, isComplete }: ChunkFile): () => Promise<void> {
     const entries = [...damaged];
     return () => this.#parts.compactor.rewrite(id, { entries, isComplete });

@@ -29,7 +29,7 @@ export function lostChunksOf({ entries, damaged }: ChunkFile, policy: PolicyReco
   });
 }
 
-/** One extent for each measurement that still has a series in the chunks. */
+/** Summarizes lost chunks as one range of series and time for each measurement that still has a series in them. */
 export function extentsOf(chunks: readonly LostChunk[], oldestNs: bigint): (LostExtent & { rows: number })[] {
   return [...Map.groupBy(chunks, ({ measurement }) => measurement)].flatMap(([{ name, policy, ...record }, lost]) => {
     const ids = new Set<number>();

@@ -5,8 +5,8 @@ const FROM_MS = 'log_lost_from_ms';
 const TO_MS = 'log_lost_to_ms';
 
 /**
- * Log records lost before they were flushed. Each start rediscovers the gap until a flush passes it and records the loss in the
- * catalogue.
+ * Write-ahead log records that were lost before their points reached chunk files. Each start rediscovers the gap, until a flush
+ * passes it and records the loss in the catalogue.
  */
 export class LogLoss {
   readonly #directory: string;

@@ -1,12 +1,12 @@
 const UNCOUNTED_BYTES_MAX = 8 * 1024 * 1024;
-/** Beyond the 64 MiB of new buffers after which V8 starts a collection. */
+/** The size of the dummy buffer that triggers a GC: more than the 64 MiB of new buffers after which V8 starts one. */
 const PRESSURE_BYTES = 96 * 1024 * 1024;
 
 let uncountedBytes = 0;
 
 /**
- * Triggers a GC after this thread drops tables. V8 ignores shared memory, so sealed heads would pile up on a thread with little
- * other garbage. It does count an ordinary buffer, which costs no memory while untouched.
+ * Triggers a GC after this thread drops in-memory tables, by allocating a large untouched buffer, which costs no memory. V8
+ * ignores shared memory, so flushed tables would otherwise pile up on a thread with little other garbage.
  */
 export function collectDroppedTables(bytes: number): void {
   uncountedBytes += bytes;

@@ -1,8 +1,9 @@
 import type { Column, Run } from '../columns.ts';
 
 /**
- * The points of one measurement and era, one row each, in arrival order. Each row links to the previous row of its series, so
- * appends are cheap and need no index. The arrays are shared memory, which the sealer thread reads without copying.
+ * The in-memory points of one measurement and era (time partition), one row each, in arrival order. Each row links to the
+ * previous row of its series, so appends are cheap and need no index. The arrays are shared memory, which the flush thread reads
+ * without copying.
  */
 export interface HeadRows {
   readonly era: number;
@@ -16,13 +17,13 @@ export interface HeadRows {
   readonly columns: readonly (Column | undefined)[];
 }
 
-/** Short runs share slabs of this many rows, since allocating per run and field would cost more than filling. */
+/** Series with few points share backing arrays of this many rows, since allocating per series and field would cost more than filling. */
 const SLAB_ROWS = 512;
 
-/** Backing arrays shared by consecutive runs. */
+/** Backing arrays shared by the sorted points (runs) of several series. */
 interface Slab {
   used: number;
-  /** Table row numbers, in each run's order. */
+  /** The table's row numbers, in time order for each series. */
   readonly rows: Uint32Array;
   readonly timesNs: Float64Array;
   readonly columns: (SlabColumn | undefined)[];
@@ -30,7 +31,7 @@ interface Slab {
 
 interface SlabColumn extends Column {
   wide: Map<number, bigint> | undefined;
-  /** 1 at the start of each run whose values have been copied in. */
+  /** 1 at the first row of each series whose values have been copied into this column. */
   readonly isGathered: Uint8Array;
 }
 

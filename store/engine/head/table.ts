@@ -2,28 +2,28 @@ import type { Column, Run } from '../columns.ts';
 import type { FieldType, FieldValue } from '../types.ts';
 import { type HeadRows, headRun } from './rows.ts';
 
-/** Total size of a batch's tables; each table adds to it as it grows. */
+/** The total size of the in-memory tables that will be flushed together; each table adds to it as it grows. */
 export interface HeadMemory {
   bytes: number;
 }
 
 const ROWS_MIN = 256;
-/** Maximum step in which capacity is initialized and counted. */
+/** The most rows by which a table's capacity is initialized and counted as used memory at a time. */
 const STEP_ROWS = 4_096;
 /** From this size an array gets its own pages, which cost no memory until written, so it can grow in large steps. */
 const MAPPED_ROWS = 16_384;
 const MAPPED_GROWTH = 8;
 const SERIES_MIN = 64;
-/** The timestamp and the previous-row link, excluding fields. */
+/** Bytes per row for the timestamp and the previous-row link, excluding fields. */
 const ROW_BYTES = 12;
 /** Approximate overhead of a string's list and map entries. */
 const TEXT_BYTES = 64;
-/** Limit on cached sorted rows: a full head's worth, since a query merges all series page by page. */
+/** Limit on cached sorted rows: about as many as fit in memory between flushes, since a query merges all series page by page. */
 const RUN_ROWS_MAX = 1_048_576;
-/** Shorter runs are not cached: rebuilding takes microseconds, and caching kilobytes per series. */
+/** Series with fewer rows are not cached: sorting them again takes microseconds, while caching costs kilobytes per series. */
 const RUN_ROWS_MIN = 256;
 
-/** Cached runs, each with the series' newest row at the time it was built. */
+/** Cached time-sorted points by series, each with the series' newest row at the time they were sorted. */
 interface KeptRuns {
   rows: number;
   bySeries: Map<number, { newest: number; run: Run }>;
@@ -78,7 +78,7 @@ export class HeadTable implements HeadRows {
   firstNs = Number.POSITIVE_INFINITY;
   lastNs = Number.NEGATIVE_INFINITY;
 
-  /** Weak, because the cache duplicates the points. */
+  /** The cache of sorted points; held weakly, because it duplicates the table's data. */
   #runs: WeakRef<KeptRuns> | undefined;
 
   /** Appending a row before this timestamp calls #onWatched. */
@@ -109,7 +109,7 @@ export class HeadTable implements HeadRows {
     return row;
   }
 
-  /** Calls back for each future row before `untilNs`. Replaces the previous watch. */
+  /** Calls back for each row appended from now on whose timestamp is before `untilNs`. Replaces the previous callback. */
   watch(untilNs: number, onWatched: (offsetNs: number) => void): void {
     this.#watchedNs = untilNs;
     this.#onWatched = onWatched;

@@ -61,7 +61,7 @@ export interface IngestResult {
 const TURN_LINES = 100_000;
 const PARSED_LINES = 20;
 
-/** Writes one request's lines to the head. A rejected line does not affect the others. */
+/** Writes one request's lines to the in-memory tables. A rejected line does not affect the others. */
 export function ingest(body: Uint8Array, context: IngestContext): IngestResult {
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
   const { policy, expiryNs, stampUnitNs } = context;
@@ -153,7 +153,8 @@ class LineApplier implements LineSink {
     const home = measurement ?? catalogue.addMeasurement(policy, key.measurement);
     const series = known ?? catalogue.addSeries(home, key.text);
     this.#store(series, line, timeNs);
-    // Some lines (those without a timestamp, say) always take the slow path, so the key may be indexed already.
+    // Adds the series key to the fast path's index, unless it is there: some lines, such as those without a timestamp, always
+    // come here.
     const spelling = Buffer.from(`${line.key} `);
     if (policy.keys.find(spelling, 0, -1) < 0) policy.keys.add(spelling, 0, spelling.length - 1, series);
     return undefined;

@@ -5,7 +5,7 @@ import type { Layout, MeasurementRecord } from '../catalogue/index.ts';
 /** Layouts cached per measurement; the cache is cleared when full. */
 const LAYOUTS_MAX = 256;
 
-/** All of the line's fields must exist. Lines with the same fields in the same order share a layout. */
+/** The cached field layout of a line, shared by lines with the same fields in the same order. All its fields must exist. */
 export function layoutOf(measurement: MeasurementRecord, line: ParsedLine): Layout {
   const { layouts, fields } = measurement;
   const signature = JSON.stringify(line.names);

@@ -50,7 +50,7 @@ export class QuickLines {
   readonly #context: QuickContext;
   readonly #values = VALUES;
   readonly #texts: string[] = [];
-  /** The previous line's key, or -1. */
+  /** The index of the previous line's series key in the KeyIndex, or -1. */
   #before = -1;
   #era = 0;
   #eraStartS = 0;

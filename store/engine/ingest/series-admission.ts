@@ -6,8 +6,8 @@ export interface SeriesLimits {
 const MS_PER_HOUR = 3_600_000;
 
 /**
- * Limits the total number and the rate of new series, so that a counter or address in a tag cannot exhaust memory. Rejected
- * series are quarantined; existing ones are unaffected.
+ * Limits series cardinality and the rate of new series, so that a counter or address in a tag cannot exhaust memory. Points of
+ * rejected series are dropped and counted; existing series are unaffected.
  */
 export class SeriesAdmission {
   readonly #limits: SeriesLimits;

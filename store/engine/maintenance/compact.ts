@@ -37,7 +37,7 @@ function wouldLose(file: ChunkFile, { expendable }: CompactJob): boolean {
   return file.isComplete !== expendable.isComplete || [...file.damaged].some((at) => !entries.has(at));
 }
 
-/** Writes era by era, so that each era's chunks are filled before the next starts. */
+/** Writes one era (eight-week time partition) at a time, so that each era's chunks are filled before the next starts. */
 function writeMeasurement(
   writer: ChunkFileWriter,
   { oldest }: CompactJob,

@@ -14,7 +14,7 @@ export interface JobRunner {
 }
 
 const THREAD = new URL('thread.ts', import.meta.url);
-/** An idle thread exits to free its 10 MB or so. */
+/** A worker thread exits after being idle this long, to free its 10 MB or so. */
 const IDLE_MS = 10_000;
 
 export class JobThread implements JobRunner {

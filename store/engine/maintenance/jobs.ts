@@ -11,7 +11,7 @@ export interface Places {
   chunks: string;
 }
 
-/** Writes one chunk file per policy, then commits the files and `changes` to the catalogue atomically. */
+/** A flush of in-memory points: writes one chunk file per policy, then commits the files and `changes` to the catalogue atomically. */
 export interface SealJob {
   type: 'seal';
   places: Places;
@@ -19,7 +19,7 @@ export interface SealJob {
     id: number;
     policy: number;
     generation: number;
-    /** Earlier points have expired. */
+    /** The retention cutoff: earlier points have expired. */
     oldest: EraTime | undefined;
     measurements: { id: number; fields: number; deletions: readonly Deletion[]; tables: HeadRows[] }[];
   }[];
@@ -31,9 +31,9 @@ export interface CompactJob {
   type: 'compact';
   places: Places;
   id: number;
-  /** In generation order. */
+  /** The files to merge, oldest writes first. */
   inputs: { id: number; generation: number }[];
-  /** Damage in a single input that may be dropped. With any other damage the job writes nothing. */
+  /** The damaged chunks that may be dropped when rewriting a single file. With any other damage the job writes nothing. */
   expendable?: FileDamage | undefined;
   oldest: EraTime | undefined;
   /** Points of unlisted series are dropped. */

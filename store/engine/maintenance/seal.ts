@@ -7,7 +7,7 @@ import { withoutDeleted } from '../read/index.ts';
 import { between } from '../read/search.ts';
 import { chunkPath, type JobResult, type SealJob } from './jobs.ts';
 
-/** All or nothing, so that retries after a full disk leave no partial files behind. */
+/** Flushes in-memory points to chunk files. All or nothing, so that retries after a full disk leave no partial files behind. */
 export function seal(job: SealJob): JobResult {
   const result: JobResult = { files: [], chunks: 0, damaged: 0, bytes: 0 };
   const changes = [...job.changes];

@@ -8,7 +8,7 @@ import { perform } from './perform.ts';
 export type Answer = { result: JobResult } | { failure: { errno: string | undefined; message: string } };
 
 parentPort?.on('message', (job: Job) => {
-  // A seal is synchronous, so it has ended before the collection starts.
+  // Schedules a GC for the flushed tables. A flush is synchronous, so it ends before the collection starts.
   if (job.type === 'seal') collectDroppedTables(bytesOf(job));
   perform(job).then(
     (result) => answer({ result }),

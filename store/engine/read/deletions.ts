@@ -2,7 +2,7 @@ import type { Run } from '../columns.ts';
 import { ERA_NS, type EraTime, offsetIn } from '../era.ts';
 import { between } from './search.ts';
 
-/** A tombstone: deletes the series' points in a time range, written up to `generation`. */
+/** A tombstone: deletes the series' points in a time range from the batches and files numbered up to `generation`. */
 export interface Deletion {
   id: number;
   measurement: number;

@@ -4,7 +4,7 @@ import { type Column, ColumnBuilder, type Run } from '../columns.ts';
 export function mergeRuns(runs: readonly Run[]): Run {
   const most = runs.reduce((sum, run) => sum + run.to - run.from, 0);
   const timesNs = new Float64Array(most);
-  /** Per run and output row: 1 + the run's row, or 0. */
+  /** For each input run and output row: 1 + the input row with that timestamp, or 0 if there is none. */
   const rows = runs.map(() => new Uint32Array(most));
   const heads = runs.map((run) => run.from);
   let count = 0;

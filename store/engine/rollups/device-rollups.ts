@@ -22,11 +22,11 @@ import {
 } from './summaries.ts';
 
 const { '1m': MINUTE_MS, '1h': HOUR_MS } = ROLLUP_BUCKET_MS;
-/** Hours times metrics per piece; each piece is one write request. */
+/** Limits the hours times metrics that are rolled up in one write request. */
 const PIECE_SIZE = 480;
-/** Series that differ only in other tags are merged. */
+/** The tags that rollups keep; series that differ only in other tags are merged. */
 const GROUPED_BY = ['device', 'site'];
-/** A series key with only these tags, as gateways write it. */
+/** Matches a series key with only the device and site tags, as gateways write it. */
 const GATEWAY_KEY = /^reading,device=[\w.-]+,site=[\w.-]+$/;
 
 type Source = 'raw' | RollupLevel;
@@ -35,13 +35,13 @@ type Source = 'raw' | RollupLevel;
 export interface Update {
   span: Span;
   lines: Record<RollupLevel, string[]>;
-  /** Buckets whose stored rollup was kept although the readings differ. */
+  /** The number of buckets whose stored rollup was kept although the readings differ. */
   kept: number;
   oldestMs: number;
 }
 
 export interface RollupRules {
-  /** Hours that end later are skipped. */
+  /** Hourly rollups are skipped for hours that end after this time. */
   untilMs: number;
   /** Per level, the time before which its source points may have expired. */
   partialBeforeMs: Record<RollupLevel, number>;
@@ -72,9 +72,9 @@ export class DeviceRollups {
     for (const { key } of this.#measurement('1m')?.series() ?? []) getOrCreate(this.#devices, key, () => []);
   }
 
-  /** Lazy. Each update must be written before anything else changes the store. */
+  /** Yields the rollup updates for these spans lazily. Each must be written before anything else changes the store. */
   *updates(spans: readonly Span[]): Generator<Update> {
-    // An hour is computed from its stored minutes and the new ones, so no two pieces may share it.
+    // Joins spans that touch the same hour, since an hourly rollup is computed at once from its stored and new minutes.
     const joined: Span[] = [];
     for (const [fromMs, toMs] of spans) {
       const last = joined.at(-1);
@@ -128,7 +128,7 @@ export class DeviceRollups {
     return update;
   }
 
-  /** Adds the lines to `update` and applies the same changes to `stored`. */
+  /** Adds line protocol for the changed rollups to `update`, and applies the same changes to `stored`. */
   #apply(level: RollupLevel, device: string, computed: Buckets, stored: Buckets, update: Update): void {
     for (const [startMs, metrics] of computed) {
       const known = getOrCreate(stored, startMs, () => new Map<string, Summary>());
@@ -160,7 +160,7 @@ export class DeviceRollups {
     return buckets;
   }
 
-  /** Looked up each time, since a series may be dropped and recreated between pieces. */
+  /** A device's series in one source. Looked up each time, since a series may be dropped and recreated between writes. */
   #series(source: Source, device: string): [Measurement, Series][] {
     const measurement = this.#measurement(source);
     return (source === 'raw' ? (this.#devices.get(device) ?? []) : [device]).flatMap((key) => {
@@ -190,7 +190,7 @@ function rawMetrics(fields: Measurement['fields']): MetricSource[] {
 }
 
 export function rollupKey(series: Series): string {
-  // Avoids parsing and caching the series' tags.
+  // Returns a key that needs no change as it is, to avoid parsing and caching the series' tags.
   if (GATEWAY_KEY.test(series.key)) return series.key;
   const { tags } = series;
   const kept = GROUPED_BY.flatMap((tag) => (tags.has(tag) ? `,${tag}=${escapeName(tags.get(tag) as string)}` : []));
@@ -200,7 +200,7 @@ export function rollupKey(series: Series): string {
 function fieldsOf(metric: string, summary: Summary): string {
   const name = escapeName(metric);
   return ROLLUP_PARTS.map((part) => {
-    // Line protocol has no infinity, and a sum that overflows must not stop retention.
+    // Clamps to finite values: line protocol has no infinity, and a sum that overflows must not stop retention.
     const value = Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, summary[part] || 0));
     return `${rollupField(name, part)}=${value}${part === 'count' ? 'i' : ''}`;
   }).join(',');

@@ -17,7 +17,7 @@ const REST_MS = 10_000;
 const TURN_MS = 10;
 const TURN_CHARACTERS = 64 * 1024;
 const HOLD_MS = HOUR_MS;
-/** The longest that a forward time jump is distrusted if readings are kept forever; it protects the rollups. */
+/** The longest that a forward clock jump is distrusted when raw readings are kept forever, so that rollups do not expire early. */
 const JUMP_WAIT_MS = 30 * 24 * HOUR_MS;
 
 export interface RollerHost {
@@ -26,7 +26,7 @@ export interface RollerHost {
   clock: Pick<Clock, 'monotonicMs'>;
   openedMs: number;
   ownMs(): number;
-  /** Yields to other requests, and resolves when the head has room. */
+  /** Yields to other requests, and resolves when there is room for more in-memory points. */
   pause(): Promise<void>;
   /** Must apply the write synchronously, so that no delete falls between computing a rollup and writing it. */
   commit(request: WriteRequest): Promise<WriteOutcome>;
@@ -72,7 +72,7 @@ export class Roller {
     });
     backlog.time = time;
     const { hold } = backlog;
-    // Only a slow clock matters: readings with future timestamps are far from expiring.
+    // Only a clock that may be behind suspends expiry: readings with future timestamps are far from expiring.
     this.#mayBeBehind = !isTrusted && (isTimeDoubtful || nowMs < (time.nowMs ?? ALL_TIME[1]));
     const leftMs = this.#mayBeBehind ? HOLD_MS : (hold?.leftMs ?? 0) - elapsedMs;
     backlog.hold = hold && leftMs > 0 ? { fromMs: hold.fromMs, leftMs } : undefined;
@@ -96,7 +96,7 @@ export class Roller {
     const dueMs = (policy: RetentionPolicy | undefined): number =>
       Math.max(ALL_TIME[0], (backlog.time.nowMs ?? untilMs) - keepMsOf(policy));
     backlog.expiredBeforeMs = Math.max(backlog.expiredBeforeMs, dueMs(view.defaultPolicy));
-    // Clamped, in case an earlier clock was ahead.
+    // Caps the expiry cutoff at the current time, in case an earlier clock was ahead.
     backlog.expiredBeforeMs = Math.min(backlog.expiredBeforeMs, backlog.time.nowMs ?? untilMs);
     const partialBeforeMs = { '1m': backlog.expiredBeforeMs, '1h': dueMs(view.policy('1m')) };
     const taken = backlog.take(untilMs);

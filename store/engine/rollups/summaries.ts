@@ -35,13 +35,13 @@ export function runsIn(measurement: Measurement, series: Series, [fromMs, toMs]:
   return measurement.runs(series, { fromNs, toNs: endNs - 1n, descending: false });
 }
 
-/** A row's bucket start. Eras are whole hours, so buckets never straddle them. */
+/** The start of a row's bucket, in ms. Eras (time partitions) are whole hours, so buckets never straddle them. */
 export function bucketOf({ era, timesNs }: Run, row: number, bucketMs: number): number {
   const offsetNs = timesNs[row] as number;
   return era * ERA_S * 1_000 + (offsetNs - (offsetNs % (bucketMs * NS_PER_MS))) / NS_PER_MS;
 }
 
-/** Adds raw readings or rollups to buckets. A metric that the run lacks costs one lookup. */
+/** Adds one series' raw readings or rollups to buckets. A metric that the series lacks costs one lookup. */
 export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSource[], bucketMs: number): void {
   for (const { name, places } of metrics) {
     const sums = run.column(places[0] as number)?.values;

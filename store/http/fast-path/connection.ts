@@ -14,7 +14,7 @@ export interface Destination {
 
 export interface FastPathServices {
   clock: Clock;
-  /** Undefined hands the request over to the HTTP server. */
+  /** Resolves with the write's destination, or with undefined to hand the request over to the HTTP server. */
   authorize(head: PlainHead): Promise<Destination | undefined>;
   /** Reserves memory for an incoming body. Returns a release function, or undefined if over budget. */
   reserve(bytes: number): (() => void) | undefined;
@@ -24,7 +24,7 @@ export interface FastPathServices {
   serve(socket: Socket): void;
 }
 
-/** A cached, authorized request head. A sender's heads differ only in Content-Length. */
+/** A cached, authorized request head (request line and headers). A sender's heads differ only in Content-Length. */
 interface KnownHead {
   contentLength: number;
   destination: Destination;
@@ -39,7 +39,7 @@ interface Gathering {
 
 const HEAD_END = '\r\n\r\n';
 const METHOD = 'POST /write?';
-/** Longer or fragmented heads go to the HTTP server. */
+/** Requests whose headers are longer than this, or arrive in fragments, go to the HTTP server. */
 const HEAD_BYTES_MAX = 4_096;
 const HEADS_MAX = 64;
 /** Pipelined bytes buffered before the socket is paused. */
@@ -77,7 +77,7 @@ export class FastPathConnection {
     this.#socket.destroy();
   };
 
-  /** HTTP server sockets allow half-open connections, which would otherwise linger until the idle timeout. */
+  /** Ends the socket when the client does; a half-open connection would otherwise linger until the idle timeout. */
   readonly #onEnd = (): void => {
     if (!this.#isBusy) this.#socket.end();
   };
@@ -101,7 +101,7 @@ export class FastPathConnection {
   #next(): void {
     const rest = this.#rest;
     if (rest.length === 0) {
-      // A client that half-closed during a request now has its last response.
+      // Ends the socket if the client half-closed during a request, now that its last response is sent.
       if (this.#socket.readableEnded) this.#socket.end();
       return;
     }
@@ -116,7 +116,7 @@ export class FastPathConnection {
     else this.#read(known, end + HEAD_END.length);
   }
 
-  /** Parses and authorizes a new request head. */
+  /** Parses and authorizes a request line and headers that are not cached yet. */
   #meet(text: string): void {
     const head = plainHead(text);
     if (head === undefined) {

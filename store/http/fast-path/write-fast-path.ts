@@ -52,7 +52,7 @@ export class WriteFastPath {
     this.#connections.add(connection);
   }
 
-  /** Undefined leaves the rejection to the HTTP server. */
+  /** Authorizes a write. Resolves with undefined on failure, so that the HTTP server sends the rejection. */
   async #authorize(head: PlainHead, socket: Socket): Promise<Destination | undefined> {
     const { query, authorization, contentLength } = head;
     const credentials = credentialsOf(authorization);

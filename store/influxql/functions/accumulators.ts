@@ -3,7 +3,7 @@ import { addWhole, type Kind } from '../operators.ts';
 import type { ResultValue } from '../result.ts';
 import { Collector, distinct, extremes, median, mode, percentile } from './collectors.ts';
 
-/** Lazily reads a point's auxiliary columns, which only selected points need. */
+/** Lazily reads the other fields and tags selected with a point, which only the points that a selector picks need. */
 export interface Origin {
   besideOf(row: unknown): readonly ResultValue[];
 }
@@ -153,7 +153,7 @@ class StdDev implements Accumulator {
 export interface AccumulatorOptions {
   /** The percentage for percentile, or the count for top and bottom. */
   size?: number;
-  /** A descending query changes which point distinct sees first. */
+  /** Whether the query is descending, which changes the point that distinct() sees first. */
   isDescending?: boolean;
 }
 

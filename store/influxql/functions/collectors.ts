@@ -14,7 +14,7 @@ type Sieve = (samples: Sample[]) => Sample[];
 
 const SIEVED_MIN = 16;
 
-/** Buffers a window's points for functions that need them all; an optional sieve prunes them. */
+/** Buffers a window's points for functions that need them all; an optional `sieve` function prunes them along the way. */
 export class Collector implements Accumulator {
   #samples: Sample[] = [];
   #sievedAt = SIEVED_MIN;
@@ -96,7 +96,7 @@ export function distinct(isDescending: boolean): Collector {
   return new Collector(summary, firsts);
 }
 
-/** Nearest rank. */
+/** percentile(), by the nearest-rank method. */
 export function percentile(percent: number): Summary {
   return (samples) => {
     samples.sort(byValueThenTime);

@@ -12,7 +12,7 @@ export { splitTime, TIME_MAX_NS, TIME_MIN_NS } from './time-range.ts';
 export { kindOfRef, kindOfResult } from './types.ts';
 
 export interface SelectPlan {
-  /** With names typed and wildcards expanded. */
+  /** The statement with each name's type resolved and wildcards expanded. */
   statement: SelectStatement;
   timeName: string;
 }

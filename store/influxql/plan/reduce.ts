@@ -5,7 +5,7 @@ import { computeMath, isMath, mathKind } from '../math.ts';
 import { type Kind, operationFor } from '../operators.ts';
 import type { ResultValue } from '../result.ts';
 
-/** Constant folding. */
+/** Simplifies an expression by evaluating its constant parts (constant folding). */
 export function reduce(expr: Expr): Expr {
   if (expr.type === 'binary') return reduceBinary({ ...expr, left: reduce(expr.left), right: reduce(expr.right) });
   if (expr.type !== 'call') return expr;

@@ -120,7 +120,7 @@ function parseTime(text: string, timeZone: string | undefined): bigint {
   const [, day, time = '00:00:00', fraction = '', zone] = match;
   const local = `${day}T${time}`;
   const ms = Date.parse(`${local}${zone ?? 'Z'}`);
-  // Date would accept February 30 as March 2.
+  // Rejects impossible dates, since Date would accept February 30 as March 2.
   if (Number.isNaN(ms) || !new Date(`${local}Z`).toISOString().startsWith(local))
     throw new LatticeError('QUERY_SYNTAX', 'invalid timestamp string');
   const ns = BigInt(ms) * NS_PER_MS + BigInt(fraction.padEnd(9, '0'));

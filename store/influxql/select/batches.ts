@@ -41,7 +41,7 @@ export async function* rowBatches(
   const source = statement.sources.slice(0, 1);
   for (const measurement of measurements) {
     if (builder.calls.length === 0) {
-      // One field can appear in many columns.
+      // How much larger a result row is than the point read, since one field can appear in many columns.
       const growth = Math.max(1, builder.columns.length / builder.beside.length);
       const isInPage = pageFilter(options.rows);
       for await (const points of scanPoints(measurement, undefined, { ...options, beside: builder.beside }, run)) {

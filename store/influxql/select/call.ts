@@ -96,7 +96,7 @@ async function foldOne(request: FoldRequest, options: Options, { sources, run }:
 
 async function computeTransform(call: CallExpr, options: Options, scope: CallScope): Promise<Stream> {
   const [first] = call.args as [Expr];
-  // The first result window needs the preceding window.
+  // Widens the range by one window, since the first result window is computed from the preceding one.
   const before = call.name === 'cumulative_sum' ? 0n : (options.interval?.lengthNs ?? 0n);
   const wider = options.isDescending
     ? { ...options, toNs: options.toNs + before }
@@ -145,7 +145,7 @@ async function extremePoints(
   const best = call.name === 'top' ? 'max' : 'min';
   const points = await foldOne({ name: best, ref, size: 0, create: accumulatorsFor(best, kind) }, finer, scope);
   if (!scope.isWritten) return foldPoints(points, create, options, scope.run.reader);
-  // Folding drops tags outside GROUP BY, so each point carries its index to recover them.
+  // Aggregation drops tags outside GROUP BY, so each point carries its index to recover them.
   const numbered = points.map((point, at) => ({ ...point, beside: [...point.beside, at] }));
   return foldPoints(numbered, create, options, scope.run.reader).map(
     (point) => points[point.beside.at(-1) as number] as Point,
@@ -161,7 +161,10 @@ function perWindow(call: CallExpr, stream: Stream, options: Options, { isSelecto
   return { ...stream, points: fillWindows(stream, fill, options, run) };
 }
 
-/** An unbounded window starts at the epoch. Mutates the points, which may be millions and are not yet shared. */
+/**
+ * Sets each point's time to its window's start (the epoch if unbounded). Mutates the points, which may be millions and are not
+ * shared.
+ */
 function moveToWindowStarts(points: readonly Point[], options: Options): void {
   let window = { startNs: 1n, endNs: 0n };
   for (const point of points) {

@@ -38,7 +38,7 @@ export class FieldReader {
     return (row) => castTo(row[column] as ResultValue, kind);
   }
 
-  /** Reads a point's auxiliary fields and tags. */
+  /** Returns a reader for the other fields and tags that are selected along with a point's value. */
   besideReader(refs: readonly RefExpr[], series: Series): (row: ScanRow) => ResultValue[] {
     const readers = refs.map((ref) => {
       const read = ref.cast === 'tag' ? undefined : this.reader(ref);

@@ -16,7 +16,7 @@ export function fillWindows(stream: Stream, fill: Fill, options: Options, { cont
   const all: Point[] = [];
   for (const points of bySeries(stream.points)) {
     for (const point of filler.fill(points, reader)) all.push(point);
-    // A hundred series with a point each may have millions of windows.
+    // Checks the row limit after each series, since a hundred series with a point each may fill millions of windows.
     reader.assertRoom(all.length);
   }
   return all;

@@ -19,7 +19,10 @@ import type { BoundSeries, SeriesGroup } from './measurement.ts';
 import { type Options, type Run, rangeWithin } from './options.ts';
 import { type GridRange, zonedGrids } from './zoned-grids.ts';
 
-/** Longer ranges are narrowed to the data before the day-by-day zone lookup: an unbounded range starts in 1677. */
+/**
+ * Longer time ranges are first narrowed to the data, since zone offsets are looked up day by day and an unbounded range starts in
+ * 1677.
+ */
 const LONG_RANGE_NS = 3n * 366n * 86_400_000_000_000n;
 
 export interface ColumnRequest {
@@ -29,7 +32,7 @@ export interface ColumnRequest {
   fold: Fold;
 }
 
-/** Columnar fast path for typical dashboard aggregates. Returns false, folding nothing, if row-by-row evaluation is needed. */
+/** Columnar fast path for typical dashboard aggregates. Returns false, aggregating nothing, if row-by-row evaluation is needed. */
 export async function foldColumns(
   measurement: Measurement,
   requests: readonly ColumnRequest[],

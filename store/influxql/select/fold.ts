@@ -18,7 +18,7 @@ export interface Place {
   seriesId: string;
 }
 
-/** Create once and share between functions, since the ids are long lookup keys. */
+/** Identifies an aggregation group. Create it once and share it between functions, since its ids are long lookup keys. */
 export function placeOf(name: string, dimensions: Tags, tags: Tags): Place {
   return { name, tags, id: `${name}\0${tags.id}`, seriesId: `${name}\0${dimensions.id}` };
 }
@@ -37,7 +37,7 @@ interface Cells {
 
 export type Sink = (value: FieldValue, timeNs: bigint, row: unknown) => void;
 
-/** Folds points into one accumulator per measurement, group and window. */
+/** Aggregates points into one accumulator per measurement, group and window. */
 export class Fold {
   readonly #create: () => Accumulator;
   readonly #options: Options;
@@ -80,7 +80,7 @@ export class Fold {
       const samples = (accumulator.held ?? 0) - before;
       if (samples === 0) return;
       this.held += samples;
-      // The dropped samples are unknown, so release the average size.
+      // When the accumulator discards buffered values, their sizes are unknown, so the average size is released.
       const bytes =
         samples > 0
           ? BYTES.sample + rowBytes + valueBytes(value)
@@ -91,7 +91,7 @@ export class Fold {
     };
   }
 
-  /** Adds a precomputed window result. Do not mix it with other input for that window, or with points for that place. */
+  /** Adds a precomputed window result. Do not mix it with other input for that window, or with points for that group. */
   put(place: Place, startNs: bigint, outcome: Outcome): void {
     this.#reader.hold(BYTES.point);
     this.#cellsAt(place).all.push({ place, startNs, result: outcome });

@@ -23,7 +23,7 @@ export interface SeriesGroup {
   series: BoundSeries[];
 }
 
-/** Binding a longer condition to every series can take seconds, so the loop yields and checks the timeout. */
+/** With more names than this in a WHERE, the series loop yields and checks the timeout, since it can take seconds. */
 const LONG_CONDITION_REFS = 100;
 
 /** The matching series, grouped, in result order, after SLIMIT and SOFFSET. */

@@ -53,7 +53,7 @@ export async function* mergeSorted<H extends Head>(
 
 type Order = (a: Head, b: Head) => boolean;
 
-/** Breaks timestamp ties by the auxiliary strings, up to the first non-string value. */
+/** Breaks timestamp ties by comparing the points' other selected fields and tags, up to the first non-string value. */
 function isTextBefore(a: Point['beside'], b: Point['beside'], isDescending: boolean): boolean {
   for (let at = 0; at < a.length; at++) {
     const x = a[at];

@@ -94,7 +94,7 @@ export function optionsWithin(statement: SelectStatement, outer: Options, contex
     dimensions: outer.dimensions,
     groupBy: sortedKeys(inner.groupBy, outer.groupBy),
     interval: inner.interval ?? outer.interval,
-    // The outer query would skip the nulls anyway.
+    // A subquery's fill(null) becomes fill(none), since the outer query would skip the nulls anyway.
     fill: hasCalls && inner.fill === 'null' ? 'none' : inner.fill,
     fromNs,
     toNs: inner.interval !== undefined && toNs === TIME_MAX_NS ? context.nowNs : toNs,

@@ -11,7 +11,7 @@ export interface Point {
   timeNs: bigint;
   /** Null for an empty window, or a subquery row without a value. */
   value: FieldValue | null;
-  /** The values of Options.beside. */
+  /** The values of the other fields and tags selected with this point, in the order of Options.beside. */
   beside: readonly ResultValue[];
 }
 

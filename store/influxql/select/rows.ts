@@ -96,7 +96,7 @@ export class RowBuilder {
       for (const scanner of scanners) scanner.take(head, values);
       const { name, tags, timeNs } = head;
       const row = { name, tags, timeNs, values: this.#compiled.map((column) => shown(column.read(values))) };
-      // Raw rows were already counted when read.
+      // Only aggregate rows count toward the row limit here; raw rows were counted when read.
       reader.hold(rowBytes(row.values), this.calls.length > 0 ? 1 : 0);
       if (rows.push(row) % turnRows === 0) await reader.passed(0);
     }
@@ -156,7 +156,7 @@ class Scanner {
   readonly #fill: Options['fill'];
   #at = 0;
 
-  /** The first slot takes the point's value, the rest its auxiliary values. */
+  /** The first slot takes the point's value, the rest the other fields and tags selected with it. */
   constructor(points: readonly Point[], slots: readonly (Slot | undefined)[], options: Options) {
     this.#points = points;
     this.#slots = slots;

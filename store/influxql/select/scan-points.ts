@@ -19,9 +19,9 @@ const FILTERED_FACTOR = 8;
 interface Scan {
   measurement: Measurement;
   fields: FieldReader;
-  /** Undefined skips the row. */
+  /** Reads a row's value for the point; undefined skips the row. */
   pointValueOf(row: ScanRow): Point['value'] | undefined;
-  /** Per series. */
+  /** The most points to read from each series. */
   pointsMax: number;
   options: Options;
   run: Run;
@@ -137,7 +137,7 @@ class Pages {
     cursor.points = points;
     cursor.at = 0;
     cursor.bytes = points.reduce((sum, point) => sum + pointBytes(point), 0);
-    // Long strings make a page shorter.
+    // Also limits a page by bytes, so that long strings make it shorter.
     const bytesMax = 2 * cursor.pageRows * this.#pointBytes;
     if (cursor.bytes >= bytesMax) return;
     const besideOf = fields.besideReader(options.beside, series);

@@ -13,7 +13,7 @@ import { warningsOf } from './warnings.ts';
 
 /** Rows are buffered up to this size, so that a statement can still fail cleanly or be retried. */
 const FIRST_SEND_BYTES = 2 * 1024 * 1024;
-/** Later rows are sent in small batches, before the garbage collector has to move them. */
+/** After the first send, rows go out in batches of this size, before the garbage collector has to move them. */
 const SEND_BYTES = 64 * 1024;
 
 /**

@@ -129,7 +129,7 @@ async function foldMeasurement(
   const columns = wanted.map(({ request, fold }) => ({ ...request, fold }));
   if (isOnly && (await foldColumns(measurement, columns, groups, options, run))) return;
   for (const ref of options.beside) fields.columnOf(ref);
-  // Within a window the order does not matter.
+  // Always scans in ascending order, since the order within a window does not matter to these aggregates.
   const range = { ...rangeWithin(options, run), descending: false, rowsMax: Number.POSITIVE_INFINITY };
   const members = groups.flatMap(({ dimensions, series }) => series.map((member) => ({ dimensions, member })));
   for await (const one of prefetched(measurement, members, ({ member }) => [member], fields.fields, range)) {
@@ -144,7 +144,7 @@ async function foldMeasurement(
       isDescending: false,
       onRow(row) {
         if (condition !== true && !condition(row)) return true;
-        // Accumulators retain the row, so pass it only if auxiliary values need it.
+        // Accumulators retain the row, so pass it only if other fields or tags are selected with the aggregate.
         const kept = options.beside.length > 0 ? row : undefined;
         for (const { fold, read, add } of sinks) {
           const value = read(row);

@@ -19,7 +19,7 @@ export function candidatesOf(
   return indexFor(all, wanted.tag).get(wanted.value) ?? [];
 }
 
-/** An empty string also matches a missing tag, so it cannot use the index. */
+/** Finds a `tag = 'text'` term that the index can serve. An empty string cannot use it, since it also matches a missing tag. */
 function wantedTag(expr: Expr | undefined, fields: FieldReader): { tag: string; value: string } | undefined {
   if (expr?.type !== 'binary') return undefined;
   const { op, left, right } = expr;

@@ -12,7 +12,7 @@ export function warningsOf(statement: SelectStatement, options: Options, run: Ru
     }
     const range = { fromNs: options.fromNs, toNs: options.toNs };
     const measurements = measurementsOf(run.context, source);
-    // A lost write may have held the whole measurement.
+    // If no measurement matches, reports losses of unknown extent, since a lost write may have held the whole measurement.
     if (measurements.length === 0)
       return run.context.engine.damage.losses().flatMap(({ text, extents }) => (extents === undefined ? [text] : []));
     return measurements.flatMap((measurement) => {

@@ -11,7 +11,7 @@ const TURN_ROWS = 262_144;
 export interface FoldRequest {
   calls: readonly VectorCall[];
   grid: Grid | undefined;
-  /** The requested time range, in contiguous parts: see partsOf. */
+  /** The requested time range, split into contiguous parts that are each read from rollups or from raw readings. */
   parts: readonly Part[];
 }
 
@@ -83,7 +83,7 @@ async function foldPart(
   return true;
 }
 
-/** Integer results are exact only within the safe range of a double. */
+/** Whether an integer result is beyond the range in which a double is exact. */
 function isInexact({ value }: VectorWindow): boolean {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
 }

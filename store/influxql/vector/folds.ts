@@ -229,7 +229,7 @@ function total(values: Float64Array, from: number, to: number): number {
 
 const NUMERIC: ReadonlySet<string> = new Set(['sum', 'mean', 'spread', 'stddev']);
 
-/** A fold factory; undefined if the function has no columnar form for this type. `size` is percentile's percentage. */
+/** A factory for the function's columnar aggregator; undefined if it has none for this type. `size` is percentile's percentage. */
 export function foldsFor(name: string, type: FieldType, size = 0): (() => Fold) | undefined {
   if (name === 'count') return () => new Count();
   if (type === 'string' || (type === 'boolean' && NUMERIC.has(name))) return undefined;

@@ -6,14 +6,14 @@ export interface Grid {
   offsetNs: bigint;
 }
 
-/** Up to this length, an era offset plus a partial window is exact in a double. */
+/** The longest window for which a timestamp's offset in its era (time partition) plus a partial window is exact in a double. */
 const LENGTH_NS_MAX = 2n ** 52n;
 
 export function isExact({ lengthNs }: Grid): boolean {
   return lengthNs <= LENGTH_NS_MAX;
 }
 
-/** Maps an era's timestamps to windows without BigInt arithmetic. */
+/** Maps timestamps within one era (eight-week time partition) to GROUP BY windows without BigInt arithmetic. */
 export class EraGrid {
   readonly #lengthNs: number;
   /** The window that contains the era's start, and the start's offset in it. */
@@ -28,7 +28,7 @@ export class EraGrid {
     this.#intoNs = Number(into);
   }
 
-  /** Window 0 starts at the grid's offset. */
+  /** The number of the window that contains a timestamp; window 0 starts at the grid's offset. */
   windowOf(offsetNs: number): number {
     const into = (offsetNs + this.#intoNs) % this.#lengthNs;
     return this.#first + (offsetNs + this.#intoNs - into) / this.#lengthNs;

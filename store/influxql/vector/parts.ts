@@ -16,7 +16,7 @@ export interface Part extends FoldRange {
 /** Functions computable from rollups. Selectors also need GROUP BY time, or they would return a point's timestamp. */
 const ROLLED_UP: ReadonlySet<string> = new Set(['count', 'sum', 'mean', 'spread']);
 const ROLLED_UP_BY_TIME: ReadonlySet<string> = new Set([...ROLLED_UP, 'min', 'max', 'last']);
-/** For shorter spans, raw readings are just as fast. */
+/** The shortest time span read from rollups; for shorter ones, raw readings are just as fast. */
 const SPAN_NS_MIN = 1_800_000_000_000n;
 const NS_PER_MS = 1_000_000n;
 

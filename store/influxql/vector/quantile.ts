@@ -9,7 +9,7 @@ abstract class Sorted implements Fold {
   protected values = new Float64Array(ROWS_MIN);
   protected count = 0;
 
-  /** Includes the copy made for sorting. */
+  /** Memory use, including the copy made for sorting. */
   get bytes(): number {
     return 2 * (ARRAY_BYTES + this.values.byteLength);
   }
@@ -53,7 +53,7 @@ export class Median extends Sorted {
   }
 }
 
-/** Nearest rank; equal values are ordered by time. */
+/** percentile(), by the nearest-rank method; equal values are ordered by time. */
 export class Percentile extends Sorted {
   readonly #percent: number;
   #offsetsNs = new Float64Array(ROWS_MIN);

@@ -4,7 +4,7 @@ import { BYTES } from '../sizes.ts';
 import { type Fold, foldsFor, type RolledUp, type VectorResult } from './folds.ts';
 import { EraGrid, type Grid } from './grid.ts';
 
-/** Memory of a fold that buffers no values. */
+/** The memory of an aggregator that buffers no values. */
 const FOLD_BYTES = 80;
 
 export interface VectorCall {
@@ -41,7 +41,7 @@ export class VectorFold {
     return this.#windows.size;
   }
 
-  /** Returns false if the run has integers too large for a double; discard this fold then. */
+  /** Aggregates a run of points. Returns false if it has integers too large for a double; discard this aggregation then. */
   add(run: Run): boolean {
     const found = this.#calls.map(({ field }) => run.column(field.id));
     if (found.some((column) => column?.wide !== undefined && column.wide.size > 0)) return false;
