@@ -16,7 +16,7 @@ import { StepLog, VirtualClock } from '../../../core/time/index.ts';
 import type { Report } from '../../../gateway/alerts/core/index.ts';
 import { AlertService } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
-import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
+import { beginAuditLog, selfEnrolling } from '../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../gateway/devices/registry/index.ts';
 import { FLAGS, SeriesTable } from '../../../gateway/series/index.ts';
@@ -169,11 +169,12 @@ export class Site {
         set(listener);
         return () => {};
       };
+    const keys = { siteKey: 'a-site-key-for-tests' };
     gateway.service = new AlertService({
       site: 'home',
       gateway: name,
-      keys: { siteKey: 'a-site-key-for-tests' },
-      author: this.#author,
+      keys,
+      author: selfEnrolling({ group: coordinator, clock: this.clock }, keys, this.#author),
       seenLagMs: 1_000,
       clock: this.clock,
       random: seededRandom(`${name}-${++this.#boots}`),
