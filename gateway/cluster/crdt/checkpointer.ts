@@ -8,7 +8,7 @@ export interface CheckpointerOptions {
   store: StateStore;
   log: Logger;
   counters: Pick<SharedStateCounters, 'persistFailures' | 'checkpoints'>;
-  /** The version that is on disk. */
+  /** Returns the version vector of the state that is on disk. */
   durable: () => VersionVector;
   /** Resolves once all current writes are on disk. */
   flushed: () => Promise<void>;
@@ -18,7 +18,7 @@ export interface CheckpointerOptions {
 export class Checkpointer {
   readonly #options: CheckpointerOptions;
   #isDiskFailing = false;
-  /** The replica was renamed. Only a checkpoint records the name. */
+  /** Whether the replica has a new id that is not persisted yet. Only a checkpoint records the id. */
   #hasNewName = false;
 
   constructor(options: CheckpointerOptions) {
@@ -51,7 +51,7 @@ export class Checkpointer {
 
   checkpointWhenDue(): void {
     const { store } = this.#options;
-    // A checkpoint in progress may have the old name, so keep #hasNewName set until it ends.
+    // Wait for a running checkpoint, which may have the old replica id; #hasNewName stays set until then.
     if (store.isCheckpointing || !(this.#hasNewName || store.isLogLong)) return;
     this.#hasNewName = false;
     void this.checkpoint();

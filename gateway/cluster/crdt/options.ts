@@ -19,11 +19,11 @@ export interface SharedStateOptions {
   random: Random;
   log: Logger;
   link: SyncLink;
-  /** Part of the state on disk is lost; other replicas may have it. */
+  /** Called when part of the state on disk is found to be lost; other replicas may still have it. */
   onDamage?: () => Promise<void>;
   /** Lets writers flush deferred writes before a backup. */
   beforeExport?: () => void;
-  /** Interval between disk writes, and therefore between pushes. */
+  /** Interval between disk writes, and therefore between pushes of new writes to peers. */
   flushIntervalMs: number;
   pullIntervalMs: number;
   /** Local writes are rejected if they would create more documents than this. */

@@ -30,7 +30,7 @@ import { DocRef } from './types/index.ts';
 import { decodeVersion, encodeVersion } from './version-token.ts';
 
 const TICK_MS = 250;
-/** Without a peer, a tick only looks for timestamps from a wrong clock. */
+/** The tick interval without peers, when a tick only checks for timestamps from a wrong clock. */
 const LONE_TICK_MS = 1_000;
 const DURABLE_POLL_MS = 20;
 /** Time allowed for the final flush on stop. The next constant is the same limit for a checkpoint. */
@@ -55,7 +55,7 @@ export class SharedState {
   readonly #store: StateStore;
   readonly #node: SyncNode;
   readonly #checkpointer: Checkpointer;
-  /** Set from `start` to `stop`. */
+  /** The periodic tick timer; set from `start` to `stop`. */
   #ticks: Timer | undefined;
   #peers: readonly string[] = [];
   #catchUpEndMs = Number.NEGATIVE_INFINITY;
@@ -113,7 +113,7 @@ export class SharedState {
     return this.#node.isWhole;
   }
 
-  /** A gateway has just connected, and may have writes that this one lacks. */
+  /** Whether a peer gateway has just connected and may still have writes that this one lacks. */
   get isCatchingUp(): boolean {
     return this.#options.clock.monotonicMs() < this.#catchUpEndMs && !(this.isWhole && this.#node.isUpToDate);
   }
@@ -221,7 +221,7 @@ export class SharedState {
     }, timeoutMs);
   }
 
-  /** Never rejects. */
+  /** Waits, for at most CATCH_UP_MS_MAX, until the writes of newly connected peers have arrived. Never rejects. */
   async caughtUp(): Promise<void> {
     await this.#until(() => !this.isCatchingUp, CATCH_UP_MS_MAX).catch(() => {});
   }
@@ -277,7 +277,10 @@ export class SharedState {
     if (event.type !== 'tick' || this.#hasPeers) this.#flushSoon();
   }
 
-  /** Every write and event is followed by a flush, so an idle replica wakes only for its ticks. */
+  /**
+   * Schedules a flush. Flushes follow writes and events instead of running periodically, so an idle replica wakes only for its
+   * ticks.
+   */
   #flushSoon(): void {
     if (this.#ticks === undefined) return;
     this.#flushTimer ??= this.#options.clock.setTimer(this.#options.flushIntervalMs, () => {
@@ -324,14 +327,14 @@ export class SharedState {
     if (isKept) this.#checkpointer.checkpointWhenDue();
   }
 
-  /** The frames of a checkpoint file that needs no log, and starts a new replica at the named gateway. */
+  /** Exports the state as the frames of a self-contained checkpoint file, from which the named gateway starts as a new replica. */
   async exportCheckpoint(name: string): Promise<Buffer[]> {
     this.#options.beforeExport?.();
     for (;;) {
       await this.#until(() => this.isWhole, CHECKPOINT_TIMEOUT_MS);
       const version = this.version();
       const header = { replica: newReplica({ ...this.#options, name }), vector: this.state.vector(), logPosition: 0 };
-      // The loop does not yield to the event loop, but a pending promise may still write in between.
+      // Retry if the version changes: a pending promise may write to the state while the frames are collected.
       const frames: Buffer[] = [];
       for await (const frame of checkpointFrames(this.state, header, async () => {})) frames.push(frame);
       if (this.version() === version) return frames;

@@ -19,7 +19,7 @@ import {
 } from './wire/index.ts';
 
 const CHANNEL = 'membership';
-/** Recipient of discovery packets, whose sender does not know the names yet. */
+/** The empty recipient name in discovery packets, whose sender does not know the other gateways' names yet. */
 const ANYBODY = '';
 
 export interface CarrierOptions {

@@ -2,7 +2,10 @@ import { z } from 'zod';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { SWIM_DEFAULTS } from './core/index.ts';
 
-/** Long enough that a gateway stalled by load keeps its shards. A crash is detected by `refusedTimeoutMs`. */
+/**
+ * Probe periods before a suspect is declared dead: long enough that a gateway stalled by load keeps its shards.
+ * `refusedTimeoutMs` detects crashes.
+ */
 const SUSPICION_PERIODS = 8;
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');

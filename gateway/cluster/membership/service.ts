@@ -115,7 +115,7 @@ export class Membership {
     const others = members.filter(({ name }) => name !== own.name);
     this.#isAgreed = others.length < members.length;
     const heard = this.#isAgreed ? others : [];
-    // The list is empty while this gateway is still starting.
+    // Ignore an empty member list, which means that this gateway is still starting.
     if (members.length > 0) this.#carrier.setPeers(new Map(heard.map(({ name, host }) => [name, host])), config.peers);
     this.#do({ type: 'members', names: members.map(({ name }) => name) });
     this.#noteDead();
@@ -180,7 +180,7 @@ export class Membership {
     this.#arm();
   }
 
-  /** Leaves an earlier timer running and rearms when it fires, which is cheaper than resetting it on every change. */
+  /** Arms the timer for the next SWIM tick. An earlier timer is left running and rearms itself, which is cheaper than resetting it. */
   #arm(): void {
     const { clock } = this.#options;
     const dueMs = this.#swim.nextDueMs;

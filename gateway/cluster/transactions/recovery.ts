@@ -36,7 +36,7 @@ export interface RecoveryOptions {
 
 const DEFAULTS = { ...TRANSACTOR_LIMITS, sweepEveryMs: 2_000, retainMs: 600_000 };
 
-/** Prepared records come first, so that cleanup does not delay them. */
+/** The key prefixes that a sweep scans. Prepared transactions come first, so that cleanup does not delay their recovery. */
 const SWEPT_PREFIXES = [preparedKey(''), decisionKey(''), doneKey(''), registerKey('')];
 /** Keys per prefix in one sweep; the rest follow once these are gone. */
 const KEYS_PER_SWEEP_MAX = 1_000;

@@ -13,7 +13,10 @@ import {
 } from './core/index.ts';
 import { run, type SiteGroup } from './run.ts';
 
-/** 60 devices plus an audit log note. etcd allows 128 operations per transaction; a commit needs two per key and two more. */
+/**
+ * Allows 60 devices plus one key for the audit log. etcd permits 128 operations per transaction, and a commit needs two per key
+ * plus two.
+ */
 export const KEYS_PER_SITE_MAX = 61;
 
 export interface TransactorLimits extends Limits {
@@ -90,7 +93,7 @@ export class Transactor {
         },
       ]),
     );
-    // A site's prepared operations are stored in a single value.
+    // Check the size, since all of a site's prepared operations are stored in a single KV value.
     const { valueBytesMax } = STATE_LIMITS;
     for (const [site, { prepared }] of parts) {
       if (Buffer.byteLength(JSON.stringify(prepared)) <= valueBytesMax) continue;

@@ -5,7 +5,7 @@ export interface TransportLimits {
   queueBytesMax: number;
   /** Maximum unauthenticated connections; a new one evicts an older one, which is counted. */
   unauthenticatedMax: number;
-  /** From the first packet to the end of the handshake. */
+  /** Time allowed from a connection's first packet to the end of its handshake. */
   handshakeTimeoutMs: number;
   pingIntervalMs: number;
   /** A connection is considered dead after this long without incoming data. */

@@ -48,7 +48,7 @@ export interface PeerState {
   lastError: string | undefined;
 }
 
-/** Counted since the start. */
+/** Transport totals since startup. */
 export interface TransportCounters {
   framesSent: number;
   framesReceived: number;
@@ -123,10 +123,10 @@ export type ByteSource = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** The RPC channel (rpc/). Each handler authorises its own callers. */
 export const CALLS_CHANNEL = 'rpc';
-/** Requests for release chunks, and the chunks. Other sites may read them but cannot write. */
+/** Channels for requesting and receiving chunks of OTA release files. Other sites may read these files but cannot write them. */
 export const ARTIFACT_CHANNELS = { calls: 'artifact calls', chunks: 'artifact chunks' } as const;
 
-/** All other channels carry consensus, clock sync and replication between a site's own gateways, which trust each other. */
+/** The channels that other sites may use. The rest carry consensus, clock sync and replication among a site's own, trusted gateways. */
 const OPEN_TO_OTHER_SITES: ReadonlySet<string> = new Set([CALLS_CHANNEL, ...Object.values(ARTIFACT_CHANNELS)]);
 
 export function mayUse(peer: PeerId, channel: string): boolean {

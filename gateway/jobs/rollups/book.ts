@@ -21,7 +21,7 @@ const pendingSchema = z.object({ '1m': spansSchema, '1h': spansSchema });
 /** For each level, the spans whose rollups are out of date. */
 export type Pending = Record<LevelName, Span[]>;
 
-/** Adds spans to a gateway's report. Idempotent; rejects with the coordinator's errors. */
+/** Adds time spans with new readings to the gateway's rollup backlog key. Idempotent; rejects with the coordinator's errors. */
 export async function addTouched(
   group: Group,
   gateway: string,
@@ -88,7 +88,7 @@ export async function takeTouched(
       options,
     );
     if (succeeded) return next;
-    // Either a gateway reported more in the meantime, or there is a newer leader, in which case this rejects.
+    // This empty transaction rejects if there is a newer leader. Otherwise a gateway reported more spans meanwhile, so retry.
     await fencedTransaction(group, fence, [], options);
   }
 }

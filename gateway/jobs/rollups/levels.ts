@@ -21,7 +21,7 @@ export interface Level {
 export type LevelName = RollupLevel;
 
 export const LEVELS: readonly Level[] = [
-  // No delay here: gateways report a minute only some seconds after it ends.
+  // Minute rollups need no delay, since gateways report a minute's readings only some seconds after it ends.
   { name: '1m', bucketMs: MINUTE_MS, bucket: '1m', restMs: 0 },
   { name: '1h', bucketMs: ROLLUP_BUCKET_MS['1h'], bucket: '1h', source: '1m', restMs: 3 * MINUTE_MS },
 ];

@@ -32,13 +32,13 @@ export interface QueryRollupsOptions {
   clock: Clock;
 }
 
-/** Each metric needs five aggregates, so this limits a statement to a hundred. */
+/** Each metric needs five aggregates, so this limits a query to 100 aggregates. */
 const METRICS_PER_STATEMENT = 20;
 /** After this long, a backfill pauses to pick up newly reported spans. */
 const TURN_MS = 60_000;
 
 const [MINUTES, HOURS] = LEVELS as [Level, Level];
-/** For hours older than the retention of minute rollups. */
+/** A pass that computes hour rollups from raw readings, for hours whose minute rollups have already expired. */
 const HOURS_FROM_READINGS: Level = { name: '1h', bucketMs: HOURS.bucketMs, bucket: HOURS.bucket, restMs: HOURS.restMs };
 const PASSES = [MINUTES, HOURS, HOURS_FROM_READINGS];
 
@@ -59,7 +59,7 @@ export class QueryRollups {
     this.#context = context;
   }
 
-  /** Resolves with the number of points written. `again` is recomputed whether it was reported or not. */
+  /** Resolves with the number of rollup points written per level. The span `again` is recomputed even if no gateway reported it. */
   async run(again?: Span): Promise<Record<LevelName, number>> {
     const { store, database, coordinator } = this.#options;
     const { signal } = this.#context;
@@ -141,8 +141,8 @@ export class QueryRollups {
   }
 
   /**
-   * The oldest time that may be recomputed. A partly expired bucket would overwrite a complete rollup, and the TSDB rejects
-   * points older than their retention policy.
+   * The oldest time for which a level may be recomputed. A partly expired bucket would overwrite a complete rollup, and the TSDB
+   * rejects points older than their retention policy.
    */
   #horizonMs({ name, source, bucketMs }: Level): number {
     const kept = this.#policies.filter((policy) => policy.name === name || isSource(policy, source));

@@ -5,7 +5,7 @@ import { bucketsStatement, fieldsStatement, metricsIn, pointsOf } from './statem
 
 const BUCKETS_PER_QUERY = 60;
 
-/** Computes the rollups of a span again, for readings that no gateway wrote. Resolves with the number of points. */
+/** Recomputes a span's rollups, for readings that did not pass through a gateway. Resolves with the number of points written. */
 export async function recomputeRollups(
   store: Pick<TimeSeriesStore, 'query'> & Pick<RepairSide, 'writeTo'>,
   span: Span,

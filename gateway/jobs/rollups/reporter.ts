@@ -6,7 +6,10 @@ import { addTouched } from './book.ts';
 import type { TouchedMinutes } from './touched.ts';
 
 const INTERVAL_MS = 10_000;
-/** Most of a minute's readings are stored this long after it ends. A later one causes a recomputation. */
+/**
+ * Delay after a minute ends before it is reported for rollup. Most of its readings are stored by then; later ones cause a
+ * recomputation.
+ */
 const REST_MS = 10_000;
 
 export interface TouchReporterOptions {
@@ -36,7 +39,7 @@ export class TouchReporter {
     });
   }
 
-  /** Idempotent. Unreported minutes are saved with the gateway's progress. */
+  /** Stops reporting. Idempotent. Minutes not yet reported are saved with the gateway's replication progress. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#stopped.abort();

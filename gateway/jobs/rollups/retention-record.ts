@@ -15,7 +15,10 @@ type Group = Pick<Coordinator, 'get' | 'range' | 'transaction'>;
 
 export const secondsOf = (keepMs: number): number => Math.round(keepMs / 1_000);
 
-/** Adds the configured duration, before any store gets it, and resolves with all of them. Rejects with FENCED. */
+/**
+ * Records the configured retention before it is applied to any store, and resolves with all recorded ones, in seconds. Rejects
+ * with FENCED.
+ */
 export async function claimDuration(group: Group, keepMs: number | undefined, context: JobContext): Promise<number[]> {
   const found = await group.get(KEY, { signal: context.signal });
   const known = found && tryParseJson(found.value, recordSchema)?.durationsS;
@@ -29,7 +32,7 @@ export async function saveDurations(group: Group, durationsS: number[], { fence,
   await fencedTransaction(group, fence, [{ op: 'put', key: KEY, value: JSON.stringify({ durationsS }) }], { signal });
 }
 
-/** Version 0.2.0 left only the result of the job's last run. */
+/** The retention that version 0.2.0 set, parsed from the retention job's last result, which is the only record that it left. */
 async function setByVersion02(group: Group, { signal }: JobContext): Promise<number[]> {
   const detail = (await readJobRecords(group, { signal })).get('retention')?.last?.detail ?? '';
   const days = /^readings are kept for ([\d.]+) days/.exec(detail)?.[1];

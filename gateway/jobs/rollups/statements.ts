@@ -58,7 +58,7 @@ export function pointsOf(answer: readonly QuerySeries[], metrics: readonly strin
       const fields: Record<string, MetricValue | bigint> = {};
       for (const [index, metric] of metrics.entries()) {
         const cellOf = (part: RollupPart) => cells[index * ROLLUP_PARTS.length + ROLLUP_PARTS.indexOf(part)] as number;
-        // The device has only other metrics in this bucket.
+        // Skip a metric for which the device has no readings in this bucket.
         if (!cellOf('count')) continue;
         for (const part of ROLLUP_PARTS) {
           fields[rollupField(metric, part)] = part === 'count' ? BigInt(cellOf(part)) : cellOf(part);

@@ -9,7 +9,10 @@ import { QueryRollups, type QueryRollupsOptions } from './query-rollups.ts';
 import { claimDuration, saveDurations, secondsOf } from './retention-record.ts';
 
 const FOR_EVER = Number.POSITIVE_INFINITY;
-/** Where a store does not track its writes, the hourly retention job recomputes what expires within this time. */
+/**
+ * For a store that does not compute its own rollups, the hourly retention job first rolls up the readings that expire within this
+ * time.
+ */
 const EXPIRING_MS = 3 * 3_600_000;
 const MESH_TIME_WAIT_MS = 20_000;
 const MESH_TIME_POLL_MS = 200;
@@ -37,7 +40,7 @@ interface Visit {
  */
 export class StoreMaintenance {
   readonly #options: StoreMaintenanceOptions;
-  /** Both jobs change the same records, so they take turns. */
+  /** Serialises the rollup and retention jobs, because both change the same records. */
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(options: StoreMaintenanceOptions) {
@@ -50,7 +53,8 @@ export class StoreMaintenance {
       const outcomes = visits.flatMap(({ outcome }) => outcome ?? []);
       const written = { '1m': sum(outcomes, 'minutes'), '1h': sum(outcomes, 'hours') };
       if (outcomes.length < visits.length && !this.#isTimeDoubtful) {
-        // A store without its own rollups does not report imports or deletes, so a manual run covers everything.
+        // A manual run recomputes all rollups, since a store that does not compute its own also does not report imports or
+        // deletes.
         const again: Span | undefined = context.isAskedFor ? [-FOR_EVER, FOR_EVER] : undefined;
         const more = await new QueryRollups(this.#options, context).run(again);
         for (const { name } of LEVELS) written[name] += more[name];
@@ -115,7 +119,10 @@ export class StoreMaintenance {
     }
   }
 
-  /** An offline replica keeps its backlog and does not fail the run. */
+  /**
+   * Updates the retention policies and requests rollups at each store replica. An offline one catches up later and does not fail
+   * the run.
+   */
   async #visitAll(context: JobContext): Promise<{ visits: Visit[]; notes: string[]; isComplete: boolean }> {
     const { members, coordinator } = this.#options;
     const ownS = await claimDuration(coordinator, this.#keepMs, context);
@@ -138,7 +145,10 @@ export class StoreMaintenance {
     return { visits, notes, isComplete };
   }
 
-  /** Applies a longer retention before sending the current time, so that nothing more expires under the old one. */
+  /**
+   * Asks one store to roll up and expire its data. A longer retention is applied first, so that nothing more expires under the
+   * old one.
+   */
   async #visit(member: RollupMember, ownS: readonly number[], { signal }: JobContext): Promise<Visit> {
     const { database, retention, clock, isRolledUp } = this.#options;
     const policies = await readPolicies(member, database, signal);

@@ -1,7 +1,7 @@
 /** Target duration and number of points for one step. */
 const STEP_MS = 1_000;
 const STEP_POINTS = 20_000;
-/** A day of minutes. Limited because an empty period may be followed by dense data. */
+/** Maximum buckets per query: one day of minutes. Limited because an empty period may be followed by dense data. */
 const BUCKETS_MAX = 1_440;
 const BUCKETS_FIRST = 5;
 const CHANGE_MAX = 8;

@@ -16,7 +16,7 @@ const startSchema = z.object({
 /** A job's replicated state, which survives leader changes. */
 export const jobRecordSchema = z.object({
   schedule: z.string(),
-  /** A new leader runs the job immediately if this is in the past. */
+  /** The wall time at which the job is next due. A new leader runs it immediately if this is in the past. */
   nextDueMs: z.number(),
   /** The run in progress. A crashed leader's entry remains until the next run. */
   running: startSchema.optional(),

@@ -131,7 +131,7 @@ export class JobRunner {
     this.#running = jobs;
     try {
       await retrying({ clock, random }, signal, () => claimFence(coordinator, fence, { signal }));
-      // Wait for all of them, so that none starts after being stopped.
+      // Wait for every job's startup, even if one fails, so that none starts after it was stopped.
       const begun = await Promise.allSettled(jobs.map((job) => job.begin()));
       for (const result of begun) if (result.status === 'rejected') throw result.reason;
       await aborted(signal);

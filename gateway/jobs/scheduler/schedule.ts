@@ -22,7 +22,7 @@ function alternativesOf(expression: string): string[] {
 }
 
 const SILENT = { info() {}, warn() {}, error() {}, debug() {} };
-/** The longest timer, so that a clock step is noticed within this time. */
+/** Maximum timer delay, so that a step of the wall clock is noticed within this time. */
 const POLL_MS_MAX = 30_000;
 
 /**

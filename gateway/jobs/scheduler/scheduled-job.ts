@@ -124,7 +124,10 @@ export class ScheduledJob {
     return { startedAtMs };
   }
 
-  /** A daily job would otherwise take days to become unhealthy, and a day to recover. */
+  /**
+   * Retries a failed job ahead of its schedule. A daily job would otherwise take days to be reported unhealthy, and a day to
+   * recover.
+   */
   #retryIfFailed(): void {
     const { clock, signal } = this.#deps;
     const { failures, last } = this.#record;

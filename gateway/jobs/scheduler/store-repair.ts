@@ -18,12 +18,12 @@ type RepairStatus = NonNullable<GatewayStatus['repairs']>[number];
 
 const HOUR_MS = 3_600_000;
 const ALL_AGAIN_MS = 24 * HOUR_MS;
-/** Newer data may still be in flight to either TSDB. */
+/** Data newer than this is not compared, since it may still be in flight to either TSDB. */
 const SETTLED_MS = 2 * 60_000;
 /** Overlap with the previous comparison, to catch late data. */
 const OVERLAP_MS = 2 * HOUR_MS;
 
-/** When two TSDBs were last compared, and their start times then. */
+/** The last comparison of two TSDBs: when it ran, how far it reached, and their process start times, to detect a restart. */
 interface Compared {
   starts: string;
   allAtMs: number;
@@ -102,7 +102,8 @@ export class StoreRepairs {
     const before = this.#status.get(pair) as RepairStatus;
     const isDue = before.state === 'failed' || (last?.toMs ?? 0) < Math.max(this.#missedAtMs, nowMs - HOUR_MS);
     if (!isAll && !isDue && last.isComplete === isComplete) return 0;
-    // An incomplete TSDB is not queried for data from before its start.
+    // Whether queries may already have read the target without the missing data. Until it has caught up, its older data is not
+    // queried.
     const wasAsked = last?.starts === starts && last.isComplete && !isDefaultOnly;
     this.#note(pair, { state: 'compares', reason: undefined });
     const counts = await repair(from, to, {
@@ -120,7 +121,7 @@ export class StoreRepairs {
     return counts.copied;
   }
 
-  /** Marks a replica complete once it was compared with every other for all data from before its start. */
+  /** Tells each replica that it has caught up, once all data from before its start was compared with every other replica. */
   async #noteComplete({ signal }: JobContext): Promise<void> {
     const { pairs } = this.#options;
     const byTarget = Map.groupBy(
@@ -131,7 +132,7 @@ export class StoreRepairs {
       const isComplete = into.every((pair) => {
         return this.#status.get(pair)?.state === 'done' && this.#compared.get(pair)?.isComplete === true;
       });
-      // An unreachable replica is marked after the next run.
+      // Ignore errors: an unreachable replica is notified after the next run.
       if (isComplete) await to.noteComplete(signal).catch(() => {});
     }
   }

@@ -4,7 +4,7 @@ const WAITING_MAX_DEFAULT = 1_000;
 
 /** Stores the highest token that a resource has seen. Must be as durable as the resource. */
 export interface TokenStore {
-  /** 0 when there is none. */
+  /** Resolves with the stored token, or 0 if there is none. */
   load(): Promise<number>;
   /** Resolves once the token is durable. */
   save(token: number): Promise<void>;

@@ -4,13 +4,13 @@ import type { CallOptions, Coordinator, Lease } from '../types.ts';
 import { RETRY_BACKOFF, type RecipeDeps, retrying } from './retry.ts';
 
 const TTL_MS_DEFAULT = 10_000;
-/** Renewals per TTL, so that two may fail. */
+/** How often the lease is renewed within one TTL, so that two renewals may fail. */
 const RENEWALS_PER_TTL = 3;
 /** Allowance for the coordinator's clock running faster than ours; far above a crystal's error (0.02 %). */
 const CLOCK_DRIFT_MAX = 0.01;
 
 export interface SessionOptions {
-  /** At least 1,000; default 10,000. This is how long others wait if this process dies. */
+  /** The lease's time to live: at least 1,000, default 10,000. Others wait this long for its locks if this process dies. */
   ttlMs?: number;
 }
 
@@ -53,7 +53,7 @@ export class Session {
     return this.#lost.signal;
   }
 
-  /** Checks the clock, so it is correct after a process pause even before the timer fires. */
+  /** Whether the session has ended. Checks the clock, so it is correct after a process pause even before the expiry timer fires. */
   get isLost(): boolean {
     if (this.deps.clock.monotonicMs() >= this.#validUntilMs) this.#end('was not renewed within its TTL');
     return this.#lost.signal.aborted;
@@ -77,7 +77,7 @@ export class Session {
     });
   }
 
-  /** A unique name for this session's next queue entry. */
+  /** A unique name for this session's next entry in the queue of a lock or election. */
   nextPlace(): string {
     return `${this.leaseId}-${++this.#places}`;
   }
@@ -94,7 +94,7 @@ export class Session {
     const intervalMs = ttlMs / RENEWALS_PER_TTL;
     let sentMs = grantSentMs;
     for (let failures = 0; ; ) {
-      // Count from the send time, like the TTL: the response may have taken most of it.
+      // Measure the renewal interval from the last send, like the TTL: waiting for the response may have used up most of it.
       const passedMs = failures === 0 ? clock.monotonicMs() - sentMs : 0;
       const waitMs =
         failures === 0 ? intervalMs * (0.9 + random.next() / 10) : backoffMs(failures - 1, random, RETRY_BACKOFF);
@@ -121,7 +121,7 @@ export class Session {
   #armExpiry(): void {
     const { clock } = this.deps;
     this.#expiry = clock.setTimer(this.#validUntilMs - clock.monotonicMs(), () => {
-      // Node's timers may fire a fraction of a millisecond before their time.
+      // Rearm if the lease is still valid: Node's timers may fire a fraction of a millisecond early.
       if (!this.isLost) this.#armExpiry();
     });
   }

@@ -19,11 +19,11 @@ export interface Turn {
   key: string;
   /** Strictly increasing within one lock or election. */
   fencingToken: number;
-  /** Aborts with a LOCK_LOST error when the turn is lost or left. */
+  /** Aborts with a LOCK_LOST error when the lock or leadership is lost or released. */
   lost: AbortSignal;
-  /** Checks the clock, so it is correct after a process pause even before the timer fires. */
+  /** Whether the lock or leadership is still held. Checks the clock, so it is correct after a process pause. */
   isHeld(): boolean;
-  /** Idempotent. Resolves once the next waiter can take the turn. */
+  /** Releases the lock or leadership, and resolves once the next waiter can take it. Idempotent. */
   leave(): Promise<void>;
 }
 
@@ -50,7 +50,7 @@ export async function takeTurn(
     if (session.isLost) throw session.lost.reason;
     return holdTurn(session, { key, createRevision });
   } catch (error) {
-    // Not awaited: the caller has given up, and the coordinator may be unreachable.
+    // Remove our queue entry without waiting: the caller has given up, and the coordinator may be unreachable.
     void (isInDoubt ? withdraw(session, key) : session.discard(key)).catch(() => {});
     if (session.isLost) throw session.lost.reason;
     if (!ended.aborted) throw error;
@@ -82,7 +82,7 @@ async function join(session: Session, key: string, value: string, signal: AbortS
   });
 }
 
-/** Cancels a join whose outcome is unknown. If the join arrives late, it finds the marker key and writes nothing. */
+/** Cancels a queue entry that may or may not have been written. If its write arrives late, it finds a marker key and does nothing. */
 async function withdraw(session: Session, key: string): Promise<void> {
   await session.untilLost(() =>
     session.coordinator.transaction(
@@ -132,7 +132,7 @@ function holdTurn(session: Session, place: Place): Turn {
     ended.abort(new LatticeError('LOCK_LOST', `The lock ${place.key} ${why}.`, { cause }));
   const loseSession = (): void => lose('was lost when its session ended', session.lost.reason);
   session.lost.addEventListener('abort', loseSession, { once: true, signal: ended.signal });
-  // An operator may delete the key to evict a hung holder.
+  // Watch our own key, since an operator may delete it to evict a hung holder.
   whenDeleted(session, place, ended.signal).then(
     () => lose('was lost: its key was deleted'),
     (error) => lose('cannot be watched', error),

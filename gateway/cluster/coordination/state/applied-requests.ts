@@ -5,9 +5,9 @@ import type { StateLimits } from './limits.ts';
 interface Answer {
   index: number;
   bytes: number;
-  /** Undefined once evicted by the size limit, or when kept only in `record`. */
+  /** The request's result; undefined once the size limit has evicted it, or after it was serialised into `record`. */
   result: CommandResult | undefined;
-  /** This answer's part of the ClientRecord as JSON, cached by the first snapshot for later ones. Few results are ever read back. */
+  /** This entry as JSON for the snapshot, cached for later snapshots. It replaces `result`, since few results are ever read back. */
   record: string | undefined;
 }
 
@@ -31,7 +31,7 @@ export type ClientRecord = [
 export class AppliedRequests {
   /** Least recently active first. */
   readonly #clients = new Map<string, Client>();
-  /** The answers that still have their result, oldest first. */
+  /** The cached results that the size limit has not evicted yet, oldest first. */
   readonly #kept = new Set<Answer>();
   readonly #limits: StateLimits;
   /** The last client in #clients, remembered to avoid reinserting it. */

@@ -100,7 +100,10 @@ export function decodeRequest(bytes: Uint8Array): Request | undefined {
 
 const COMMAND_TYPES = commandSchema.options.map(({ shape }) => shape.type.value);
 
-/** The FormatCheck of a log entry. A malformed request passes: every member rejects it alike. */
+/**
+ * Describes a command type that this version does not know; otherwise undefined. A malformed request passes, since every member
+ * rejects it.
+ */
 export function unknownCommandFormat(entry: Buffer): string | undefined {
   const type = (jsonFields(entry)['command'] as { type?: unknown } | undefined)?.type;
   return type === undefined ? undefined : unknownKind(type, COMMAND_TYPES);

@@ -61,7 +61,7 @@ export class LeaseTable {
     return [...lease.keys].sort(compareKeys);
   }
 
-  /** Updates attachments: a put moves its key to the lease that it names, or to none, and a delete detaches it. */
+  /** Updates which keys belong to which lease: a put moves its key to the lease that it names, or to none, and a delete detaches it. */
   follow(events: readonly WatchEvent[]): void {
     for (const event of events) {
       const leaseBefore = event.previous?.leaseId;

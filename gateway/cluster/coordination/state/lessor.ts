@@ -19,7 +19,7 @@ interface Term {
  * All times are monotonic, in milliseconds.
  */
 export class Lessor {
-  /** Undefined while this member does not lead. */
+  /** Each lease's TTL and expiry time, by lease id; undefined while this member does not lead. */
   #terms: Map<string, Term> | undefined;
   /** Lower bound on all expiry times, which lets most ticks skip the scan. */
   #earliestEndMs = Number.POSITIVE_INFINITY;

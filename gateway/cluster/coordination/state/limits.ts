@@ -32,5 +32,5 @@ export const STATE_LIMITS: StateLimits = {
 };
 
 export const LEASE_TTL_MS_MIN = 1_000;
-/** A year. */
+/** The longest lease TTL: one year. */
 export const LEASE_TTL_MS_MAX = 31_536_000_000;

@@ -119,7 +119,7 @@ export class CoordinationMachine {
 
   /** The current state in chunks of about 64 KiB. Entries may be applied between chunks without affecting the result. */
   snapshotPieces(): Iterable<Uint8Array> {
-    // Changes are immutable, so shallow copies suffice.
+    // Shallow copies suffice for a consistent snapshot, since stored key versions are immutable.
     return snapshotPieces(
       {
         index: this.#index,

@@ -36,7 +36,7 @@ export interface SnapshotContents {
   settled: Iterable<KeyValue>;
   history: Iterable<readonly KeyValue[]>;
   leases: Iterable<HeldLease>;
-  /** Each a ClientRecord as JSON. */
+  /** The deduplication state: one ClientRecord per client, as JSON. */
   clients: Iterable<string>;
 }
 

@@ -18,7 +18,7 @@ export class MvccStore {
   /** The changes of each revision from #logFrom on, in order. */
   #log: KeyValue[][] = [];
   #logFrom = FIRST_REVISION + 1;
-  /** For each revision in #log, the bytes that it turned into history. */
+  /** For each revision in #log, the size of its tombstones and of the values that it replaced. */
   #replacedBytes: number[] = [];
   #uncommittedBytes = 0;
   #uncommitted: KeyValue[] = [];
@@ -33,7 +33,7 @@ export class MvccStore {
     return this.#revision;
   }
 
-  /** Earlier revisions cannot be read or watched. */
+  /** The oldest retained revision; earlier ones cannot be read or watched. */
   get compactedRevision(): number {
     return this.#compactedRevision;
   }
@@ -206,7 +206,10 @@ export class MvccStore {
     this.#uncommitted.push(change);
   }
 
-  /** Drops a key's unreadable history. A tombstone at the compacted revision stays, since it can still be watched. */
+  /**
+   * Drops a key's versions that compaction has made obsolete. A tombstone at the compacted revision stays, since it can still be
+   * watched.
+   */
   #trim(key: string): void {
     const history = this.#index.get(key);
     if (history === undefined) return;

@@ -36,7 +36,7 @@ export function encodeDelta(delta: Delta): Buffer {
   return Buffer.from(writer.written());
 }
 
-/** The FormatCheck of the state log. Other faults pass: the state is then repaired from peers. */
+/** Describes what this version cannot read in a logged delta. Corruption is not reported here, since peers repair it. */
 export function unknownDeltaFormat(bytes: Buffer): string | undefined {
   try {
     decodeDelta(bytes);
@@ -136,7 +136,7 @@ export function writeEntries(writer: ByteWriter, entries: readonly DeltaEntry[])
   writer.bytes(values.written());
 }
 
-/** Entries whose dots lie above `from` and at most at `to`. */
+/** Reads a delta's entries, whose write counters must be above version `from` and at most version `to`. */
 export function readEntries(reader: ByteReader, from: VersionVector, to: VersionVector): DeltaEntry[] {
   const replicas = reader.list(() => readReplica(reader, fault));
   const collections = reader.list(() => reader.text(NAME_BYTES_MAX));

@@ -10,7 +10,7 @@ const TAGS = {
   true: 3,
   /** Zigzag varint. */
   whole: 4,
-  /** Zigzag varint of the number times ten to the power of 1 to 4. */
+  /** A number with 1 to 4 decimals (tags 5 to 8), scaled to an integer and written as a zigzag varint. */
   decimal: 5,
   double: 9,
   text: 10,
@@ -93,7 +93,10 @@ export function unzigzag(value: number): number {
   return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
 }
 
-/** Sensor values have few decimals, so a scaled varint takes two or three bytes instead of eight. */
+/**
+ * Writes a number and returns its tag. Sensor values have few decimals, so a scaled varint takes two or three bytes instead of
+ * eight.
+ */
 function writeNumber(writer: ByteWriter, value: number): number {
   if (Number.isInteger(value) && Math.abs(value) < WHOLE_MAX && !Object.is(value, -0)) {
     writer.varint(zigzag(value));

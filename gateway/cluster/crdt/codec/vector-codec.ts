@@ -3,7 +3,7 @@ import { byReplica, type ReplicaId, type VersionVector } from '../core/version-v
 
 const REPLICAS_MAX = 4_096;
 const REPLICA_BYTES_MAX = 192;
-/** `site/gateway~incarnation`. */
+/** The format of a replica id: `site/gateway~incarnation`. */
 const REPLICA = /^[A-Za-z0-9._-]{1,64}\/[A-Za-z0-9._-]{1,64}~[A-Za-z0-9]{1,32}$/;
 
 function isReplicaId(text: string): boolean {

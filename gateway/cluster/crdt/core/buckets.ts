@@ -7,14 +7,17 @@ import { bucketOfDoc } from './live-digest.ts';
 import { keepsSiblings } from './path.ts';
 import { covers, type VersionVector } from './version-vector.ts';
 
-/* The entries of one digest bucket. Replicas exchange buckets when version vectors cannot show what is missing. */
+/* The entries in one bucket of the state's hash tree. Replicas exchange buckets when version vectors cannot show what is missing. */
 
 export interface Bucket {
   bucket: number;
   entries: readonly DeltaEntry[];
 }
 
-/** A repair from a sender at version `to`: the full content of some buckets, and for the others the entries since `from`. */
+/**
+ * Anti-entropy data from a sender at version `to`: the full content of some hash buckets, and for the others the entries since
+ * `from`.
+ */
 export interface BucketsDelta {
   from: VersionVector;
   to: VersionVector;

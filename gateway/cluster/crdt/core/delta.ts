@@ -5,11 +5,14 @@ import type { Dot, VersionVector } from './version-vector.ts';
 
 export interface DeltaEntry extends Place, Dot {
   stampMs: number;
-  /** Takes precedence over stampMs when ordering writes; usually 0. */
+  /** Compared before stampMs when ordering writes. Usually 0; raised to override a timestamp that is too far in the future. */
   epoch: number;
   /** Undefined marks a tombstone. */
   value: StateValue | undefined;
-  /** The sender's concurrent values at this leaf. The receiver may drop any other value that the sender has seen. */
+  /**
+   * Ids of the writes that the sender keeps as concurrent values of this field. The receiver may drop any other that the sender
+   * has seen.
+   */
   beside: readonly Dot[];
 }
 
@@ -21,8 +24,8 @@ export interface Delta {
   from: VersionVector;
   to: VersionVector;
   /**
-   * The sender has pruned tombstones up to here, so they are not among the entries. A receiver that covers only part of the floor
-   * might keep removed values. Empty when `from` covers it.
+   * The version up to which the sender has pruned tombstones, which `entries` therefore lacks. A receiver that covers only part
+   * of it might keep removed values. Empty when `from` covers it.
    */
   floor: Floor;
   /** Sorted by (replica, counter). */
@@ -54,7 +57,7 @@ function besides(entry: Entry): readonly Dot[] {
   for (let at = first; at !== undefined; at = at.sibling) {
     if (at !== entry) dots.push({ replica: at.replica, counter: at.counter });
   }
-  // Sort, because the chain is in arrival order, which differs between replicas.
+  // Sort, because concurrent values are linked in arrival order, which differs between replicas.
   return dots.sort(byDot);
 }
 

@@ -1,10 +1,10 @@
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { Entry } from './entry.ts';
 
-/** Up to this many leaves, a linear search is faster than a Map. */
+/** Up to this many leaves (fields) in a document, a linear search is faster than a Map. */
 const LIST_MAX = 16;
 
-/** A document: its leaves by name, each pointing to the first of its concurrent entries. */
+/** A CRDT document: its leaves (fields) by name, each pointing to the first of its concurrent values. */
 export class Doc {
   readonly collection: string;
   readonly key: string;
@@ -23,7 +23,7 @@ export class Doc {
     return this.#list?.length ?? this.#map?.size ?? 0;
   }
 
-  /** The first entry of a leaf; the others follow by `sibling`. */
+  /** The first value of the named field; concurrent values follow through `sibling`. */
   leaf(name: string): Entry | undefined {
     const list = this.#list;
     if (list === undefined) return this.#map?.get(name);
@@ -31,7 +31,7 @@ export class Doc {
     return undefined;
   }
 
-  /** The first entry of each leaf. */
+  /** The first value of each of the document's fields. */
   leaves(): Iterable<Entry> {
     return this.#list ?? (this.#map as Map<string, Entry>).values();
   }

@@ -1,6 +1,6 @@
 import { Doc } from './doc.ts';
 
-/** Further names are not interned. */
+/** Maximum number of interned field and collection names; further names are not interned. */
 const SHARED_NAMES_MAX = 65_536;
 
 export class Documents {

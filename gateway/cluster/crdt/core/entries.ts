@@ -6,10 +6,10 @@ import { LiveDigest } from './live-digest.ts';
 import { keepsSiblings, type Place } from './path.ts';
 import type { ReplicaId, VersionVector } from './version-vector.ts';
 
-/** Called for each place changed by a local write or a join. */
+/** Called with the location (collection, document, field) of each value changed by a local write or a merge. */
 export type ChangeListener = (place: Place) => void;
 
-/** A state's entries, with indexes that are kept consistent: by place, by writing replica, the hash tree, and the set of tombstones. */
+/** A CRDT state's entries and their indexes, kept consistent: by location, by writing replica, the hash tree, and the tombstones. */
 export class Entries {
   readonly digest = new LiveDigest();
   readonly documents = new Documents();
@@ -17,7 +17,7 @@ export class Entries {
   readonly listeners = new Set<ChangeListener>();
   readonly #histories = new Map<ReplicaId, History>();
   size = 0;
-  /** The greatest timestamp seen at a last-writer leaf. Other leaves are not ordered by timestamp. */
+  /** The greatest timestamp seen in a last-writer-wins register. Other CRDT types are not ordered by timestamp. */
   newestMs = 0;
 
   history(replica: ReplicaId): History {
@@ -52,7 +52,7 @@ export class Entries {
     }
   }
 
-  /** Inserts an entry in place of `replaced`, or else as a sibling at its leaf. */
+  /** Inserts an entry in place of `replaced`, or else as another concurrent value of its field. */
   insert(incoming: DeltaEntry, replaced: Entry | undefined): void {
     const { collection, key, counter, value } = incoming;
     if (replaced !== undefined) this.#forget(replaced);
@@ -66,7 +66,7 @@ export class Entries {
     this.#notify(incoming);
   }
 
-  /** Replaces all entries at the entry's leaf. */
+  /** Makes the entry the only value of its field, replacing all concurrent ones. */
   overwrite(entry: Entry): void {
     const { doc, leaf } = entry;
     for (let at = doc.leaf(leaf); at !== undefined; at = at.sibling) this.#forget(at);

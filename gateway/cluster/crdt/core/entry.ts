@@ -4,21 +4,21 @@ import type { StateValue } from './path.ts';
 import type { ReplicaId } from './version-vector.ts';
 
 /**
- * A value with the dot of its write. An undefined value is a tombstone, kept until every replica has seen it. Entries are linked
- * by leaf and, in write order, by replica. The links are intrusive, since there may be a million entries.
+ * A value with the id of its write (replica and counter). An undefined value is a tombstone, kept until every replica has seen
+ * it. Entries are linked by field and, in write order, by replica. The links are intrusive, since there may be a million entries.
  */
 export class Entry {
   readonly doc: Doc;
-  /** Includes the kind prefix. */
+  /** The field's name within the document. Its first character gives the CRDT type (see path.ts). */
   readonly leaf: string;
   readonly history: History;
   readonly counter: number;
-  /** From the hybrid logical clock. */
+  /** The time of the write, from the hybrid logical clock. */
   readonly stampMs: number;
   /** Takes precedence over stampMs when ordering writes. 0, unless the write replaced a timestamp too far in the future. */
   readonly epoch: number;
   readonly value: StateValue | undefined;
-  /** The next concurrent value of this leaf. */
+  /** The next concurrent value of the same field. */
   sibling: Entry | undefined;
   /** Links in the writing replica's list of current entries. */
   older: Entry | undefined;

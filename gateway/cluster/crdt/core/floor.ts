@@ -1,14 +1,15 @@
 import { joinVectors, type VersionVector } from './version-vector.ts';
 
-/** Orders the writes at a last-writer leaf; the replica id breaks ties. */
+/** Orders the writes to a last-writer-wins register: by epoch, then by timestamp. The replica id breaks ties. */
 export interface Rank {
   epoch: number;
   stampMs: number;
 }
 
 /**
- * Summarises the tombstones that a replica has pruned. By causality, `vector` also covers the values that they removed. The rank
- * is the greatest among them: a write to an empty leaf must exceed it, since other replicas may still have the tombstone.
+ * Summarises the tombstones that a replica has pruned. By causality, `vector` also covers the values that they removed. The epoch
+ * and timestamp are the greatest among them: a write to an empty field must exceed these, since other replicas may still have the
+ * tombstone.
  */
 export interface Floor extends Rank {
   vector: VersionVector;

@@ -6,8 +6,8 @@ import { keepsSiblings } from './path.ts';
 import { covers, type Dot, type VersionVector } from './version-vector.ts';
 
 /**
- * Joins one write from a sender at version `to` (Almeida et al. 2018, figure 3). Entries at its leaf survive if the sender has
- * them too or has never seen them. At a last-writer leaf, only the greatest survives.
+ * Merges one write from a sender at version `to` (Almeida et al. 2018, figure 3). Local values of its field survive if the sender
+ * has them too or has never seen them. In a last-writer-wins register, only the latest survives.
  */
 export function joinEntry(entries: Entries, incoming: DeltaEntry, to: VersionVector): void {
   const history = entries.history(incoming.replica);
@@ -27,7 +27,7 @@ export function joinEntry(entries: Entries, incoming: DeltaEntry, to: VersionVec
   }
 }
 
-/** By (epoch, stamp, replica). */
+/** Whether `one` wins over `other` in a last-writer-wins register: by epoch, then timestamp, replica id and counter. */
 export function isLater(one: DeltaEntry, other: Entry): boolean {
   if (one.epoch !== other.epoch) return one.epoch > other.epoch;
   if (one.stampMs !== other.stampMs) return one.stampMs > other.stampMs;

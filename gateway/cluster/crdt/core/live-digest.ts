@@ -2,10 +2,10 @@ import { BucketSums } from '../../../../core/collections/index.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { Entry } from './entry.ts';
 
-/** Groups of buckets, and buckets in a group. */
+/** Fan-out of the hash tree: the number of bucket groups, and of buckets in each group. */
 export const DIGEST_FANOUT = BucketSums.FANOUT;
 const DIGEST_BUCKETS = DIGEST_FANOUT * DIGEST_FANOUT;
-/** A sum has two 32-bit lanes. */
+/** Size of a bucket's hash sum: two 32-bit words. */
 export const SUM_BYTES = 8;
 
 /**

@@ -25,7 +25,7 @@ export type StateValue = Json | Uint8Array;
 export interface Place {
   collection: string;
   key: string;
-  /** Includes the kind prefix. */
+  /** The field's name within the document. Its first character gives the CRDT type. */
   leaf: string;
 }
 
@@ -43,7 +43,7 @@ export function pathOf(leaf: string): string[] {
   return leaf.slice(1).split(SEPARATOR);
 }
 
-/** Whether the leaf keeps concurrent values. A last-writer leaf has only one. */
+/** Whether the field's CRDT type keeps concurrent values, as all but last-writer-wins registers do. */
 export function keepsSiblings(leaf: string): boolean {
   return leaf.charCodeAt(0) !== LAST_WRITER;
 }

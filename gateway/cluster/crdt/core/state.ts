@@ -35,7 +35,7 @@ export interface StateOptions {
 }
 
 export class State {
-  /** Deltas suffice for a peer that covers all of the floor or none of it. */
+  /** Summary of the tombstones pruned here. A peer that has seen all or none of these writes can sync by delta; others need a repair. */
   #floor = NO_FLOOR;
   readonly #stampMs: () => number;
   readonly #acceptedMsMax: () => number;
@@ -71,7 +71,7 @@ export class State {
     return this.#entries.counterOf(replica);
   }
 
-  /** The greatest timestamp seen at a last-writer leaf. Other leaves are not ordered by timestamp. */
+  /** The greatest timestamp seen in a last-writer-wins register. Other CRDT types are not ordered by timestamp. */
   get newestMs(): number {
     return this.#entries.newestMs;
   }
@@ -110,7 +110,7 @@ export class State {
     return this.#entries.documents.collections();
   }
 
-  /** The first entry of a leaf; the others follow by `sibling`. */
+  /** The first value of a document's field; concurrent values follow through `sibling`. */
   leaf({ collection, key, leaf }: Place): Entry | undefined {
     return this.doc(collection, key)?.leaf(leaf);
   }
@@ -153,7 +153,10 @@ export class State {
     return dominates(vector, this.#floor.vector) || areDisjoint(vector, this.#floor.vector);
   }
 
-  /** Whether the delta can be joined: we cover its `from`, and neither side has pruned tombstones that the other still needs. */
+  /**
+   * Whether the delta can be merged: we have every write in its `from` version, and neither side has pruned tombstones that the
+   * other needs.
+   */
   canJoin({ from, to, floor }: Omit<Delta, 'entries'>): boolean {
     if (!this.#entries.knows(from) || !dominates(to, this.#floor.vector)) return false;
     return this.#entries.knows(floor.vector) || areDisjoint(this.vector(), floor.vector);
@@ -193,10 +196,10 @@ export class State {
   }
 
   /**
-   * Advances the version vector and the floor. If we missed pruned tombstones, our last-writer entries that do not outrank them
-   * are rewritten, because a peer that still has a tombstone may have let it win, and we can no longer detect that. Multi-value
-   * leaves need no rewrite, since a removal there affects only what it observed. Our writes up to `settled` already match the
-   * sender's.
+   * Advances the version vector and the summary of pruned tombstones. If we never saw some of those tombstones, our
+   * last-writer-wins values that do not outrank them are rewritten: a peer that still has a tombstone may have let it win, which
+   * we can no longer detect. Other CRDT types need no rewrite, since their removals affect only observed values. Our writes up to
+   * `settled` already match the sender's.
    */
   #advance(to: VersionVector, floor: Floor, settled = 0): void {
     const hasMissed = !this.#entries.knows(floor.vector);
@@ -224,7 +227,8 @@ export class State {
   /** Joins a sender's buckets. All its other buckets matched ours at its version `from`. */
   joinBuckets(delta: BucketsDelta): void {
     joinBuckets(this.#entries, delta);
-    // The sums exclude tombstones, so we may lack some in the buckets that matched.
+    // Treat tombstones up to `from` as pruned: the bucket hashes exclude tombstones, so we may lack some in the buckets that
+    // matched.
     const floor = joinFloors(delta.floor, { ...NO_FLOOR, vector: delta.from });
     this.#advance(delta.to, floor, delta.to.get(this.replica));
   }
@@ -272,7 +276,7 @@ export class State {
     return wrong.length;
   }
 
-  /** Reissues just this entry, keeping its concurrent siblings. */
+  /** Writes the entry again under our current replica id, keeping the field's other concurrent values. */
   #reissue(entry: Entry): void {
     const { doc, leaf, value } = entry;
     if (!keepsSiblings(leaf)) {
@@ -283,7 +287,7 @@ export class State {
     this.#entries.dropFrom(doc, leaf, (at) => at === entry);
   }
 
-  /** `least` is the rank of a tombstone that may have been pruned here. An existing entry already outranks it. */
+  /** Replaces a field's values with a local write that outranks `least`: by default the pruned tombstones, if the field is empty. */
   #overwrite(
     doc: Doc,
     leaf: string,

@@ -132,7 +132,7 @@ export async function* frames(
       for (const first of doc.leaves()) {
         for (const entry of siblingsOf(first)) {
           if (entry.counter > (header.vector.get(entry.replica) ?? 0)) continue;
-          // `beside` is not needed: these entries are restored as they are, not joined.
+          // Omit the ids of concurrent values (`beside`): checkpoint entries are restored as they are, not merged.
           slice.push({ ...deltaEntry(entry), beside: [] });
         }
       }
@@ -142,7 +142,7 @@ export async function* frames(
     }
   }
   if (slice.length > 0) yield chunk();
-  // The floor goes in the trailer, to cover tombstones pruned during the write.
+  // Write the summary of pruned tombstones last, so that it covers those pruned while the checkpoint was being written.
   writer.reset();
   writer.varint(chunks);
   writeFloor(writer, state.floor);

@@ -9,7 +9,7 @@ import { SYNC_BYTES_MAX } from '../wire.ts';
 import { readCheckpoint, unknownCheckpointFormat, writeCheckpoint } from './checkpoint.ts';
 
 const MIB = 1024 * 1024;
-/** A delta from a peer is one record, and so is the whole state after a repair. */
+/** A log record must fit the largest sync message: a peer's delta is one record, and so is the whole state after a repair. */
 const RECORD_BYTES_MAX = SYNC_BYTES_MAX;
 const LOG_BYTES_MAX = 4 * RECORD_BYTES_MAX;
 const SEGMENT_BYTES = 8 * MIB;
@@ -87,13 +87,13 @@ export class StateStore {
     const state = new State({ ...options, replica: checkpoint?.replica ?? options.newReplica() });
     if (checkpoint !== undefined) state.restore(checkpoint);
     const position = checkpoint?.logPosition ?? log.firstPosition;
-    // Without its checkpoint, a log that was never trimmed still has every change.
+    // Replay even if the checkpoint is missing: a log that was never trimmed still has every change.
     await replay(state, log, position).catch(onDamage);
     if (isDamaged) await options.onDamage?.();
     if (isDamaged) state.rename(options.newReplica(), state.counterOf(state.replica));
     const store = new StateStore(options, log, { state, checkpointBytes: checkpoint?.bytes ?? 0 });
-    // Only the checkpoint stores the replica id. Also checkpoint a large log now: once full, it could not take the flush that a
-    // later checkpoint needs.
+    // Checkpoint a new replica, since only a checkpoint stores its id. Also a large log: once full, it could not take the flush
+    // that a later checkpoint needs.
     if (isDamaged || checkpoint === undefined || log.bytes > LOG_BYTES_MAX / 2)
       await store.checkpoint(state.vector(), async () => {});
     return store;

@@ -20,7 +20,7 @@ export function checkDelta(
   let stampMs = 0;
   for (const entry of entries) {
     if (entry.collection === INTRODUCTIONS) introduced.add(entry.key);
-    // Timestamps matter only at last-writer leaves.
+    // Check only the timestamps of last-writer-wins registers; other CRDT types are not ordered by them.
     if (entry.stampMs > stampMs && !keepsSiblings(entry.leaf)) stampMs = entry.stampMs;
   }
   for (const [replica, counter] of to) {

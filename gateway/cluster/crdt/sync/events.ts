@@ -46,14 +46,14 @@ export type SyncEvent =
   /** The write failed and is retried with the next flush. */
   | { type: 'persistFailed' }
   | { type: 'tick' }
-  /** Requests a digest from these peers, ahead of the next pull. */
+  /** Requests these peers' version vectors now, ahead of the next periodic pull. */
   | { type: 'pull'; peers: readonly string[] }
-  /** Continues an incremental join. */
+  /** Merges the next batch of a large delta. */
   | { type: 'continue' };
 
 export type SyncEffect =
   | Sending
-  /** Answered by `persisted` or `persistFailed`. */
+  /** Asks the host to write the delta to disk and to report back with a `persisted` or `persistFailed` event. */
   | { type: 'persist'; delta: Delta }
   /** Requests a `continue` event after yielding to the event loop. */
   | { type: 'continue' }

@@ -26,7 +26,7 @@ export class Incoming {
     this.#held = new HeldDeltas(options.heldMax);
   }
 
-  /** While true, the state may be causally incomplete. */
+  /** Whether a delta is partly merged, in which case the state may be causally incomplete. */
   get isJoining(): boolean {
     return this.#joining !== undefined;
   }

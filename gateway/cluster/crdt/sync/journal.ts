@@ -10,7 +10,7 @@ export class Journal {
   #logged: VersionVector;
   #durable: VersionVector;
   #flushing: VersionVector | undefined;
-  /** A repair has changed the state since the current flush began. */
+  /** Whether an anti-entropy repair or a change of replica id has happened since the current flush began. */
   #isOvertaken = false;
   #outbox: Sending[] = [];
 
@@ -63,7 +63,7 @@ export class Journal {
     this.#isOvertaken = true;
   }
 
-  /** Call after a rename. Pending writes and messages under the old id no longer count. */
+  /** Call after the replica id has changed. Discards queued messages and makes the next flush write the whole state. */
   renamed(): void {
     this.requireFullWrite();
     const known = this.#state.vector();

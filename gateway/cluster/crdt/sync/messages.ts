@@ -19,19 +19,22 @@ export type SyncMessage =
       vector: VersionVector;
       wantsReply: boolean;
       /**
-       * The digest's group sums, sent only when the sender has no unflushed writes. Replicas at the same version must have equal
-       * sums.
+       * The top-level hashes of the sender's hash tree, sent only when it has no unflushed writes. Replicas at the same version
+       * must agree on them.
        */
       groups?: Buffer;
       reports: readonly Report[];
     }
   | { type: 'delta'; delta: Delta }
-  /** Starts a repair when deltas do not suffice: the group sums at `vector`. */
+  /** Starts a hash tree comparison when deltas do not suffice. Carries the top-level hashes at version `vector`. */
   | (RepairStep & { type: 'groups'; groups: Buffer })
   | (RepairStep & { type: 'wantGroups'; groups: readonly number[] })
   | (RepairStep & { type: 'sums'; groups: readonly { group: number; sums: Buffer }[] })
   | (RepairStep & { type: 'wantBuckets'; buckets: readonly number[] })
-  /** These buckets' content at version `at`, plus the entries since `vector` in the other buckets. The receiver then covers `at`. */
+  /**
+   * The full content of the differing hash buckets at version `at`, plus the other buckets' entries since `vector`. Brings the
+   * receiver up to `at`.
+   */
   | (RepairStep & {
       type: 'buckets';
       at: VersionVector;

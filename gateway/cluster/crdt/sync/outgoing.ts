@@ -25,7 +25,7 @@ export interface OutgoingOptions {
   state: State;
   repair: Repair;
   peers: ReadonlyMap<string, PeerState>;
-  /** Called when deltas do not suffice for a peer. */
+  /** Called when a peer cannot catch up from deltas and needs a hash tree repair. */
   onRepair: () => void;
 }
 

@@ -9,9 +9,9 @@ import type { Sending } from './outgoing.ts';
  */
 export class Repair {
   readonly #state: State;
-  /** Bucket requests, which wait for a flush like all messages with content. */
+  /** Each peer's request for hash buckets. It is answered with the next flush, since only durable data may be sent. */
   readonly #wanted = new Map<string, Extract<RepairMessage, { type: 'wantBuckets' }>>();
-  /** By peer: its version when it offered its sums, and ours when we compared them. */
+  /** By peer: its version vector when it sent its bucket hashes, and ours when we compared them. */
   readonly #compared = new Map<string, { offered: VersionVector; known: VersionVector }>();
 
   constructor(state: State) {
@@ -49,8 +49,8 @@ export class Repair {
   }
 
   /**
-   * Whether the buckets that matched still do. An entry received from a third replica since then, which the sender had already
-   * removed, would otherwise stay forever, because the removal is not sent again.
+   * Whether the hash buckets that matched at the comparison still match. Otherwise an entry since received from a third replica,
+   * which the sender had already removed, would stay forever, because the removal is not sent again.
    */
   isStillTrue(from: string, { vector, buckets }: Extract<RepairMessage, { type: 'buckets' }>): boolean {
     const compared = this.#compared.get(from);
@@ -63,7 +63,7 @@ export class Repair {
     const answers = [...this.#wanted].map(([to, { cause, vector, buckets }]): Sending => {
       const wanted = new Set(buckets);
       const news = this.#state.newsOutside(wanted, vector);
-      // The compared sums are outdated, so start again.
+      // The compared bucket hashes are outdated, so restart the repair.
       if (news === undefined) return { type: 'send', to, message: this.offer(cause) };
       const [at, contents] = [this.#state.vector(), this.#state.buckets(wanted)];
       return {

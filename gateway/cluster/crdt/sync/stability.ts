@@ -9,7 +9,10 @@ import type { Report } from './messages.ts';
 export class Stability {
   readonly #counted = new Map<string, VersionVector>();
   readonly #waiting = new Map<string, Report>();
-  /** Undefined until the members are known; nothing is stable before then. */
+  /**
+   * Names of the replicas that must all have seen a write before it is stable. Undefined, so that nothing is stable, until the
+   * members are known.
+   */
   #required: readonly string[] | undefined;
 
   require(names: readonly string[]): void {
@@ -26,13 +29,13 @@ export class Stability {
     if (this.#required?.includes(report.of) !== true) return;
     if (dominates(known, report.at)) {
       this.#count(report);
-      // Keep an older waiting report, since it will count sooner.
+      // Do not replace an earlier report that is still waiting: our version will cover that one sooner.
     } else if (!this.#waiting.has(report.of)) {
       this.#waiting.set(report.of, report);
     }
   }
 
-  /** Counts the waiting reports that our version now covers. */
+  /** Accepts the deferred reports whose sender's version we have now caught up with. */
   review(known: VersionVector): void {
     for (const [of, report] of this.#waiting) {
       if (!dominates(known, report.at)) continue;

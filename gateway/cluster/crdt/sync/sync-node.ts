@@ -122,7 +122,8 @@ export class SyncNode {
       case 'persistFailed':
         this.#journal.fail();
         this.#largeDifference = 'none';
-        // The dropped messages are requested again or sent with the next flush.
+        // The flush's messages were dropped, so assume that peers have only our durable version. The rest is requested again or
+        // sent with the next flush.
         for (const peer of this.#peers.values()) peer.told = meetVectors([peer.told, this.durable]);
         break;
       case 'tick':
@@ -195,7 +196,7 @@ export class SyncNode {
     if (wantsReply && !dominates(vector, known)) peer.isReplyDue = true;
     if (!dominates(known, vector)) this.#ask(from, nowMs, effects);
     else if (wantsReply && !peer.isReplyDue) this.#sendDigest(from, false, effects);
-    // During a join, the sums reflect an intermediate state.
+    // Compare hashes only when nothing is being merged or flushed, since they would reflect an intermediate state.
     const isQuiet = this.isWhole && sameVector(known, this.durable);
     if (isQuiet && groups !== undefined && sameVector(known, vector) && !groups.equals(state.digest.groups())) {
       effects.push({ type: 'diverged', peer: from });
@@ -231,7 +232,7 @@ export class SyncNode {
       peer.told = joinVectors(peer.told, to);
       this.#noteHeard(from, peer);
     }
-    // A peer sends only what it has on disk.
+    // Treat the delta as a report that its version is durable at the peer, which sends only what it has on disk.
     if (!isSite(from)) this.stability.note({ of: from, vector: to, at: to }, known);
     this.stability.review(known);
   }
@@ -275,7 +276,7 @@ export class SyncNode {
     if (names.length > 0) this.#ask(names[this.#deps.random.below(names.length)] as string, nowMs, effects);
   }
 
-  /** Rate-limited, or two replicas that each lack the other's writes would answer requests with requests forever. */
+  /** Requests the writes that we lack. Rate-limited, or two replicas that each lack the other's writes would trade requests forever. */
   #ask(to: string, nowMs: number, effects: SyncEffect[]): void {
     const peer = this.#peers.get(to);
     if (peer === undefined || nowMs - peer.askedMs < this.#config.gapTimeoutMs) return;
@@ -285,7 +286,7 @@ export class SyncNode {
 
   #sendDigest(to: string, wantsReply: boolean, effects: SyncEffect[]): void {
     const peer = this.#peers.get(to);
-    // While a large delta is not yet durable, our digest would make the peer send it again.
+    // Send no digest while a large received delta is not yet durable, or the peer would send that delta again.
     if (peer === undefined || (peer.hasReported && this.#largeDifference !== 'none')) return;
     const { state } = this.#deps;
     const vector = this.#ownWrites.sendable(this.durable);
@@ -319,7 +320,7 @@ export class SyncNode {
         return;
       }
       this.#detectLostWrites(message.at, effects);
-      // Drop it; the repair is requested again later.
+      // Drop the buckets during a merge or if the hash comparison is outdated; the repair is requested again later.
       if (!this.isWhole || (message.cause === 'missed' && !this.#repair.isStillTrue(from, message))) return;
       const { state } = this.#deps;
       const { cause, vector, at, floor, buckets } = message;

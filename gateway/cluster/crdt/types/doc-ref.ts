@@ -9,7 +9,7 @@ export interface StateAccess {
   doc(collection: string, key: string): { leaves(): Iterable<Entry> } | undefined;
 }
 
-/** A reference to a document, or a path within one, under which a CRDT type keeps its leaves. */
+/** A reference to a document, or a path within one, under which a CRDT type stores its fields. */
 export class DocRef {
   readonly state: StateAccess;
   readonly collection: string;

@@ -19,7 +19,7 @@ export class MvRegister {
     this.#name = name;
   }
 
-  /** The latest first. More than one is a conflict. */
+  /** The concurrent values, latest first. More than one means a conflict. */
   values(): ConcurrentValue[] {
     const values: ConcurrentValue[] = [];
     for (const { value, replica, stampMs } of siblingsOf(this.#at.first('~', this.#name))) {

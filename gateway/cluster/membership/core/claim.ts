@@ -2,7 +2,7 @@
 export const MEMBER_STATES = ['alive', 'suspect', 'dead', 'left'] as const;
 export type MemberState = (typeof MEMBER_STATES)[number];
 
-/** More than a member would reach by refuting once a millisecond for thirty years. */
+/** Limit on SWIM incarnation numbers: more than a member would reach by refuting a suspicion every millisecond for thirty years. */
 export const INCARNATION_MAX = 2 ** 40;
 
 const RANK: Record<MemberState, number> = { alive: 0, suspect: 1, dead: 2, left: 3 };

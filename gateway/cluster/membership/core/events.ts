@@ -11,7 +11,7 @@ export type SwimEvent =
   | { type: 'refused'; name: string }
   /** This gateway is about to stop. */
   | { type: 'leave' }
-  /** `nextDueMs` was reached. */
+  /** The timer for `nextDueMs` has fired. */
   | { type: 'tick' };
 
 export type SwimEffect =
@@ -24,19 +24,19 @@ export interface StateChange {
   from: MemberState;
   to: MemberState;
   incarnation: number;
-  /** The originator of the claim. */
+  /** The member that first reported the new state. */
   by: string;
 }
 
 /** Events to log for the operator. */
 export type SwimNote =
-  /** This gateway refuted a claim of `state` by moving to `incarnation`. */
+  /** Another member reported this gateway as `state`, and it refuted that by raising its incarnation number to `incarnation`. */
   | { kind: 'refuted'; state: MemberState; incarnation: number; by: string }
   /** This process stalled for forMs. Peers' silence during that time is not held against them. */
   | { kind: 'stoodStill'; forMs: number }
   | { kind: 'fromNobody'; from: string };
 
-/** Counted since the start. */
+/** SWIM totals since startup. */
 export interface SwimCounters {
   sent: number;
   probes: number;
@@ -47,11 +47,11 @@ export interface SwimCounters {
   suspicions: number;
   /** Members that this gateway declared dead after an unrefuted suspicion. */
   deaths: number;
-  /** Claims about this gateway that it refuted. */
+  /** Reports that this gateway was suspect, dead or had left, which it refuted. */
   refutations: number;
   stoodStill: number;
   fromNobody: number;
-  /** Claims about non-members. */
+  /** Gossip updates that were ignored because they named a non-member. */
   ofNobody: number;
   relaysRefused: number;
 }

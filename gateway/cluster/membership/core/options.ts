@@ -16,7 +16,7 @@ export interface SwimOptions {
   suspicionMaxFactor: number;
   /** Confirmations that reduce a suspicion's timeout to the minimum; fewer in a small site. */
   confirmationsMax: number;
-  /** Average number of members that probe a suspect on hearing of it, which either informs the suspect or confirms the suspicion. */
+  /** Average number of members that probe a suspected member on hearing the suspicion; the probe either alerts it or confirms it. */
   checksPerSuspicion: number;
   /** Suspicion timeout after the suspect's port refused a connection, meaning that its process is dead or restarting. */
   refusedTimeoutMs: number;
@@ -35,7 +35,7 @@ export interface SwimOptions {
   relaysMax: number;
   /** Interval between full-state syncs, each with one member. */
   syncPeriodMs: number;
-  /** The sync interval until the first sync is answered. */
+  /** Interval between full-state syncs until the first one is answered. */
   syncRetryMs: number;
   /** Interval between pings to dead members, which rediscover them after a partition. */
   deadPingPeriodMs: number;
@@ -68,7 +68,7 @@ export const SWIM_DEFAULTS: Omit<SwimOptions, 'name' | 'random'> = {
   lateMsMax: 100,
 };
 
-/** A relay gives up early enough for its nack to arrive in time. */
+/** Fraction of the ping timeout for which a member waits on an indirect ping, so that its nack still reaches the requester in time. */
 export const RELAY_SHARE = 0.8;
 
 /** Transmissions of an update by each member: lambda * ceil(log10(n + 1)). SWIM, section 4.1. */

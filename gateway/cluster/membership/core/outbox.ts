@@ -6,7 +6,7 @@ import type { Path, SwimMessage } from './messages.ts';
 import { retransmitLimit, type SwimOptions } from './options.ts';
 import type { MemberTable } from './table.ts';
 
-/** Maximum suspicions attached to a ping, and corrections attached to an ack. */
+/** Maximum number of suspicions piggybacked on a ping, and of newer member states piggybacked on an ack. */
 const DOUBTS_MAX = 8;
 
 /** A message without its common fields. */
@@ -100,7 +100,7 @@ export class Outbox {
       .map(({ name, incarnation, suspicion }) => ({ name, incarnation, state: 'suspect', by: suspicion.accuser }));
   }
 
-  /** Our claims that override any of these updates. */
+  /** The member states in our table that are newer than these updates, to send back as corrections. */
   corrections(updates: readonly Update[]): Update[] {
     const better: Update[] = [];
     for (const update of updates) {
@@ -111,7 +111,7 @@ export class Outbox {
     return better;
   }
 
-  /** Our claim about the receiver, if it may need to refute it (Lifeguard's "buddy system"). */
+  /** Our view of the receiver's state, if it may need to refute it (Lifeguard's "buddy system"). */
   #buddyNews(to: string): Update[] {
     const view = this.#table.get(to);
     if (view === undefined || (view.state === 'alive' && view.incarnation === 0)) return [];

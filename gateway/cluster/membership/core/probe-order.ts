@@ -1,6 +1,6 @@
 import type { Random } from '../../../../core/random/index.ts';
 
-/** Smaller groups keep a fixed order, since reshuffling can put two rounds between probes of the same member. */
+/** Minimum group size for reshuffling the probe order. In smaller groups, that could put two rounds between probes of one member. */
 const SHUFFLE_MIN = 8;
 const PROMOTED_MAX = 64;
 

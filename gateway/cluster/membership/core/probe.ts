@@ -37,7 +37,7 @@ interface Relay {
 
 export class Relays {
   readonly #max: number;
-  /** By our sequence number, oldest first. All have the same timeout. */
+  /** Pending indirect pings by our sequence number, oldest first. All have the same timeout. */
   readonly #waiting = new Map<number, Relay>();
 
   constructor(max: number) {
@@ -56,7 +56,7 @@ export class Relays {
     return true;
   }
 
-  /** Removes and returns the relay that the target's ack completes, if any. */
+  /** Removes and returns the indirect ping that this ack from its target completes, if any. */
   answered(sequence: number, from: string): Relay | undefined {
     const relay = this.#waiting.get(sequence);
     if (relay === undefined || relay.target !== from) return undefined;
@@ -64,7 +64,7 @@ export class Relays {
     return relay;
   }
 
-  /** Removes and returns the relays that timed out. */
+  /** Removes and returns the indirect pings that timed out. */
   expire(nowMs: number): Relay[] {
     const expired: Relay[] = [];
     for (const [sequence, relay] of this.#waiting) {

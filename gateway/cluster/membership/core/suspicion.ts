@@ -33,7 +33,7 @@ export class Suspicion {
   readonly #options: TimeoutOptions;
   readonly #members: number;
   readonly #accusers: Set<string>;
-  /** The first accuser that we know of. */
+  /** The first member known to have raised this suspicion. */
   readonly accuser: string;
   #startMs: number;
   #refusedDeadlineMs = Number.POSITIVE_INFINITY;

@@ -33,7 +33,7 @@ interface SwimMemberStatus extends Claim {
 
 export interface SwimStatus {
   incarnation: number;
-  /** 0 is healthy. */
+  /** Lifeguard's local health score: 0 is healthy, and higher values lengthen this member's timeouts. */
   localHealth: number;
   members: SwimMemberStatus[];
   queued: number;

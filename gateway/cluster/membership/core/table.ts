@@ -69,7 +69,7 @@ export class MemberTable {
     return { added, removed: removed.map(({ name }) => name) };
   }
 
-  /** When forget() next has work. */
+  /** When forget() must next be called, to drop the expired state of a removed member. */
   get forgetDueMs(): number {
     const [first] = this.#removed.values();
     return first?.untilMs ?? Number.POSITIVE_INFINITY;

@@ -3,7 +3,7 @@ import Bonjour, { type Browser, type Service } from 'bonjour-service';
 import { messageOf } from '../../../../core/errors/index.ts';
 import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
 
-/** `_lattice-gw._tcp` (RFC 6763, section 4). */
+/** The mDNS service type, announced as `_lattice-gw._tcp` (RFC 6763, section 4). */
 const TYPE = 'lattice-gw';
 /** Restart browsing at this interval and discard its cache, so that a flood cannot exhaust memory. */
 const POLL_INTERVAL_MS = 60_000;
@@ -45,7 +45,7 @@ export class MdnsDiscovery {
       this.#reportedAtMs = nowMs;
       onError(messageOf(error));
     };
-    // On Linux, a socket that is bound to the interface's address receives no multicast.
+    // Bind to the wildcard address: on Linux, a socket bound to the interface's address receives no multicast.
     const options = networkInterface === undefined ? {} : { interface: networkInterface, bind: '0.0.0.0' };
     const bonjour = new Bonjour(options as ConstructorParameters<typeof Bonjour>[0], tell);
     keepUp(bonjour, tell);
@@ -84,7 +84,7 @@ export class MdnsDiscovery {
   }
 }
 
-/** A DNS label has at most 63 bytes, and our names may be longer. */
+/** The mDNS instance name: the truncated gateway name plus a hash, since a DNS label has at most 63 bytes. */
 function labelOf({ site, name }: { site: string; name: string }): string {
   const hash = createHash('sha256').update(`${site}/${name}`).digest('hex').slice(0, 8);
   return `${name.replaceAll('.', '-').slice(0, LABEL_CHARS_MAX)}-${hash}`;

@@ -21,7 +21,7 @@ const COUNTER_BYTES = 6;
 const TAG_BYTES = 16;
 const NAME_BYTES_MAX = 64;
 const BYTES_MIN = MAGIC.length + 1 + 2 + 1 + SESSION_BYTES + COUNTER_BYTES + 1 + TAG_BYTES;
-/** Below any network's MTU (IPv6: 1,280 including headers). */
+/** Maximum packet size, below any network's MTU (IPv6: 1,280 including headers). */
 export const PACKET_BYTES_MAX = 1_200;
 const COUNTER_END = 2 ** (8 * COUNTER_BYTES);
 

@@ -9,5 +9,5 @@ export const lockKey = (key: string): string => `${TRANSACTIONS_PREFIX}lock/${ke
 export const decisionKey = (id: string): string => `${TRANSACTIONS_PREFIX}decision/${id}`;
 /** A site's state as a Paxos acceptor: what it has promised and accepted. */
 export const registerKey = (id: string): string => `${TRANSACTIONS_PREFIX}paxos/${id}`;
-/** The transaction's outcome at this site. It stops a late duplicate prepare from preparing again. */
+/** Marks the transaction as finished at this site and holds its outcome, so that a late duplicate prepare is rejected. */
 export const doneKey = (id: string): string => `${TRANSACTIONS_PREFIX}done/${id}`;

@@ -22,7 +22,7 @@ const changeOperationSchema = z.discriminatedUnion('op', [
 export const preparedSchema = z.object({
   participants: participantsSchema,
   decision: decisionPlaceSchema,
-  /** How long recovery waits for the coordinator, after first seeing this record, before forcing a decision. */
+  /** How long recovery waits for the coordinator, after first seeing this record, before it forces a commit or abort decision. */
   decideWithinMs: z.number().positive(),
   operations: z.array(changeOperationSchema),
   lockedKeys: z.array(z.string()),
@@ -42,7 +42,10 @@ export const registerSchema = z.object({
 
 export type Outcome = z.infer<typeof outcomeSchema>;
 export type DecisionPlace = z.infer<typeof decisionPlaceSchema>;
-/** Leases are deliberately unsupported: one that expired between prepare and commit would make the commit impossible. */
+/**
+ * A put or delete in a cross-site transaction. Leases are unsupported: one that expired after the prepare would make the commit
+ * impossible.
+ */
 export type ChangeOperation = z.infer<typeof changeOperationSchema>;
 export type Prepared = z.infer<typeof preparedSchema>;
 export type OutcomeRecord = z.infer<typeof outcomeRecordSchema>;

@@ -95,7 +95,7 @@ export function preparedIn(result: TransactionResult): Prepared | undefined {
   return found === undefined ? undefined : preparedSchema.parse(JSON.parse(found.value));
 }
 
-/** Applies the decision and releases the locks if the site is prepared; otherwise acts like closeAsk. */
+/** Builds the request that applies the decision and releases the locks at a prepared site. At any other site it acts like closeAsk. */
 export function settleAsk(id: string, site: string, prepared: Prepared, record: OutcomeRecord): Ask {
   const operations = record.outcome === 'commit' ? prepared.operations : [];
   return {
@@ -115,7 +115,7 @@ export function settleAsk(id: string, site: string, prepared: Prepared, record: 
   };
 }
 
-/** For a site that is not prepared. An abort still writes its done marker, to block a prepare that is still in flight. */
+/** Builds the request that ends the transaction at an unprepared site. An abort is still recorded, to block a prepare in flight. */
 export function closeAsk(id: string, site: string, record: OutcomeRecord): Ask {
   return {
     site,

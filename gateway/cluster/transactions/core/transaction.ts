@@ -41,7 +41,7 @@ export interface Part {
 }
 
 export interface Limits {
-  /** A later vote counts as no. */
+  /** Timeout for the sites' votes; a later vote counts as no. */
   prepareWithinMs: number;
   /** The run stops after this long, and recovery completes the rest. */
   finishWithinMs: number;
@@ -138,7 +138,7 @@ function onReply(state: TransactionState, ask: Ask, result: TransactionResult): 
     case 'settle':
       return settledAt(state, ask.site, result.succeeded ? undefined : outcomeIn(foundAt(result, 0)));
     case 'close':
-      // A late prepare has arrived in the meantime.
+      // The site has since been prepared by a late request, so apply the decision there after all.
       if (!result.succeeded) return send(state, [settlementOf(state, ask.site, preparedIn(result))]);
       return settledAt(state, ask.site, outcomeIn(foundAt(result, 0)));
   }
@@ -168,7 +168,7 @@ function follow(state: TransactionState, step: DecisionStep<TwoPhaseState | Paxo
   return step.decided === undefined ? send(next, step.asks) : settle(next, step.decided, state.reason);
 }
 
-/** The decision is final, so the requests still in flight are ignored. */
+/** Applies the final decision at every site. Responses to requests still in flight are ignored from now on. */
 function settle(state: TransactionState, outcome: Outcome, reason: string | undefined): Step {
   const why = outcome === 'abort' ? (reason ?? 'the coordinator timed out') : undefined;
   const next: TransactionState = {

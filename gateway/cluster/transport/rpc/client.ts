@@ -10,7 +10,7 @@ import { misfit } from './server.ts';
 import { encodeRpc, FINISHED_MAX, type ResponseFrame, type RpcFrame } from './wire.ts';
 
 export interface CallOptions {
-  /** Relative to now; at most RpcLimits.answerAgeMsMax. */
+  /** The call's timeout, relative to now; at most RpcLimits.answerAgeMsMax. */
   deadlineMs: number;
   /** Cancels the call and the remote handler; the call rejects with the signal's reason. */
   signal?: AbortSignal;
@@ -129,7 +129,7 @@ export class RpcClient {
       this.#options.counters.answersUnexpected += 1;
       return;
     }
-    // Beyond this, the peer expires unacknowledged responses by age.
+    // Queue an acknowledgement of the response. If too many are queued, skip it: the peer expires cached responses by age.
     if (callee.finished.length < 4 * FINISHED_MAX) callee.finished.push(frame.id);
     if (frame.type === 'reply') call.resolve(frame.body);
     else call.reject(errorOf(frame.code, frame.message));
@@ -158,7 +158,7 @@ export class RpcClient {
   #attempt(peer: PeerId, callee: Callee, call: Call): void {
     const { clock, random, limits, counters } = this.#options;
     const { id, body } = call;
-    // Use an integer and omit the ids on a resend, so that a request that fit once always fits.
+    // Round the remaining time and omit acknowledgements on a resend, so that a resent request is never larger than the first.
     const remainingMs = Math.ceil(Math.max(0, call.deadlineAtMs - clock.monotonicMs()));
     const finished = call.attempts === 0 ? callee.finished.slice(0, FINISHED_MAX) : [];
     const bytes = encodeRpc({ type: 'request', id, method: call.method.name, remainingMs, finished, body });

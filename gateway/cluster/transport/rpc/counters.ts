@@ -1,4 +1,4 @@
-/** Counted since the start. */
+/** RPC totals since startup. */
 export interface RpcCounters {
   calls: number;
   callsFailed: number;

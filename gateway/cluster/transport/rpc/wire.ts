@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { MESSAGE_BYTES_MAX } from '../types.ts';
 
-/** Maximum ids in one request's `finished`. */
+/** Maximum number of responses that one request can acknowledge in its `finished` list. */
 export const FINISHED_MAX = 64;
 const MESSAGE_CHARS_MAX = 1_000;
 

@@ -150,7 +150,7 @@ export class Connection {
 /** Classifies the error of a gateway connection's socket. */
 export function socketError(cause: Error & { reason?: string }, isEstablished: boolean): LatticeError {
   if (!isTlsError(cause)) return unreachable(`${messageOf(cause)}.`, cause);
-  // OpenSSL's full message has addresses and source paths.
+  // Prefer the short reason: OpenSSL's full message includes addresses and source paths.
   const reason = cause.reason ?? messageOf(cause);
   if (isEstablished) return frameFault(`TLS failed: ${reason}.`, cause);
   const hint = errnoOf(cause)?.startsWith('ERR_SSL')

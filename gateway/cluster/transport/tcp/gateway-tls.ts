@@ -8,13 +8,13 @@ export interface GatewayCertificates extends TlsMaterial {
   keyPins: Readonly<Record<string, string>>;
 }
 
-/** What a peer must prove: a pre-shared key, or the private key of a pin. With neither, it cannot connect. */
+/** What a peer must prove that it has: a pre-shared key, or the private key for a pinned public key. With neither, it cannot connect. */
 export interface Credential {
   psk?: Buffer | undefined;
   keyPin?: string | undefined;
 }
 
-/** OpenSSL binds a pre-shared key to SHA-256, and uses it only together with an ephemeral key exchange (psk_dhe_ke). */
+/** Only SHA-256 ciphers, because OpenSSL binds a pre-shared key to that hash. It always adds an ephemeral key exchange (psk_dhe_ke). */
 const PROTOCOL = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256' } as const;
 
 /** Derives the pre-shared key from a site key or a secret of two sites (RFC 5869), to keep it separate from other uses. */
@@ -41,7 +41,10 @@ export class GatewayTls {
     this.#context = createSecureContext(this.#contextOptions);
   }
 
-  /** `secret` is a peer-specific key, if any. With certificates, the site key is never accepted. */
+  /**
+   * The credential expected from a gateway. `secret` is a peer-specific key, if any. With certificates, the site key is never
+   * accepted.
+   */
   credentialOf({ site, name }: GatewayIdentity, secret?: string): Credential {
     if (this.#certificates === undefined) return { psk: transportKey(secret ?? this.#siteKey) };
     if (site !== this.#own.site) return secret === undefined ? {} : { psk: transportKey(secret) };
@@ -52,7 +55,8 @@ export class GatewayTls {
   /** The socket emits `secureConnect` once the listener has proven the credential. */
   connect(host: string, port: number, { psk, keyPin }: Credential): TLSSocket {
     const identity = `${this.#own.site}/${this.#own.name}`;
-    // A listener may ignore the pre-shared key and present a certificate instead, which then matches no pin.
+    // Check the key pin even with a pre-shared key: a server may ignore that key and present a certificate, which must then be
+    // rejected.
     return connect({
       host,
       port,
@@ -72,7 +76,7 @@ export class GatewayTls {
       ...this.#contextOptions,
       handshakeTimeout,
       requestCert: this.#certificates !== undefined,
-      // A resumed session would look like proof of whichever pre-shared key the dialer named.
+      // Disable session tickets: a resumed session would look like proof of whichever pre-shared key the client named.
       secureOptions: constants.SSL_OP_NO_TICKET,
       pskCallback: (socket: TLSSocket, identity: string) => {
         const [site = '', name = ''] = identity.split('/');

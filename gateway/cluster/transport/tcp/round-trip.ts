@@ -1,4 +1,4 @@
-/** RFC 6298, 2.3: alpha. */
+/** Weight of a new sample in the smoothed round-trip time (alpha in RFC 6298, section 2.3). */
 const GAIN = 1 / 8;
 
 /** A connection's round-trip time, measured by pings. */

@@ -10,7 +10,7 @@ export interface HandshakeOptions {
   onFrame: (frame: HandshakeFrame) => HandshakeResult;
   clock: Clock;
   timeoutMs: number;
-  /** The caller may now replace the connection's callbacks. */
+  /** Called when the handshake has succeeded. The caller may then replace the connection's callbacks. */
   onEstablished: (peer: GatewayIdentity) => void;
   /** Called after the connection was closed. */
   onFailed: (error: LatticeError) => void;

@@ -249,7 +249,7 @@ export class TcpTransport implements Transport {
   }
 
   #serve(peer: PeerId, connection: Connection): void {
-    // A peer redials after losing its connection, which we may not have noticed yet.
+    // Close the peer's previous connection: it redials after losing one, which we may not have noticed yet.
     this.#served.get(peer)?.close();
     const served = new ServedPeer({
       peer,

@@ -13,7 +13,7 @@ const REASON_CHARS_MAX = 500;
 const name = z.string().min(1).max(64);
 const identity = { site: name, name };
 
-/** Parsed in two steps, because another version may have other fields. */
+/** Only HELLO's version is parsed at first, because another protocol version may have other fields. */
 const helloSchema = z.looseObject({ type: z.literal('hello'), version: z.int(), versionMax: z.int().optional() });
 const helloDetailsSchema = z.object({ ...identity, to: z.object(identity) });
 const handshakeSchema = z.discriminatedUnion('type', [
@@ -68,7 +68,7 @@ export function onHello(
   const details = helloDetailsSchema.safeParse(frame);
   if (!details.success) return refusal('HELLO lacks a valid sender or recipient.');
   const { to, ...peer } = details.data;
-  // A pre-shared key is the same on all gateways, so TLS alone would accept a redirected or reflected connection.
+  // Check the recipient: all gateways share one pre-shared key, so TLS alone would accept a redirected or reflected connection.
   if (to.site !== own.site || to.name !== own.name) {
     return refusal(`This is ${own.name} of site ${own.site}, not ${to.name} of site ${to.site}.`);
   }
@@ -76,7 +76,7 @@ export function onHello(
   return reason === undefined ? { reply: { type: 'welcome', version }, peer, version } : refusal(reason);
 }
 
-/** The dialer's side. */
+/** Handles the server's reply to HELLO at the connecting end. */
 export function onHelloReply(
   frame: HandshakeFrame,
   peer: GatewayIdentity,
