@@ -35,7 +35,7 @@ export class ColumnChoices {
     return { name: last('rename'), unit: last('unit'), isDropped: last('drop') !== undefined };
   }
 
-  /** Unlike `of`, this leaves the column's other options unused. */
+  /** Whether the user dropped the column. For a column that is kept, its options are not marked as used; see checkUsed. */
   isDropped(column: string): boolean {
     const isNamed = this.#given.some(
       (each) => each.option === 'drop' && comparable(each.column) === comparable(column),

@@ -8,12 +8,12 @@ export interface InfluxSeries {
 }
 
 export interface SeriesTarget {
-  /** Not yet a valid device id. */
+  /** The raw device name, which may not be a valid device id. */
   device: string;
   metric: string;
   /** Empty if the series states none. */
   unit: string;
-  /** It describes a Home Assistant entity, as its icon does, and is no reading. */
+  /** Whether the field is an attribute of a Home Assistant entity, such as its icon, rather than a reading. */
   isAttribute: boolean;
 }
 
@@ -24,12 +24,12 @@ const UNIT_TAG = /^(?:units?|unit_of_measurement)$/i;
 const VALUE_FIELD = /^(?:value|val|payload)$/i;
 /** Topic levels that zigbee2mqtt, Tasmota, ESPHome and Shelly use for every device. */
 const COMMON_LEVEL = /^(?:zigbee2mqtt|tele|stat|shellies|(?:binary_)?sensors?|state|)$/i;
-/** The only likely quantity of each of these units; `%` has several. */
+/** Quantities that can be inferred from the unit alone. Those in `%` cannot, because several share it. */
 const BY_UNIT = ['temperature', 'power', 'energy', 'voltage', 'current', 'illuminance'];
 
 /**
- * The device and metric that a series stands for in the usual layouts. It depends on that series alone, so that every export of a
- * database maps alike. Two series can get the same target; the caller must keep them apart.
+ * Maps a series to a device and metric, for the common database layouts. The result depends on that series alone, so all exports
+ * of a database map the same way. Two series can get the same target; the caller must keep them apart.
  */
 export function mapSeries(
   { measurement, tags, field }: InfluxSeries,
@@ -77,13 +77,13 @@ export function mapSeries(
   };
 }
 
-/** The name in the metric table, whatever its case. */
+/** Returns the name in lower case if it is in the metric table; otherwise undefined. */
 function known(name: string | undefined): string | undefined {
   const lower = name?.toLowerCase() ?? '';
   return /^\w+$/.test(lower) && metricOf(lower) !== undefined ? lower : undefined;
 }
 
-/** Splits `living_room_dew_point` before its quantity, if it ends in one. */
+/** Splits a name that ends in a known quantity: `living_room_dew_point` gives `living_room` and `dew_point`. */
 function splitQuantity(name: string): [owner: string, quantity: string | undefined] {
   for (const { index } of name.slice(0, 200).matchAll(/(?<=.)[_. -]/g)) {
     const quantity = known(name.slice(index + 1));

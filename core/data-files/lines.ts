@@ -5,7 +5,7 @@ import { createGunzip } from 'node:zlib';
 import type { FileReport } from './report.ts';
 
 const LINE_CHARACTERS_MAX = 16 * 1024 ** 2;
-/** A CR at the end of a chunk may be half of a CRLF. */
+/** Matches a line ending, except a CR at the end of a chunk, which may be half of a CRLF. */
 const LINE_END = /\r\n|\n|\r(?!$)/g;
 const SIGNATURE_BYTES = 4;
 
@@ -49,7 +49,7 @@ export async function* decodeLines(
   let number = 0;
   const finish = (line: string): string => {
     number++;
-    // Concatenated files have a byte order mark in the middle.
+    // Strip a byte order mark from every line, because concatenated files have one in the middle.
     return (known === undefined ? detectEncoding(line, number, report) : line).replace(/^\uFEFF+/, '');
   };
   let rest = '';
@@ -96,13 +96,13 @@ function strictDecoder(encoding: string, report: FileReport): (chunk?: Buffer) =
   };
 }
 
-/** `raw` has one character for each byte. */
+/** Decodes a line as UTF-8, or else as Windows-1252. `raw` has one character for each byte. */
 function detectEncoding(raw: string, line: number, report: FileReport): string {
   if (!/[\x80-\xff]/.test(raw)) return raw;
   const bytes = Buffer.from(raw, 'latin1');
   if (isUtf8(bytes)) return bytes.toString();
   const option = report.option('encoding', 'NAME');
-  // Western text has isolated accents; runs of high bytes are another script.
+  // Reject what cannot be Windows-1252: Western text has isolated accents, so runs of high bytes indicate another script.
   if (/[\x80-\xff]{4}|[\x81\x8d\x8f\x90\x9d]/.test(raw)) {
     throw report.error(`the text is not UTF-8; set ${option}, such as windows-1251, gbk or shift_jis`, line);
   }

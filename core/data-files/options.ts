@@ -12,7 +12,7 @@ export const DATE_FORMATS = ['dmy', 'mdy', 'ymd', 'serial'] as const;
 export const DECIMAL_MARKS = ['point', 'comma'] as const;
 export type DecimalMark = (typeof DECIMAL_MARKS)[number];
 
-/** Settles what a file leaves ambiguous. Anything omitted is detected. */
+/** Options that resolve a file's ambiguities. An omitted option is detected from the content. */
 export interface FileOptions {
   encoding?: string | undefined;
   separator?: string | undefined;
@@ -24,13 +24,13 @@ export interface FileOptions {
   deviceColumn?: string | undefined;
   metricColumn?: string | undefined;
   missing?: readonly string[] | undefined;
-  /** Each `COLUMN=NAME`. */
+  /** Each entry is `COLUMN=NAME`. */
   rename?: readonly string[] | undefined;
-  /** Each `COLUMN=UNIT`. */
+  /** Each entry is `COLUMN=UNIT`. */
   unit?: readonly string[] | undefined;
   drop?: readonly string[] | undefined;
-  /** Only a heading that is a metric's own name is recognized as a quantity. */
+  /** Keeps headings as field names; only an exact metric name is recognized as a quantity. */
   keepNames?: boolean | undefined;
-  /** The rows are one series, although a column or repeated timestamps suggest several. */
+  /** Reads the rows as one series, even if a column or repeated timestamps suggest several. */
   oneSeries?: boolean | undefined;
 }

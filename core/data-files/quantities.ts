@@ -4,13 +4,16 @@ import { converterOf, isUnit } from '../protocol/index.ts';
 export interface Quantity {
   /** Such as `temperature`, or `indoor.temperature` if the heading says more. */
   metric: string;
-  /** Empty if the heading states none. */
+  /** The unit; empty if the heading states none. */
   unit: string;
   /** A logger's channel, serial number or label, which distinguishes two sensors of one quantity. */
   sensor: string;
 }
 
-/** English, German, French, Spanish and Dutch, without accents. The first that matches, and fits the unit, wins. */
+/**
+ * Heading words for each metric in English, German, French, Spanish and Dutch, without accents. The first match that fits the
+ * unit wins.
+ */
 // biome-ignore format: one quantity per line
 const QUANTITIES = Object.entries({
   dew_point: 'dew(?: ?(?:point|pt))?(?: temp\\w*)?|dpt|taupunkt|point de rosee|punto de rocio|dauwpunt',
@@ -34,10 +37,10 @@ const QUANTITIES = Object.entries({
   battery: 'batt(?:ery|erie)?(?: level)?|bateria',
   signal_strength: 'rssi|signal strength',
 }).map(([name, words]) => ({ name, pattern: new RegExp(`(?<= )(?:${words})(?= )`) }));
-/** Any other word needs a unit to be sure of: `Light` may be a switch, and `Pressure` in any unit. */
+/** Metrics that are recognized without a unit. Others need one: `Light` may be a switch, and `Pressure` may be in any unit. */
 const PLAIN = /^(?:dew_point|temperature|humidity|co2|pm\d+|uv_index)$/;
 const FILLER = /^(?:air|ambient|rel(?:ative|ativa)?|value|avg|average|mean|smp|celsius|fahrenheit|de|del|du|la|l)$/;
-/** An offset must not be applied to a difference of temperatures. */
+/** Words that mark a temperature difference, which must not be converted with the offset between °F and °C. */
 const DIFFERENCE = / (?:delta|diff\w*|std\w*|dev|deviation|range|spread|offset|change|rise|days?|[hcg]dd) /;
 const LOGGER_NOTE = /^Ch: ?(\d+) ?- ?|\(LGR S\/N:.*?(?:(?:SEN S\/N|LBL): ([^,]*))?\)$/;
 const TRAILING_UNIT =
@@ -54,9 +57,9 @@ const HEADING_LENGTH_MAX = 200;
 const SPELLED_MAX = 256;
 const spelled = new Map<string, string>();
 
-/** A unit as the unit table spells it: `Deg C` is `°C`. Other text is only normalized. */
+/** Returns the unit's standard spelling: `Deg C` becomes `°C`. Other text only gets Unicode normalization. */
 export function standardUnit(text: string): string {
-  // A column of units repeats a few spellings in every row.
+  // Results are cached, because a unit column repeats a few spellings in every row.
   const known = spelled.get(text);
   if (known !== undefined) return known;
   const plain = text.replace(/[º˚]/, '°').normalize('NFKC');
@@ -79,7 +82,7 @@ export function recognize(heading: string, stated = ''): Quantity | undefined {
     .trim();
   const [bracket = '', inside = ''] = /[([] ?([^()[\]]+?) ?[)\]](?!.*[)\]])/.exec(text) ?? [];
   const [, start = '', end = ''] = TRAILING_UNIT.exec(text) ?? [];
-  // A bare K is as often a type of thermocouple.
+  // Try the unit in brackets, then a trailing one. A trailing K is ignored, because it is often a thermocouple type.
   const readings = [
     [text.replace(bracket, ' '), inside],
     [start, end === 'K' ? '' : end],
@@ -97,7 +100,7 @@ export function isQuantity(label: string): boolean {
   return recognize(label)?.metric.includes('.') === false;
 }
 
-/** As `recognize`, but undefined also for a name such as `temp` or `cellar_temp_c`, which devices send as it is. */
+/** Like `recognize`, but leaves names such as `temp` or `cellar_temp_c` alone, because live devices send them unchanged. */
 export function quantityOf(heading: string, stated = ''): Quantity | undefined {
   const quantity = recognize(heading, stated);
   if (quantity === undefined || !/^[a-z][a-z\d_.]*(?: ?\(.*\))?$/.test(heading)) return quantity;
@@ -111,7 +114,7 @@ function metricNamed(words: string, unit: string): string | undefined {
     ({ name, pattern }) => pattern.test(words) && (unit === '' ? PLAIN.test(name) : converterOf(name, unit)),
   );
   const rest = words.replace(named?.pattern ?? '', '').split(' ');
-  // Relative pressure is corrected to sea level.
+  // Drop filler words, but keep "relative" for pressure, where it means corrected to sea level.
   const path = rest.filter((word) => word && (!FILLER.test(word) || (named?.name === 'pressure' && /^rel/.test(word))));
   if (named !== undefined && path.length === 0) return named.name;
   const isFahrenheit = /^(?:°F|ºF|℉|degF|[Ff]ahrenheit)$/.test(unit);
@@ -127,7 +130,7 @@ function wordsOf(text: string): string[] {
     .replace(/(?<=[a-z])\p{M}/giu, '')
     .replace(/(?<=\p{Ll})(?=\p{Lu})/gu, ' ')
     .toLowerCase()
-    // German compounds, as in Außentemperatur.
+    // Split German compounds such as Außentemperatur.
     .replace(/(?<=\p{L})(?<!luft|boden)(?=(?:luft)?(?:temperatur|feucht))/gu, ' ');
   return spaced.normalize().match(/[\p{L}\p{M}\p{N}]+/gu) ?? [];
 }

@@ -37,7 +37,7 @@ export function openTextFile(
   }
   try {
     const isRegular = path !== '-' && statSync(path).isFile();
-    // A second pass must not repeat the warnings of the first.
+    // A second pass gets a throwaway report, so that it does not repeat the warnings of the first.
     return { report, lines: read(report), reopen: isRegular ? () => read(new FileReport(path)) : undefined };
   } catch (cause) {
     throw coded(cause);
@@ -54,7 +54,7 @@ export async function headOf(file: TextFile, count: number, isLast = (_line: str
   return head.flat().slice(0, count);
 }
 
-/** The first pass over a file, and a function that starts a later one. A pipe is kept in memory for those. */
+/** Returns the lines for a first pass, and a function that starts another pass. Piped input is buffered in memory for that. */
 export function passesOf({ lines, reopen, report }: TextFile): [LineBatches, () => LineBatches | string[][]] {
   if (reopen !== undefined) return [lines, reopen];
   const kept: string[][] = [];

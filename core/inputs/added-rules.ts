@@ -4,8 +4,8 @@ import { type InputRule, type InputsConfig, ruleSchema } from './config.ts';
 import { fillTemplate } from './pattern.ts';
 
 /*
- * Rules that `lattice input add` adds at run time. Brokers keep them, and each notes the part of its journal in which a rule was
- * in force. Gateways get those spans with the messages, so no clock, delay or later change affects how a message is decoded.
+ * Rules that `lattice input add` adds at run time. Each broker stores them with the range of its journal in which they were in
+ * force. Gateways get those ranges with the messages, so no clock, delay or later change affects how a message is decoded.
  */
 
 export const ADDED_RULES_MAX = 200;
@@ -23,11 +23,11 @@ export const addedRuleSchema = z.object({
 });
 export type AddedRule = z.output<typeof addedRuleSchema>;
 
-/** Feed sequence numbers of one broker: `from` is included, `until` is not. */
+/** The range of one broker's feed sequence numbers in which each rule was in force: `from` is included, `until` is not. */
 export const ruleSpansSchema = z.array(z.object({ rule: ruleSchema, from: z.number(), until: z.number().optional() }));
 export type RuleSpan = z.output<typeof ruleSpansSchema>[number];
 
-/** A rule's topic with `+` for each capture. There is one added rule for each. */
+/** Converts a rule's topic to an MQTT filter, with `+` for each capture. There is at most one added rule per filter. */
 export function filterOf(pattern: string): string {
   return fillTemplate(pattern, () => '+');
 }
@@ -42,12 +42,12 @@ export function bySpecificity(one: InputRule, other: InputRule): number {
   return rankOf(one) < rankOf(other) ? -1 : 1;
 }
 
-/** The rules of the settings come first. */
+/** Appends the added rules to those from the settings, which take precedence. */
 export function withRules(config: InputsConfig, added: readonly InputRule[]): InputsConfig {
   return { ...config, rules: [...config.rules, ...added] };
 }
 
-/** Calls `create` once for each list of added rules. */
+/** Memoizes `create`, so that it runs once for each list of added rules. */
 export function forAddedRules<T>(
   config: InputsConfig,
   create: (config: InputsConfig) => T,
@@ -59,7 +59,7 @@ export function forAddedRules<T>(
   };
 }
 
-/** The added rules of one broker, by sequence number. */
+/** Looks up which added rules were in force at a sequence number of one broker's feed. */
 export class RuleHistory {
   readonly latest: readonly InputRule[];
   readonly #spans: readonly RuleSpan[];

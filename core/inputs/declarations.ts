@@ -1,22 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Basis, ClockEra, InputMessage } from '../protocol/index.ts';
 
-/** What earlier messages declared and later ones rely on, such as units and Sparkplug aliases. Values are JSON. */
+/** Stores declarations: facts from earlier messages that later ones rely on, such as units and Sparkplug aliases. Values are JSON. */
 export interface DeclarationStore {
   /** Changes whenever a value does. */
   readonly revision: number;
   get(scope: string, name: string): unknown;
-  /** Undefined deletes. Throws a LatticeError at a limit. */
+  /** An undefined value deletes the entry. Throws a LatticeError if a size limit is reached. */
   set(scope: string, name: string, value: unknown): void;
   /** When a field of the device (`site/device`) last got a new value; undefined if it has no such field. */
   changedMs?(device: string, name: string): number | undefined;
-  /** The present, on the clock of the receive times. */
+  /** The current time, on the same clock as the messages' receive times. */
   nowMs?(): number;
 }
 
-/** Followed by `site/device`, the scope of what is deleted with that device. */
+/** The prefix of a device's own scope, `device/{site}/{device}`, whose entries are deleted with the device. */
 export const DEVICE_SCOPE = 'device/';
-/** Followed by a declaration's name, the entry that holds its History. The value has its own entry, which 0.2.0 reads too. */
+/** Prefixes a declaration's name to form the key of its History. The current value has a separate entry, which 0.2.0 reads too. */
 export const HISTORY_PREFIX = '\0';
 
 type Timing = Pick<InputMessage, 'receivedMs' | 'isTrial'> & { era?: ClockEra | undefined };
@@ -24,17 +24,17 @@ type Version = [sinceMs: number, value?: unknown];
 type History = [currentSinceMs: number, ...earlier: Version[]];
 
 const EARLIER_VERSIONS_MAX = 3;
-/** A version that starts further ahead was timestamped by a wrong clock, or this clock is behind. */
+/** A declaration dated further in the future indicates a wrong clock, here or at its source, so its history is discarded. */
 const CLOCK_SKEW_MS_MAX = 5_000;
 const VOLATILE_ENTRIES_MAX = 10_000;
 
-/** One message's access to the store. It records what a cached result would depend on. */
+/** One message's access to the declaration store. It records the reads, so that a cached decoding plan can be invalidated. */
 export class Access implements Basis {
   readonly receivedMs: number;
   readonly isTrial: boolean;
   values: unknown[] = [];
   isReusable = true;
-  /** Scope, name and value of each read. Plans keep this, and `push` would reserve 16 more elements. */
+  /** Scope, name and value of each read. It grows by `concat`, because cached plans keep it and `push` reserves 16 spare elements. */
   #reads: unknown[] = [];
   #revision = -1;
   readonly #store: DeclarationStore;
@@ -42,7 +42,7 @@ export class Access implements Basis {
 
   constructor(store: DeclarationStore, message: Timing, isRecorded: boolean) {
     this.#store = store;
-    // A message from a clock that was in 1970 would otherwise precede every declaration.
+    // Apply the broker's later clock correction, or a message received with a clock in 1970 would precede every declaration.
     this.receivedMs = message.receivedMs + (message.era?.offsetsMs.at(-1) ?? 0);
     this.isTrial = message.isTrial === true;
     this.#isRecorded = isRecorded;
@@ -52,7 +52,7 @@ export class Access implements Basis {
     return this.#store;
   }
 
-  /** Undefined if the result depends on the message alone. */
+  /** The declarations that the decoding result depends on; undefined if it depends on the message alone. */
   get basis(): Basis | undefined {
     return this.#isRecorded && (this.#reads.length > 0 || !this.isReusable) ? this : undefined;
   }
@@ -85,8 +85,8 @@ export class Access implements Basis {
 }
 
 /**
- * The declarations of one account, convention and shard key, as of a message's receive time. A message that is read again
- * after a crash or failover therefore gives the same points, and cannot undo a later declaration.
+ * The declarations of one account, decoder and shard key, as of a message's receive time. A message that is read again after a
+ * crash or failover therefore gives the same points, and cannot undo a later declaration.
  */
 export class Declarations {
   readonly #access: Access;
@@ -124,7 +124,7 @@ export class Declarations {
     this.#save(name, [...versions.filter(([sinceMs]) => sinceMs < receivedMs), [receivedMs, value], ...later]);
   }
 
-  /** The oldest first. A value without a history has always been in force. */
+  /** Returns a declaration's versions, oldest first. A value without a history counts as having always been in force. */
   #versions(name: string): Version[] {
     const access = this.#access;
     const value = access.read(this.#scope, name);
@@ -143,7 +143,7 @@ export class Declarations {
     access.isReusable = false;
     access.write(this.#scope, name, value);
     const known = versions.filter(([, each], at) => at > 0 || each !== undefined);
-    // Large values leave room for fewer versions. The oldest that is kept then stands in for those before it.
+    // Drop the oldest versions until the history fits the size limit. The oldest remaining one then covers all earlier times.
     for (let from = Math.max(0, known.length - EARLIER_VERSIONS_MAX); from <= known.length; from++) {
       const earlier = known.slice(from).map(([ms, each], at): Version => {
         const startMs = at === 0 && from > 0 ? 0 : ms;
@@ -153,13 +153,13 @@ export class Declarations {
         access.write(this.#scope, HISTORY_PREFIX + name, [sinceMs, ...earlier]);
         return;
       } catch {
-        // The value itself is saved.
+        // The history is too large; try a shorter one. The current value is already saved.
       }
     }
   }
 }
 
-/** Facts that are local to this process, and have no versions. */
+/** Gives a decoder unversioned state that is local to this process. Using it makes the result uncacheable. */
 export function recentOf(access: Access, store: DeclarationStore, scope: string): Pick<Declarations, 'get' | 'set'> {
   return {
     get<T>(name: string): T | undefined {
@@ -173,7 +173,7 @@ export function recentOf(access: Access, store: DeclarationStore, scope: string)
   };
 }
 
-/** Evicts the oldest entry at its limit. */
+/** An in-memory declaration store that evicts its oldest entry when full. */
 export function volatileStore(): DeclarationStore {
   const entries = new Map<string, unknown>();
   const store = {

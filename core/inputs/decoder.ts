@@ -7,24 +7,24 @@ export type Captures = Readonly<Record<string, string | undefined>>;
 
 export interface RoutedMessage {
   topic: string;
-  /** The groups of the topic's pattern; see descriptor.ts. */
+  /** `key`, `path` and `captures` are the named groups of the matching topic pattern; see descriptor.ts. */
   key: string;
   path: string;
   captures: Captures;
   payload: Uint8Array;
   receivedMs: number;
-  /** Replicated between gateways: for facts that rarely change. */
+  /** Decoder state that is replicated between gateways, for facts that rarely change, such as units. */
   declared: Declarations;
-  /** Local to this process, and may be forgotten at any time. */
+  /** Decoder state that is local to this process, and may be evicted at any time. */
   recent: Pick<Declarations, 'get' | 'set'>;
 }
 
 export interface Report extends Omit<Observation, 'input'> {
-  /** Become `values` once they have their stored names. */
+  /** The decoded fields. storeFields converts them to `values` once their stored names are assigned. */
   fields?: readonly Field[] | undefined;
 }
 
-/** Returns nothing for a message that is not about readings. Throws a LatticeError to reject one that is. */
+/** Returns [] for a message that carries no readings. Throws a LatticeError for an invalid one. */
 export type Decoder = (message: RoutedMessage) => Report[];
 
 export type JsonObject = Record<string, unknown>;
@@ -43,7 +43,7 @@ export function parseObject(payload: Uint8Array): JsonObject {
   throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON object.');
 }
 
-/** For topics that unrelated programs may use too: undefined instead of an error. */
+/** Parses a payload, and returns undefined instead of throwing. For topics that unrelated programs may also use. */
 export function tryParse(payload: Uint8Array): unknown {
   try {
     return parsePayload(payload);
@@ -53,12 +53,12 @@ export function tryParse(payload: Uint8Array): unknown {
   }
 }
 
-/** Joins topic levels with dots, which a device id may have, unless that would make two names equal. */
+/** Joins topic levels into a device name with dots, or with slashes if a level has a dot, so that names cannot collide. */
 export function joinLevels(levels: readonly string[]): string {
   return levels.join(levels.some((level) => level.includes('.')) ? '/' : '.');
 }
 
-/** A device's description, without the parts that the payload lacks. */
+/** Builds a device's metadata, omitting the values that the payload lacks. */
 export function metaOf(parts: Partial<Record<keyof NonNullable<Report['meta']>, unknown>>): Pick<Report, 'meta'> {
   const given = Object.entries(parts).filter(([, value]) => typeof value === 'string' && value !== '');
   return given.length === 0 ? {} : { meta: Object.fromEntries(given) };

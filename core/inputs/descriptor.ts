@@ -6,14 +6,14 @@ export interface Login {
   port: number;
   username: string;
   password: string;
-  /** The mesh accepts no plaintext. */
+  /** Whether the device must use TLS, because the mesh accepts no plaintext. */
   isTls?: boolean;
 }
 
 /** Everything that brokers, gateways and `device add --kind` need to know about one firmware. */
 export interface Descriptor<Name extends string> {
   name: Name;
-  /** For the console. */
+  /** The firmware's display name in the console. */
   title: string;
   /**
    * The topics that brokers journal and gateways decode. Commands and logs match none. The group `key` selects the shard, so
@@ -21,14 +21,17 @@ export interface Descriptor<Name extends string> {
    */
   topics: readonly RegExp[];
   decode: Decoder;
-  /** Without them, gateways cache no plans and decode every message in full. */
+  /** Enables cached decoding plans; without these rules, gateways decode every message in full. */
   payloadRules?: PayloadRules;
-  /** Every topic that the firmware publishes, since a forbidden publish closes its connection. `%u` is the device. */
+  /**
+   * The ACL must cover every topic that the firmware publishes, since a forbidden publish closes its connection. `%u` is the
+   * username.
+   */
   publish: string[];
   subscribe: string[];
-  /** Where the settings are entered. */
+  /** Tells the user where to enter the settings; printed before them. */
   place: string;
   settings: (login: Login & { address: string }) => string[];
-  /** Whether it publishes for other devices. */
+  /** Whether the firmware is a hub that publishes for other devices. */
   isHub?: true;
 }

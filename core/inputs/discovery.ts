@@ -7,11 +7,11 @@ import { compilePattern } from './pattern.ts';
 import { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
 
 /*
- * Home Assistant discovery, beside the other inputs. Rules and built-in decoders keep their topics. The exceptions are patterns
+ * Decodes the topics that Home Assistant discovery announces. Rules and built-in decoders take precedence, except for patterns
  * that unrelated firmware matches by accident: ESPHome's states, and availability such as `NAME/status`.
  */
 
-/** Lattice's own topics, and busy ones that hold no announced state: zigbee2mqtt's log and discovery, and ESPHome's log. */
+/** Topics that discovery never reads: Lattice's own, zigbee2mqtt's, and ESPHome's log, which are busy and hold no announced state. */
 const UNANNOUNCED = /^(?:\$|mesh\/v1\/|zigbee2mqtt\/|homeassistant\/\w+\/0x[\da-f]{16}\/.*config$)|\/debug$/;
 const AVAILABILITY_PATHS = ['status', 'online', 'LWT'];
 
@@ -30,7 +30,7 @@ export function isAnnounceable(topic: string, routeOf: InputRouter): boolean {
 export const isAvailability = ({ input, captures }: InputRoute): boolean =>
   input !== 'rule' && AVAILABILITY_PATHS.includes(captures['path'] ?? '');
 
-/** Undefined leaves the message to its route, if any. `scopeOf` gives the declarations of the message's account. */
+/** Decodes a message by discovery; undefined leaves it to its rule or decoder. `scopeOf` gives its account's declarations. */
 export type Discovery = (
   message: InputMessage,
   route: InputRoute | undefined,
@@ -39,7 +39,7 @@ export type Discovery = (
 
 export function createDiscovery(config: InputsConfig): Discovery | undefined {
   if (config.disabled.includes('homeassistant')) return undefined;
-  // Discovery must not bring back what the user turned off.
+  // Route as if no decoder were disabled, so that discovery does not store the topics of a decoder that the user turned off.
   const ownerOf = createInputRouter({ ...config, disabled: [] });
   const ignored = config.rules.filter(({ format }) => format === 'ignore').map(({ topic }) => compilePattern(topic));
   return (received, route, scopeOf) => {
@@ -64,7 +64,7 @@ export function createDiscovery(config: InputsConfig): Discovery | undefined {
       if (owner.input !== 'esphome') return true;
       const declaration = owner.key === route.key ? [unit, deviceClass] : [unit, deviceClass, true];
       scopeOf('esphome', owner.key).declared.set(owner.captures['path'] as string, unit && declaration);
-      // ESPHome has no templates.
+      // Leave the topic to the ESPHome decoder only if the entity has no template, since real ESPHome nodes use none.
       return steps?.length === 1 && steps[0]?.[0] === 'value';
     });
     return [];

@@ -12,7 +12,7 @@ export type RuleRequest = z.input<typeof ruleSchema>;
 
 export interface DraftContext {
   config: InputsConfig;
-  /** By precedence. */
+  /** The rules added at run time, in order of precedence. */
   added: readonly InputRule[];
   /** Recent topics without a decoder, the latest first. */
   seen: readonly UnreadTopic[];
@@ -21,7 +21,7 @@ export interface DraftContext {
 }
 
 const RULE_CHARS_MAX = 4_096;
-/** A last level that says nothing about the quantity. */
+/** A last topic level that says nothing about the quantity, and so makes a poor field name. */
 const GENERIC_LEVEL = /^(?:state|status|value|data|json|telemetry|sensors?|readings?)$/i;
 const LINE_PROTOCOL = /^[^\s,={["]+(?:,[^\s=]+=\S+)? [^\s=]+=\S/;
 
@@ -50,7 +50,7 @@ function merged(former: InputRule, request: RuleRequest): RuleRequest {
 function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftContext): RuleRequest {
   const { topic, format, pick, rename, scale, offset, units } = request;
   if (format === 'refine') return request;
-  // Topics that stand for the filter's, since a decoder's patterns cannot be compared with it.
+  // Build example topics that match the filter, because a decoder's regular expressions cannot be compared with a filter.
   const probes = ['x', 'SENSOR', 'x/SENSOR'].map((tail) => filterOf(topic).replaceAll('+', 'x').replace('#', tail));
   const configured = config.rules.find((rule) => rule.format !== 'refine' && matches(rule, probes[0] as string));
   if (configured) throw usage(`The rule for ${configured.topic} in the settings comes first; change it there.`);
@@ -69,7 +69,7 @@ function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftC
       `The decoder ${route.input} reads ${topic}. Refine its fields with --rename, --unit, --scale, --offset or --pick, or replace it with --format.`,
     );
   }
-  // Among a filter's topics text decides, because the format `value` reads objects too, while `json` rejects text.
+  // Prefer a text sample when guessing the format, because the format `value` also reads objects, while `json` rejects text.
   const text = samples.find(({ sample = '{' }) => !hasFields(sample) && Number.isNaN(Number(sample)));
   const rule = { ...request, format: format ?? formatOf((text ?? latest)?.sample), topic: withCaptures(request) };
   if (rule.device === undefined && !placeholdersOf(rule.topic).includes('device')) {
@@ -94,7 +94,7 @@ function matches({ topic: pattern }: Pick<RuleRequest, 'topic'>, topic: string):
   return compilePattern(pattern).test(topic);
 }
 
-/** Each `+` becomes a capture, so that its topics stay apart. The first names the device, unless something else does. */
+/** Turns each `+` into a named capture, so that the matching topics stay apart. The first names the device, unless one is given. */
 function withCaptures({ topic, device }: RuleRequest): string {
   const levels = topic.split('/');
   const deviceAt = device === undefined && !topic.includes('{device}') ? levels.indexOf('+') : -1;
@@ -112,12 +112,12 @@ function formatOf(sample = '{'): InputRule['format'] {
   return hasFields(sample) ? 'json' : 'value';
 }
 
-/** The sample may be cut short. */
+/** Whether a payload sample is JSON or key-value pairs. JSON is not parsed, because the sample may be truncated. */
 function hasFields(sample: string): boolean {
   return /^\s*[{[]/.test(sample) || parsePairs(sample.trim()) !== undefined;
 }
 
-/** The fewest last levels of the topic that keep its fields apart from the device's others. A JSON object may need none. */
+/** Builds a metric name from the fewest trailing topic levels that make it unique for the device. A JSON object may need none. */
 function metricFor(rule: RuleRequest, siblings: readonly UnreadTopic[], taken: readonly string[]): string {
   const nameOf = (topic: string, count: number): string => {
     const levels = topic.split('/').filter((level) => level !== '');

@@ -41,7 +41,7 @@ export function inputNameOf(router: InputRouter, topic: string): string | undefi
   return route?.input === 'rule' ? `rule ${route.rule.topic}` : route?.input;
 }
 
-/** What gateways would make of a message. It changes nothing, and knows nothing that earlier messages declared. */
+/** Shows how gateways would decode a message. It changes no state, and ignores what earlier messages declared. */
 export function explainMessage(
   message: RuledMessage,
   decoding: DecodeOptions & { inputsConfig: InputsConfig },

@@ -3,31 +3,31 @@ import { type FieldRole, fieldName, PAYLOAD_LIMITS } from '../protocol/index.ts'
 import type { Report } from './decoder.ts';
 
 export interface Field {
-  /** As the device names it; nested names are joined with dots. */
+  /** The field's name in the payload; nested names are joined with dots. */
   source: string;
-  /** The stored name, unless another field wants or has it. Default: `source`. */
+  /** The preferred stored name, used unless another field also wants it or already has it. Default: `source`. */
   name?: string | undefined;
   /**
-   * Set if several sensors of a device may want the name. It identifies the sensor and quantity for life, usually equals `source`,
-   * and is the stored name of last resort. The device then remembers which name the field got.
+   * A permanent identity of the sensor and quantity, usually equal to `source`. Set it if several sensors of a device may want
+   * the same name: the name that this id gets is then remembered. It is also the stored name of last resort.
    */
   id?: string | undefined;
   /**
-   * Set if each message lists all of the device's sensors. Whether this one takes the place of the missing one with that id: it
-   * then continues that one's field, unless there are several.
+   * Whether this sensor replaces the missing sensor with the given id, and so continues its field, unless several match. Set it
+   * only if each message lists all of the device's sensors.
    */
   replaces?: ((id: string) => boolean) | undefined;
-  /** The device's own name for it, shown beside the stored name. */
+  /** The device's own name for the field, shown beside the stored name. */
   label?: string | undefined;
   value: unknown;
   unit?: string | undefined;
   /** Default: guessed from the stored name. */
   role?: FieldRole | undefined;
-  /** A string is stored whole, even if it reads as a number or as on/off. */
+  /** Stores a string as text, even if it looks like a number or on/off. */
   isText?: true | undefined;
 }
 
-/** A vendor's field names with our name and the vendor's unit. */
+/** Maps a vendor's field names to our metric name and the vendor's unit. */
 export type Quantities = ReadonlyMap<string, readonly [name: string, unit?: string]>;
 
 export function quantities(table: Record<string, readonly [name: string, unit?: string]>): Quantities {

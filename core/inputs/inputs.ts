@@ -17,12 +17,15 @@ import { refine, refinementFinder } from './refine.ts';
 import { createInputRouter, type InputRoute } from './router.ts';
 import { decodeByRule } from './rule.ts';
 
-/** By input. Messages of the other inputs are decoded one by one. */
+/** Each decoder's rules for cached decoding plans. A decoder without rules decodes every message in full. */
 export const PAYLOAD_RULES: ReadonlyMap<string | undefined, PayloadRules | undefined> = new Map(
   DECODERS.map(({ name, payloadRules }) => [name, payloadRules]),
 );
 
-/** The decoder of all topics outside `mesh/v1/`. `onUnread` gets the messages that were ingested in case discovery named them. */
+/**
+ * Creates the decoder for all topics outside `mesh/v1/`. `onUnread` gets messages that were ingested for discovery but never
+ * announced.
+ */
 export function createInputs(
   config: InputsConfig,
   store: DeclarationStore = volatileStore(),
@@ -74,7 +77,7 @@ function createDecoder(
     const decode = (found: InputRoute): Observation[] => {
       const { input, key, captures } = found;
       const path = captures['path'] ?? '';
-      // An empty payload only clears a retained message.
+      // Ignore an empty payload, which only clears a retained message, unless it clears a Homie unit.
       if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
       const routed: RoutedMessage = { topic, key, path, captures, payload, receivedMs, ...scopeOf(input, key) };
       const reports = input === 'rule' ? decodeByRule(found.rule, routed, access) : descriptorOf(input).decode(routed);

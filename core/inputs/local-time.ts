@@ -2,14 +2,14 @@ import { parseTimestamp, READING_LIMITS } from '../protocol/index.ts';
 
 const ZONELESS = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?$/;
 const HOUR_MS = 3_600_000;
-/** The offsets in use that are not whole hours. */
+/** The UTC offsets of the time zones that are not whole hours. */
 const ODD_OFFSETS_H = [-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75];
 const LATENCY_MS_MAX = 10_000;
 
 /**
- * Tasmota and rtl_433 publish at once, in a zone that is often not the site's: UTC+1 all year, or a container's UTC. A local time
- * that is the receive time in some zone is read in that zone. If it is a few minutes off in a zone other than the site's, the clock
- * is wrong and the receive time applies. Any other value is returned as it is.
+ * Resolves a timestamp without a zone. Tasmota and rtl_433 publish at once, but often not in the site's zone: UTC+1 all year, or
+ * a container's UTC. A local time that equals the receive time in some zone is read in that zone. If it is a few minutes off in a
+ * zone other than the site's, the device's clock is wrong and the receive time is used. Any other value is returned unchanged.
  */
 export function resolveLocalTime(time: unknown, receivedMs: number): unknown {
   if (typeof time !== 'string' || !ZONELESS.test(time)) return time;

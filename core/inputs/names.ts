@@ -3,19 +3,19 @@ import { type Access, DEVICE_SCOPE } from './declarations.ts';
 import type { Field } from './fields.ts';
 
 /*
- * A field gets the name that it wants if no other field of its message wants it too, and otherwise its source name. A field with
- * an `id` is named so only once: the device remembers the result, and no other field gets that name.
+ * Assigns stored names. A field gets its preferred name unless another field of the message prefers it too, and otherwise its
+ * source name. A field with an `id` is named only once: the result is saved for the device, and no other field gets that name.
  */
 
-/** `sinceMs` is set if the id had another name before. */
+/** The stored name of a field id. `sinceMs` is set if the id had another name before that time. */
 type Assignment = [id: string, name: string, sinceMs?: number];
 
-/** The entry of a device's scope that holds its assignments. */
+/** The declaration, in a device's scope, that holds its name assignments. */
 const NAMES = 'names';
 const ASSIGNMENTS_MAX = 2 * PAYLOAD_LIMITS.fieldsMax;
-/** 0.2.0 moved a sensor between its two names. One that has been idle for this much longer than the other is not its series. */
+/** 0.2.0 could store a sensor under its short or its source name. The one idle for this much longer than the other is not continued. */
 const ABANDONED_MS = 86_400_000;
-/** Devices of one model have equal assignments. Cleared at its limit. */
+/** Caches parsed assignments by their JSON, which devices of one model share. Cleared when full. */
 const parsed = new Map<unknown, readonly Assignment[]>();
 const PARSED_MAX = 1_000;
 
@@ -37,18 +37,20 @@ export function assignNames(
     if (result.assignments.length > ASSIGNMENTS_MAX) throw new RangeError('Too many names.');
     if (result.assignments !== before) access.write(scope, NAMES, format(result.assignments));
   } catch {
-    // A name that is not remembered could pass to another sensor, so new fields take the one that only they can have.
+    // The assignment could not be saved, so new fields are stored under their unique id; a short name could pass to another
+    // sensor.
     const isNew = ({ id }: Field): boolean => id !== undefined && !before.some(([known]) => known === id);
     for (const { id = '', source, name = source } of fields.filter(isNew))
       if (id !== name) issues.push({ field: id, reason: 'has its full name, because no more names can be remembered' });
     const explicit = fields.map((field) => (isNew(field) ? { value: field.value, source: field.id as string } : field));
     return nameFields(explicit, before, access.receivedMs, isStoredAs).names;
   }
-  // Only a sensor with a serial number ever changes its name, so only then does a plan depend on the assignments.
+  // Only a sensor with a serial number can change its name, so only then must a cached plan depend on the assignments.
   const probe = fields.find(({ replaces, id, source }) => replaces !== undefined && (id ?? source) !== source);
   if (probe?.id !== undefined) {
     access.read(scope, NAMES);
-    // The other probes keep the device from being silent. After a day, this one counts as removed.
+    // Report missing probes, which a `silent` alert misses while the others report. After a day, a missing probe counts as
+    // removed.
     for (const [id, field] of before) {
       const isMissing = lastLevel(id) === lastLevel(probe.id) && !result.names.includes(field);
       if (isMissing && changedMs(field) > access.receivedMs - ABANDONED_MS)
@@ -59,7 +61,7 @@ export function assignNames(
   return result.names;
 }
 
-/** Returns the same `assignments` if none was added. */
+/** Chooses each field's stored name. Returns the same `assignments` array if none was added. */
 function nameFields(
   fields: readonly Field[],
   assignments: readonly Assignment[],
@@ -72,7 +74,7 @@ function nameFields(
     claims.set(name, (claims.get(name) ?? 0) + 1);
     if (id !== undefined && !indexOfId.has(id)) indexOfId.set(id, at);
   }
-  // A field may have an id in some messages only, such as LoRaWAN uplinks with a normalized payload.
+  // Also match assignments by source name, because a field may have an id in some messages only, as in LoRaWAN uplinks.
   if (assignments.length > 0)
     for (const [at, { source, id }] of fields.entries())
       if (id === undefined && !indexOfId.has(source)) indexOfId.set(source, at);
@@ -81,7 +83,7 @@ function nameFields(
   const issues: FieldIssue[] = [];
   const held = new Map<string, string>();
   for (const [id, name, sinceMs = 0] of assignments) if (sinceMs <= receivedMs) held.set(id, name);
-  // If a replaced sensor returns beside its successor, it comes first here and has its name back.
+  // Apply saved names first, oldest first, so that a replaced sensor that returns beside its successor gets its name back.
   for (const [id, name] of held) {
     const at = indexOfId.get(id);
     if (at === undefined || used.has(name)) continue;
@@ -97,14 +99,14 @@ function nameFields(
     const inherited = earlier[0]?.[1];
     const isSuccessor =
       inherited !== undefined && !used.has(inherited) && earlier.every((each) => each[1] === inherited);
-    // A series that 0.2.0 stored under the source name continues.
+    // Use the short name only if no other field wants it, and 0.2.0 did not store this sensor under its source name.
     const isShort = claims.get(wanted) === 1 && !(id !== undefined && isFree(source) && isStoredAs(source, wanted));
     let name = isSuccessor ? inherited : [isShort ? wanted : source, source, id ?? source].find(isFree);
     for (let copy = 2; name === undefined; copy++) name = [`${id ?? source}${id ? '_' : '~'}${copy}`].find(isFree);
     names[at] = name;
     used.add(name);
     if (id === undefined || assignments.some((each) => each[0] === id && each[1] === name)) continue;
-    // An alert rule may be watching the field of the sensor that is gone.
+    // Report a new sensor that appears while another is missing, because an alert rule may be watching the missing one's field.
     const missing =
       replaces && assignments.find(([other]) => lastLevel(other) === lastLevel(id) && !indexOfId.has(other));
     if (isSuccessor) issues.push({ field: name, reason: `continues with a replacement sensor, ${id}` });
@@ -117,7 +119,10 @@ function nameFields(
 
 const lastLevel = (id: string): string => id.slice(id.lastIndexOf('.') + 1);
 
-/** One string takes far less memory than an array of arrays. Most names are the end of their id, and are omitted. */
+/**
+ * Encodes assignments as one JSON string, which takes far less memory than arrays. A name that equals its id's last level is
+ * omitted.
+ */
 function format(assignments: readonly Assignment[]): string {
   return JSON.stringify(
     assignments.map((each) => (each.length === 2 && each[1] === lastLevel(each[0]) ? each[0] : each)),

@@ -39,7 +39,7 @@ export function refine(rule: InputRule, observation: Observation, access: Access
     const [field] = transform(rule, '', { source, value: converted ?? value, unit }, issues);
     if (field === undefined) continue;
     const wanted = field.name ?? source;
-    // A name that the rule gives to another field is that field's, also in a message without it.
+    // If the rule renames another field to this field's name, this one gets `~2`, even in a message without the other.
     let name = targets.includes(source) && own(rule.rename, source) === undefined ? `${source}~2` : wanted;
     for (let copy = 2; name in result.values; copy++) name = `${wanted}~${copy}`;
     const [role, label] = [own(roles, source), own(labels, source)];
@@ -51,6 +51,6 @@ export function refine(rule: InputRule, observation: Observation, access: Access
   }
   const names = leaves.map(({ source }) => source);
   issues.push(...unmatchedOptions(rule, names, Object.keys(result.values).length > 0, access));
-  // As a rule's result it gets no plan, which devices with the same fields and no rule would share.
+  // Mark the result as a rule's, so that it is not cached as a plan that devices without this rule would share.
   return { ...observation, ...result, textNames: texts, issues, input: 'rule' };
 }

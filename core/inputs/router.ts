@@ -14,7 +14,10 @@ export type InputRouter = (topic: string) => InputRoute | undefined;
 /** The cache is cleared at this size. */
 const CACHED_TOPICS_MAX = 10_000;
 
-/** Finds the rule or convention for a topic. Brokers journal exactly the topics that have one, and gateways decode them by it. */
+/**
+ * Finds the rule or built-in decoder for a topic. Brokers journal exactly the topics that have one, and gateways decode them with
+ * it.
+ */
 export function createInputRouter(config: InputsConfig): InputRouter {
   const rules = config.rules
     .filter(({ format }) => format !== 'refine')

@@ -28,7 +28,7 @@ interface Row {
   time: unknown;
   isTimeRelative?: boolean;
   fields: Field[];
-  /** The measurement and tags of a line. */
+  /** The measurement and tags of a line in InfluxDB line protocol. */
   tags?: [string, string][];
   issues: FieldIssue[];
 }
@@ -71,7 +71,8 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
   const rowKeys = placeholders.concat(rule.time ?? []);
   const isLiteral = readsLiterally(rule);
   const list: unknown[] | undefined = Array.isArray(json) && json.some(isObject) ? json : undefined;
-  // Folding would move the fields that identify a row.
+  // Merge `{name, value}` items into objects, unless the rule reads the device, metric or time from fields that merging would
+  // move.
   const isFolded = list !== undefined && !isLiteral && rowKeys.every(isHeaderKey);
   const items = isFolded ? foldNamedValues(list) : (list ?? [json]);
   return items.map((item) => {
@@ -110,7 +111,7 @@ function lineRows(payload: Uint8Array): Row[] {
   return rows;
 }
 
-/** Adds to `names` those by which an option can address the row's fields. */
+/** Converts a row to a report, and adds to `names` every name by which the rule's options can refer to its fields. */
 function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage, names: Set<string>): Report[] {
   const { time, isTimeRelative, fields, tags = [], issues } = row;
   const labels = [...Object.entries(captures), ...tags];
@@ -125,26 +126,27 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
     throw new LatticeError('READING_SCHEMA', `The rule for ${rule.topic} needs a capture, field or tag "${name}".`);
   };
   const device = fillTemplate(rule.device, lookUp);
-  // Labels that do not name the device go into the field names, so that two series never merge.
+  // Captures and tags that do not name the device go into the field names, so that two series never merge.
   const unused = labels.filter(([name]) => !placeholdersOf(rule.device).includes(name));
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   for (const { source } of fields) names.add(source || 'value').add(prefixed(prefix, source));
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
-  // A line names its own series, and `metric` says that a `+` level does not matter.
+  // Wildcard levels distinguish fields, except in line protocol, which names its own series, and for `+` if the rule sets
+  // `metric`.
   const hasLevels = rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);
   const levels = hasLevels ? wildcardLevels(rule.topic, topic).filter((level) => level !== device) : undefined;
   const identified = stored.map((field) => identify(rule, field, levels?.join('.')));
   return reportOf({ device, time, isTimeRelative, issues }, identified);
 }
 
-/** Keeps apart the fields that want one name: those of different topics, or that are renamed alike. */
+/** Gives an id to fields that would otherwise share a name: those from different topics, or renamed to the same name. */
 function identify({ rename }: InputRule, field: Field, levels: string | undefined): Field {
   const { source, name = source } = field;
   if (name !== source && Object.values(rename).filter((each) => each === name).length > 1)
     return { ...field, id: levels ? `${levels}.${source}` : source };
   if (levels === undefined) return field;
-  // `value` says nothing, so only a series that is already stored keeps that name.
+  // Name a bare value after its topic levels. Only a series that is already stored as `value` keeps that name.
   if (levels === '' || name === 'value') return { ...field, name: levels || name, id: levels || name };
   return { ...field, source: `${levels}.${name}`, id: `${levels}.${name}` };
 }
@@ -154,7 +156,7 @@ function prefixed(prefix: string, source: string): string {
   return prefix === '' ? source : `${prefix}.${source}`;
 }
 
-/** An option names a field with its prefix or, to apply under every prefix, without. */
+/** Applies a rule's options to one field. An option may name the field with its prefix, or without to match under every prefix. */
 export function transform(
   rule: InputRule,
   prefix: string,

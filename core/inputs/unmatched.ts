@@ -3,20 +3,21 @@ import type { InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
 
 /**
- * An issue for each name in a rule's options that has never matched a field, and so may be mistyped. `names` are the fields of one
- * message. Matches are remembered, since a rule may also cover messages and devices that lack the field. A message of which the
- * rule stores nothing is only blamed on it while no picked name has matched, because its issues make it a dead letter.
+ * Returns an issue for each name in a rule's options that has never matched a field, and so may be mistyped. `names` are the
+ * fields of one message. Matches are remembered, since a rule may also cover messages and devices that lack the field. If the
+ * rule stores nothing from a message, issues would make it a dead letter, so they are returned only while no `pick` name has ever
+ * matched.
  */
 export function unmatchedOptions(rule: InputRule, names: string[], isStored: boolean, access: Access): FieldIssue[] {
   const { topic, pick = [], rename, scale, offset, units } = rule;
   const isUnmatched = (option: string): boolean => {
     if (access.store.get(`options/${topic}`, option) !== undefined) return false;
-    // A picked name ends in a dot here, and covers the fields nested in it.
+    // Names from `pick` are passed with a trailing dot, and also match the fields nested under them.
     if (!names.some((name) => (option.endsWith('.') ? `${name}.`.startsWith(option) : name === option))) return true;
     try {
       access.write(`options/${topic}`, option, true);
     } catch {
-      // A full store must not cost the reading.
+      // The declaration store is full; keep the reading anyway.
     }
     return false;
   };

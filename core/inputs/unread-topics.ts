@@ -10,7 +10,7 @@ export const UNREAD_LIMITS = {
   topicsMax: 512,
   /** Enough of a payload to preview a rule. */
   sampleBytesMax: 4_096,
-  /** In a listing. */
+  /** The length to which a sample is cut in a listing. */
   sampleCharsMax: 120,
   ageMsMax: 24 * 3_600_000,
 } as const;
@@ -19,7 +19,7 @@ const SWEEP_MS = 10_000;
 const REFRESH_MS = 1_000;
 const ALWAYS_SAMPLED = 16;
 
-/** What supported firmware sends besides readings: commands and their results, logs, discovery and bridge topics. */
+/** Topics on which supported firmware sends no readings: commands and their results, logs, discovery and bridge topics. */
 const CHATTER = [
   /^\$|^(?:cmnd|tasmota\/discovery|zigbee2mqtt\/bridge|esphome\/(?:discover|ping)|spBv1\.0|homie|home\/(?:internal|presence))(?:\/|$)/,
   /^homeassistant\/(?:status|.+\/config)$/,
@@ -34,7 +34,7 @@ const CHATTER = [
 
 export const isChatter = (topic: string): boolean => CHATTER.some((pattern) => pattern.test(topic));
 
-/** Whether nothing reads a topic, and that is not on purpose: by an `ignore` rule, a disabled decoder, or as known chatter. */
+/** Returns a test for topics that no rule or decoder reads, excluding those of `ignore` rules, disabled decoders and CHATTER. */
 export function unreadTest(config: InputsConfig): (topic: string) => boolean {
   const rules = config.rules.map((rule) => (rule.format === 'ignore' ? { ...rule, format: 'json' as const } : rule));
   const routeOf = createInputRouter({ ...config, disabled: [], rules });
@@ -67,7 +67,7 @@ interface Entry {
   sample: string;
 }
 
-/** Counts messages that nothing reads, in memory. At a limit, those on further topics are only counted in `omitted`. */
+/** Counts, in memory, the messages that no rule or decoder reads. Topics beyond the limits are only counted in `omitted`. */
 export class UnreadTopics {
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #isUnread: (topic: string) => boolean;
@@ -83,7 +83,7 @@ export class UnreadTopics {
     this.#isUnread = isUnread;
   }
 
-  /** The payload is at [start, end). */
+  /** Counts a message and samples its payload, which is `bytes` from `start` up to `end`. */
   note(account: string, topic: string, bytes: Buffer, start = 0, end = bytes.length): void {
     if (start === end) return;
     const nowMs = this.#clock.wallMs();
@@ -97,8 +97,8 @@ export class UnreadTopics {
   }
 
   /**
-   * Samples are short, except on the topics that match `sampled`. A topic that has got a rule stays until its room is needed, so
-   * that a change of the rule has a sample too.
+   * Lists the topics, with full samples only for those that match `sampled`. A topic that now has a rule stays until its space is
+   * needed, so that changing the rule can use its sample.
    */
   list(hasSamples: boolean, sampled?: string): UnreadList {
     const nowMs = this.#clock.wallMs();

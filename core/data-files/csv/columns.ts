@@ -8,25 +8,25 @@ import { isUnit, parseNumber } from './numbers.ts';
 import { cellAt } from './records.ts';
 
 export interface Columns {
-  /** One column; a date and a time of day; or year, month, day and so on. Empty if time is ignored. */
+  /** The timestamp's columns: one; a date and a time of day; or year, month, day and so on. Empty if time is ignored. */
   time: number[];
-  /** Whether the time is a period, whose start counts. */
+  /** Whether time cells hold a range, such as `00:00 to 01:00`; its start is the timestamp. */
   isPeriod: boolean;
   /** The columns whose cells together name the device. */
   device: number[];
-  /** Likewise for the metric, in the long format, where each row holds one. */
+  /** The columns whose cells together name the metric, in the long format (one metric per row). */
   metric: number[];
-  /** The long format's values, and a column of units. */
+  /** The column that holds the values in the long format. `unit` is the column that holds units. */
   value: number | undefined;
   unit: number | undefined;
-  /** Set for an InfluxDB 2 export with tags. Includes the measurement. */
+  /** The tag and measurement columns of an InfluxDB 2 export that has tags. */
   influxTags: number[] | undefined;
   dropped: number[];
-  /** Whether a device column was found by its cells. */
+  /** Whether SeriesFinder inferred a device column from the data. */
   isSplit?: true;
 }
 
-/** The end of `2026-03-01 00:00 to 01:00`. A dash without spaces is left to `periodOf`, since it may start an offset. */
+/** Matches the end of a range such as `2026-03-01 00:00 to 01:00`. A bare dash may start a UTC offset; see CLOCK_END. */
 const PERIOD_END =
   /(?<=\d:\d\d.{0,12}|\d[-./]\d+[-./]\d+)(?: (?:to|until|bis|au?|à|tot|[-–~/](?= \d+[-./]| \d+:.*$)) |\/(?=\d{4}-))\d.*$/;
 const CLOCK_END = /(?<=(?:^| )\d\d?:\d\d)[-–]\d\d?:\d\d$/;
@@ -61,11 +61,11 @@ export function findColumns(
   const hasUnits = (at: number): boolean => sample.every((cells) => !cells[at] || isUnit(standardUnit(cells[at])));
   const isLong = found(HEADINGS.value).length > 0;
   const metric = named(options.metricColumn) ?? found(HEADINGS.metric).filter((at) => isLong && !device.includes(at));
-  // InfluxDB 1 has the measurement under `name`, and it says what a lone `value` field is.
+  // In an InfluxDB 1 export with a single `value` field, the measurement (column `name`) is used as the metric.
   const isLone = sample.every((cells) => cells.slice(headings.indexOf('time') + 1).filter(parseNumber).length <= 1);
   const isMeasurement = /^name,(?:tags,)?time,/.test(headings.join()) && isQuantity(sample[0]?.[0] ?? '');
   if (isLong && isLone && isMeasurement && metric.length === 0 && !device.includes(0)) metric.push(0);
-  // Home Assistant names InfluxDB measurements after their unit.
+  // Also look for units in the measurement column, because Home Assistant names InfluxDB measurements after their unit.
   const units = [
     ...found(HEADINGS.unit),
     ...(metric.length > 0 ? found(['name', 'measurement']).filter(hasUnits) : []),
@@ -88,7 +88,7 @@ export function findColumns(
   };
 }
 
-/** In 00:00-01:00, the end differs from row to row, as an offset does not. */
+/** Whether cells hold time ranges. In `00:00-01:00` the end differs between rows, which a UTC offset would not. */
 function isPeriodColumn(cells: readonly string[]): boolean {
   const [first = '', second = ''] = cells;
   if ([first, second].some((cell) => cell.length < 100 && PERIOD_END.test(cell))) return true;
@@ -122,7 +122,7 @@ function timeColumns(headings: string[], sample: string[][], chosen: number | un
   const clocks = where(isClock);
   if (clocks.includes(main) || !where((cell) => parseDate(cell)?.hasClock !== false).includes(main)) {
     const days = where((cell) => parseDate(cell)?.hasClock === false);
-    // 10.03.26 can be either; an unrelated time of day, such as a sunrise, must not join the date.
+    // Pair a date column with its time of day, but not with an unrelated one such as a sunrise. `10.03.26` parses as either.
     const day =
       days.includes(main) && keyOf(headings[main] ?? '') !== 'time'
         ? main

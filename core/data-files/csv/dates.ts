@@ -3,15 +3,15 @@
 export type DateOrder = 'dmy' | 'mdy' | 'ymd';
 
 export interface DateCell {
-  /** The wall-clock time in whole seconds, as ms since 1970, for each field order that gives a valid date. */
+  /** The local time in whole seconds, as ms since 1970, for each order of day, month and year that gives a valid date. */
   localMs: Partial<Record<DateOrder | 'certain', number>>;
   fractionNs: number;
-  /** As written; empty if there is none. */
+  /** The time zone as written in the cell; empty if there is none. */
   zone: string;
   hasClock: boolean;
 }
 
-/** English, German, French, Spanish, Italian and Dutch. */
+/** Month name prefixes in English, German, French, Spanish, Italian and Dutch. */
 const MONTHS = [
   'j[aä]n|ene|gen',
   'f[eé][bv]',
@@ -68,7 +68,7 @@ const ZONE_HOURS = new Map(
 const CLOCK =
   /^(.{6,}?)(?:T|_|,? (?:at |- |@ )?)(\d\d?)[:.](\d\d?)(?:[:.](\d\d?)(?:[.,](\d+))?)?(?: ?([ap])\.? ?m\.?)? ?(.*)$/i;
 const COMPACT = /^((?:18|19|20)\d\d)(\d\d)(\d\d)(?:[T_ -]?(\d\d)(?::?(\d\d)(?::?(\d\d(?:\.\d+)?))?)?(Z|[+-]\d{4})?)?$/;
-/** Digits only, with a 24-hour clock. */
+/** A date and 24-hour time without month names or AM/PM, for the fast path. */
 const NUMERIC = /^\d{1,4}[-./]\d\d?[-./]\d{2,4}[T ]\d\d?:[0-5]\d(?::[0-5]\d(?:[.,]\d{1,9})?)?(?:Z|[+-]\d\d:?\d\d)?$/;
 const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? /i;
 const ZONE = /^(?:[A-Z]{2,5}|[Zz]|(?:UTC|GMT)? ?[+-]\d\d?(?::?\d\d)?|)$/;
@@ -124,7 +124,7 @@ export function parseWritten(cell: string): DateCell | undefined {
   return localMs && { localMs, fractionNs, zone, hasClock: hours !== undefined };
 }
 
-/** Midnight for each field order that gives a valid date. Consecutive rows mostly share their date. */
+/** Caches the last date and its midnight under each valid day/month order, since consecutive rows mostly share their date. */
 let last: { date: string; days: { order: Reading[0]; dayMs: number }[] } = { date: '', days: [] };
 
 function localMsOf(date: string, clockS: number): DateCell['localMs'] | undefined {
@@ -152,10 +152,10 @@ function canonical(cell: string): string {
         COMPACT,
         (_, y, m, d, h, min = '00', s = '00', zone = '') => `${y}-${m}-${d}${h ? ` ${h}:${min}:${s}${zone}` : ''}`,
       )
-      // date(1) puts the year last.
+      // Move the year before the time; the Unix `date` command prints it last.
       .replace(/^([a-z]{3} \d\d?) (\d\d:.+) (\d{4})$/i, '$1 $3 $2')
       .replace(/^(\d\d?:\d\d(?::\d\d)?(?: ?[ap]m)?),? (.+)$/i, '$2 $1')
-      // JavaScript, Java and Go add the zone's name to the offset.
+      // Drop the zone name that JavaScript, Java and Go append to the offset.
       .replace(/([+-]\d\d:?\d\d) ?(?:\(.*\)|\[.*\]|[A-Z]{3,5})$/, '$1')
   );
 }

@@ -5,8 +5,8 @@ import type { ValueColumn } from './value-column.ts';
 const RESERVED = new Set(['ts', 'seq', 'boot', 'tq', 'time', 'site', 'device', '_field', '_measurement']);
 
 /**
- * Names the usable columns, and records that in the report. A known quantity gets its name from the metric table, and any
- * other column its heading. Two never share a name. Throws FILE_INVALID if the user's names do.
+ * Assigns each usable column a unique field name, and records it in the report. A known quantity gets its name from the metric
+ * table, and any other column its heading. Throws FILE_INVALID if a rename collides with another column.
  */
 export function fieldNames(
   all: readonly ValueColumn[],
@@ -20,11 +20,11 @@ export function fieldNames(
     return type === 'text' && isReplay ? skip('it is not numeric') : true;
   });
   const names = new Map(usable.map((column) => [column, '']));
-  // A column that has the metric's own name must not lose it to a synonym.
+  // Name the user's renames first, then exact metric names, so that `temperature` does not lose its name to a synonym.
   const rank = ({ choice, isExact }: ValueColumn): number => (choice.name === undefined ? Number(!isExact) : -1);
   for (const column of usable.toSorted((a, b) => rank(a) - rank(b))) {
     const { label, quantity, choice, type } = column;
-    // The store's text fields end in _text, and a field has one type.
+    // Handle a `_text` suffix: the store appends it to text fields itself, and a numeric field must not collide with those.
     const typed = (choice.name ?? label).replace(/(?<=.)_text$/, type === 'text' ? '' : '_text_value');
     const isShared = all.some((other) => other !== column && other.quantity?.metric === quantity?.metric);
     const metric = quantity?.sensor && isShared ? `${quantity.sensor}.${quantity.metric}` : quantity?.metric;

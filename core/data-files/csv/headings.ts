@@ -1,6 +1,6 @@
 import { isUnit } from './numbers.ts';
 
-/** Headings with a special meaning, as `keyOf` spells them, the likeliest first. */
+/** Headings with a special meaning, normalized by `keyOf`, the likeliest first. */
 export const HEADINGS = {
   time: 'time timestamp datetime ts lastchanged lastupdated createdat receivedat recordedat date unixtime epoch messdatum zeitstempel datumzeit datum zeit uhrzeit fecha hora heure 时间 日時 время дата'.split(
     ' ',
@@ -8,7 +8,7 @@ export const HEADINGS = {
   device: 'device deviceid devicename sensorid stationid stationsid station nodeid moteid'.split(' '),
   metric: 'entityid statisticid field series metric valuetype parameter variable'.split(' '),
   value: ['value', 'state'],
-  /** These hold the values only once another column is known to name the metric. */
+  /** These headings mark the value column only if another column names the metric. */
   amount: 'volume reading usage consumption amount result val wert messwert verbrauch valeur valor waarde'.split(' '),
   unit: 'unit units unitofmeasurement uom einheit unité unidad eenheid'.split(' '),
   year: ['year', 'yyyy', 'yy', 'yr'],
@@ -19,7 +19,7 @@ export function keyOf(heading: string): string {
   return heading.toLowerCase().replace(/[([].*|(?<=.)(?:utc|gmt|local)[\d:+ -]*$|_[mun]?s$|[^\p{L}\p{N}]/gu, '');
 }
 
-/** The column of the first key that a heading matches. */
+/** Returns the index of the heading that matches the earliest of `keys`. */
 export function findColumn(headings: readonly string[], keys: readonly string[]): number | undefined {
   const present = headings.map(keyOf);
   return keys.map((key) => present.indexOf(key)).find((column) => column >= 0);

@@ -9,19 +9,19 @@ import { type CsvRecord, cellAt, sampleRecords } from './records.ts';
 /** The header must lie within this many lines. */
 export const HEAD_LINES = 500;
 const COLUMNS_MAX = 1_000;
-/** A comma also occurs inside the cells of other dialects, and a space inside those of all. */
+/** In order of preference. Commas and spaces come last, because they also occur inside cells. */
 const SEPARATORS = ['\t', ';', '|', ',', ' '];
 const VALUE_WORD = /^(?:nan?|n\/a|null|true|false|on|off|)$/i;
-/** The row in which Campbell and SMA loggers say how each column was sampled. */
+/** Matches cells of the header row in which Campbell and SMA loggers state how each column was sampled. */
 const SAMPLING_WORD = /^(?:Smp|Avg|Min|Max|Tot|Std|WVc|TM[nx]|SM[nxM]|Analog|Counter|Status|)$/;
 const UNIX_TIME = /^1\d{9}(?:\d{3}){0,3}(?:\.\d+)?$/;
 
 export interface Layout {
   separator: string;
   headings: string[];
-  /** From a row of units below the header; empty without one. */
+  /** Each column's unit, from a row of units below the header; empty if there is no such row. */
   units: string[];
-  /** The last line that is not data. */
+  /** The number of the last line before the data. */
   headerEnd: number;
   /** The first rows of data. */
   sample: CsvRecord[];
@@ -61,7 +61,7 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     candidates.filter(({ separator, header, data }) => separator !== ' ' || data[0]?.width === header.width),
     ({ separator, header, data }) => {
       const isTable = header.cells.length > 1 && data.some(({ width }) => width > 1);
-      // The first of several tables wins, since the reader checks the later headers against it.
+      // Tables with a time heading rank equally, so the first one wins; the reader checks later headers against it.
       const isDated = data[0]?.cells.some(parseDate) ?? false;
       const size = namesTime(header) ? [0, 0, 0] : [header.cells.length, isDated, data.length];
       return [isTable && separator !== ' ', isTable, namesTime(header), ...size];
@@ -87,7 +87,7 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     report.warn('skipped text below the header', line, cells.join(separator));
   const last = below.findLast((row) => row === unitRow || row.cells[0] === '');
   const headings = subheader ? grouped(subheader.cells, [header], true) : grouped(header.cells, above, false);
-  // SMA has the date format there.
+  // SMA loggers leave the first heading empty, and put the date format in the unit row; use that as the heading.
   headings[0] ||= cellAt(unitRow?.cells ?? [], 0);
   return {
     separator,
@@ -118,7 +118,7 @@ function unheadedLayout(lines: readonly string[], separators: string[], report: 
   return undefined;
 }
 
-/** Prefixes equal headings, or else all, with their group from a row above. A merged cell fills only its first column. */
+/** Prefixes duplicate headings (all, if `isAlways`) with the group name above them. A merged cell fills only its first column. */
 function grouped(headings: readonly string[], above: readonly CsvRecord[], isAlways: boolean): string[] {
   const groupOf = ({ cells }: CsvRecord, at: number): string => cells.slice(0, at + 1).findLast(Boolean) ?? '';
   return headings.map((heading, at) => {
@@ -134,7 +134,7 @@ function blocksOf(records: readonly CsvRecord[], namesTime: (record: CsvRecord) 
   const blocks: Block[] = [];
   for (const record of records) {
     const { cells } = record;
-    // Headings may be numbers, such as room numbers.
+    // A row with numbers is data unless it has a time heading, because headings may be numbers too, such as room numbers.
     const isData =
       cells.some((cell) => isClock(cell) || parseDate(cell)) || (cells.some(parseNumber) && !namesTime(record));
     const last = blocks.at(-1);
@@ -153,7 +153,7 @@ function isSamplingRow({ cells }: CsvRecord): boolean {
   return cells[0] === '' && cells.every((cell) => SAMPLING_WORD.test(cell));
 }
 
-/** Single letters do not count: V, A and h are also headings. */
+/** Whether a row lists units. Single letters are not evidence, because V, A and h are also used as headings. */
 function isUnitRow({ cells }: CsvRecord): boolean {
   const units = cells.filter((cell) => !/^[a-z]$/i.test(cell) && isUnit(bareUnit(cell)));
   if (cells[0] === 'TS' && cells[1] === 'RN') return true;

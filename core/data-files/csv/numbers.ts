@@ -1,7 +1,7 @@
 import { isUnit as isConvertibleUnit } from '../../protocol/index.ts';
 import type { DecimalMark } from '../options.ts';
 
-/** A number under each convention; NaN where it is invalid. `1,013` is valid under both, with different values. */
+/** A cell's value with a decimal point and with a decimal comma; NaN where invalid. `1,013` is valid both ways. */
 export interface NumberCell extends Record<DecimalMark, number> {
   unit: string;
 }
@@ -36,7 +36,7 @@ const PARTS = /^([+-]?)([.,]?\d(?:[\d.,' ]*[\d.])?)(e[+-]?\d+)?(-?) ?(.*)$/i;
 const POINT = /^(?:\d*|[1-9]\d{0,2}(?:[,' ]\d{3})+|[1-9]\d?(?:,\d\d)+,\d{3})(?:\.\d*)?$/;
 const COMMA = /^(?:\d*|[1-9]\d{0,2}(?:[.' ]\d{3})+)(?:,\d+)?$/;
 const CELL_LENGTH_MAX = 64;
-/** So many digits are exact in a double, so one division rounds them correctly. */
+/** A double holds this many digits exactly, so one division by a power of ten rounds correctly. */
 const EXACT_DIGITS = 15;
 const MINUS = 0x2d;
 const ZERO = 0x30;
@@ -52,7 +52,7 @@ export function parseNumber(cell: string): NumberCell | undefined {
   return parsePlain(cell) ?? parseFormatted(cell);
 }
 
-/** Fast path for a minus, digits and one mark between them. */
+/** Fast path for digits with an optional minus sign and at most one decimal point or comma. */
 export function parsePlain(cell: string): NumberCell | undefined {
   const start = cell.charCodeAt(0) === MINUS ? 1 : 0;
   if (cell.length === start || cell.length - start > EXACT_DIGITS) return undefined;
@@ -79,7 +79,7 @@ export function parsePlain(cell: string): NumberCell | undefined {
 
 export function parseFormatted(cell: string): NumberCell | undefined {
   if (cell.length > CELL_LENGTH_MAX) return undefined;
-  // Normalization would turn 10² into 102.
+  // Reject superscripts and fractions, because Unicode normalization would turn 10² into 102.
   if (/\d\p{No}/u.test(cell)) return undefined;
   const text = cell
     .replace('º', '°')
@@ -95,7 +95,7 @@ export function parseFormatted(cell: string): NumberCell | undefined {
   return Number.isFinite(point) || Number.isFinite(comma) ? { point, comma, unit } : undefined;
 }
 
-/** The decimal mark that a number proves, if only one fits it. */
+/** Returns the decimal mark (point or comma) if the number is valid with only one of them. */
 export function provenMark({ point, comma }: NumberCell): DecimalMark | undefined {
   if (Number.isNaN(comma)) return 'point';
   return Number.isNaN(point) ? 'comma' : undefined;
@@ -107,7 +107,7 @@ export function rescale(value: number, from: string, to: string): number | undef
   for (const [prefix, divisor] of [['', 1] as const, ...PREFIXES]) {
     const base = to.slice(prefix.length);
     if (!to.startsWith(prefix) || !from.endsWith(base) || base.startsWith('m3')) continue;
-    // A bare m is metres.
+    // A unit of just `m` means metres, not the prefix milli.
     if (base === '' && (to === 'm' || /^[a-z]/.test(from))) continue;
     const factor = from === base ? 1 : PREFIXES.get(from.slice(0, from.length - base.length));
     if (factor !== undefined) return Number(((value * factor) / divisor).toPrecision(15));

@@ -5,7 +5,7 @@ import type { FileReport } from '../report.ts';
 import type { LineBatches } from '../text-file.ts';
 
 export interface CsvRecord {
-  /** Where the record ends, counted from 1. */
+  /** The line on which the record ends, counted from 1. */
   line: number;
   /** Trimmed, and without empty cells at the end. */
   cells: string[];
@@ -14,14 +14,14 @@ export interface CsvRecord {
 }
 
 const RECORD_BYTES_MAX = 1024 ** 2;
-/** Within RECORD_BYTES_MAX in any script. */
+/** The longest line for the fast splitter: at 4 bytes per character it is still within RECORD_BYTES_MAX. */
 const SIMPLE_LENGTH_MAX = RECORD_BYTES_MAX / 4;
 
 export function cellAt(cells: readonly string[], column: number | undefined): string {
   return column === undefined || column >= cells.length ? '' : (cells[column] as string);
 }
 
-/** The records of a file's first lines, as far as this separator can parse them. */
+/** Parses a file's first lines with this separator, skipping the records that fail. */
 export function sampleRecords(lines: readonly string[], separator: string): CsvRecord[] {
   const text = textOf(lines, separator);
   return parseSync(text, { ...optionsOf(separator), skip_records_with_error: true }) as unknown as CsvRecord[];
@@ -64,7 +64,7 @@ async function* parseRest(
   report: FileReport,
 ): AsyncGenerator<CsvRecord[]> {
   async function* text(): AsyncGenerator<string> {
-    // Empty lines keep the line numbers in the parser's messages right.
+    // Prepend an empty line for each line already read, so that the parser's messages have the right line numbers.
     yield '\n'.repeat(linesBefore) + textOf(first, separator);
     for await (const batch of rest) yield textOf(batch, separator);
   }
@@ -80,7 +80,7 @@ async function* parseRest(
   }
 }
 
-/** Undefined unless quotes occur only in pairs, around a whole cell. */
+/** Splits a line into cells. Returns undefined, leaving it to csv-parse, unless every quote pair encloses a whole cell. */
 function splitSimple(text: string, separator: string): string[] | undefined {
   if (separator.length !== 1 || separator === '"' || text.length > SIMPLE_LENGTH_MAX) return undefined;
   const cells: string[] = [];
@@ -105,7 +105,7 @@ function textOf(lines: readonly string[], separator: string): string {
   return lines.map((line) => `${prepared(line, separator)}\n`).join('');
 }
 
-/** A line has CR and LF only at its end. */
+/** Strips the line ending and NUL bytes, and collapses white space if the separator is a space. */
 function prepared(line: string, separator: string): string {
   let end = line.length;
   while (end > 0 && (line[end - 1] === '\n' || line[end - 1] === '\r')) end--;
@@ -114,12 +114,12 @@ function prepared(line: string, separator: string): string {
   return separator === ' ' ? text.trim().replace(/\s+/g, ' ') : text;
 }
 
-/** Takes over `cells`. */
+/** Trims `cells` in place and wraps them in a record; null if all are empty. */
 function recordOf(cells: string[], line: number): CsvRecord | null {
   const width = cells.length;
   for (let at = 0; at < width; at++) {
     const cell = (cells[at] as string).trim();
-    // ="007" is how an export keeps a spreadsheet from dropping zeros.
+    // Unwrap ="007", which exports write so that spreadsheets keep leading zeros.
     cells[at] = cell.startsWith('=') ? cell.replace(/^="(.*)"$/, '$1') : cell;
   }
   while (cells.at(-1) === '') cells.pop();

@@ -8,17 +8,17 @@ import type { Layout } from './layout.ts';
 import { isUnit, parseNumber, rescale } from './numbers.ts';
 import { parseCell } from './value-column.ts';
 
-// A column of labels either identifies a series (hall, freezer) or is a state of one series (heat, off). Its heading may
-// say which. Otherwise it identifies series if rows with different labels share a timestamp, or if time starts again
-// with each label. Labels that take turns or follow each other, each with its own run of values, are suspect, and the user
-// decides. Any other label that is no known state gets a warning.
+// Decides whether a column of labels identifies series (hall, freezer) or is a state of one series (heat, off). Its heading may
+// say which. Otherwise it identifies series if rows with different labels share a timestamp, or if time restarts with each label.
+// Labels that alternate or follow each other, each with its own range of values, are suspect: the import fails and the user
+// decides. Any other label that is not a known state gets a warning.
 
 const ID =
   /^(?:(?:sensor|device|logger|probe|node|station|meter|inverter|channel|serial|mac|ean|host|client|ger[aä]te?|z[aä]hler|f[uü]hler|kanal|capteur|sonde?a?|compteur|dispositivo|contador)(?:id|name|no|nr|number|nummer|address|code)?|deveui|seriennummer|id|name|nom|nombre|topic|tags)$/;
 const PLACE = /^(?:room|location|place|site|building|raum|standort|ort|pi[eè]ce|lieu|sala|ubicaci[oó]n)(?:id|name)?$/;
 const METRIC =
   /^(?:register|obis(?:code)?|entity(?:id)?|metric|measurement|quantity|parameter|variable|series|messgr(?:ö|oe)(?:ß|ss)e|grandeur|magnitud)(?:name)?$/;
-/** These name metrics only if the rows show it. */
+/** Headings of columns that name the metric, but only if the rows show that the column separates series. */
 const KIND = /(?:type?|kind|key|phase|direction|richtung|tarif+|stat|statistic|field|property)$/;
 const STATE =
   /stat(?:e|us)|mode(?!l)|action|note|comment|dir|cond|weather|quality|flag|alarm|event|trend|tarif|timezone|^tz|dst|offset/;
@@ -27,29 +27,32 @@ const STATE_WORD =
 const CODE = /^\d+[A-Z]?$/;
 const CONVERTED = ['temperature', 'pressure', 'wind_speed', 'rain'];
 const LABELS_MAX = 100_000;
-/** In a file this short, a label need not recur. */
+/** In a file with fewer rows, a label can identify a series even if it occurs only once. */
 const FEW_ROWS = 20;
-/** A step this many times the usual one is unlikely to be of one sensor. */
+/** If values jump this many times more than usual when the label changes, the labels are probably different sensors. */
 const JUMP_FACTOR = 10;
 
 type Steps = [backward: number, tied: number, forward: number];
 type Range = [min: number, max: number];
 
-/** A column of text or of integers, and how its label changes from row to row. */
+/** A text or integer column that may identify series, with statistics on how its value (the label) changes between rows. */
 class Candidate {
   readonly at: number;
   readonly key: string;
   readonly isText: boolean;
   readonly labels = new Set<string>();
-  /** The last value under each label that was left, by series and label. */
+  /** The last measured value before each change of label, keyed by series and the previous label. */
   readonly values = new Map<string, string>();
-  /** Integers with more values than this are readings, and following them would slow the import. */
+  /** The most distinct labels to track. An integer column with more holds readings, and tracking it would slow the import. */
   readonly labelsMax: number;
-  /** Changes of label, by the step in time. */
+  /** Counts label changes by whether the timestamp went backward, stayed equal or went forward. */
   readonly switches: Steps = [0, 0, 0];
-  /** Changes to an earlier label, and there the value's distance from the previous row's and from the label's own last one. */
+  /**
+   * Counts returns to an earlier label, and sums the value's change from the previous row (`across`) and from that label's last
+   * row (`within`).
+   */
   readonly returns = { count: 0, across: 0, within: 0 };
-  /** The distance between the values on both sides of each change of label, summed. */
+  /** The sum of the absolute changes in value at each change of label. */
   jumps = 0;
 
   constructor(at: number, heading: string, isText: boolean) {
@@ -60,20 +63,20 @@ class Candidate {
   }
 }
 
-/** Looks for a column that splits what `columns` takes for one series. */
+/** Detects rows of several series that `columns` would merge into one, and finds the column that separates them. */
 export class SeriesFinder {
   readonly #headings: readonly string[];
   readonly #columns: Columns;
   readonly #candidates: Candidate[];
-  /** The column whose values show whether rows continue each other. */
+  /** The index of the numeric column whose values are compared between rows, to see whether they come from one sensor. */
   readonly #probe: number;
   readonly #last = new Map<string, { cells: readonly string[]; time: number; opening: readonly string[] }>();
   readonly #steps: Steps = [0, 0, 0];
-  /** Distances between values at one timestamp, and between the first values of successive timestamps. */
+  /** Summed changes in value: between rows with equal timestamps (`tied`), and between the first rows of successive timestamps. */
   readonly #distance = { tied: 0, apart: 0 };
-  /** The distance between successive values, summed. */
+  /** The sum of the absolute changes in value between successive rows. */
   #travel = 0;
-  /** The rows below each header. */
+  /** The time and value ranges of each section of the file; a repeated header starts a new one. */
   readonly #sections: { line: number; times: Range; values: Range }[] = [];
 
   constructor({ headings, sample }: Layout, columns: Columns) {
@@ -107,7 +110,7 @@ export class SeriesFinder {
     this.#sections.push({ line, times: [Infinity, -Infinity], values: [Infinity, -Infinity] });
   }
 
-  /** `time` is in any unit. */
+  /** Adds a row to the statistics. `time` is only compared, so any unit works. */
   survey(cells: readonly string[], series: string, time: number): void {
     widen(this.#sections.at(-1)?.times, time);
     widen(this.#sections.at(-1)?.values, numberIn(cells[this.#probe]));
@@ -140,7 +143,7 @@ export class SeriesFinder {
     last.time = time;
   }
 
-  /** The columns with one more that identifies series; undefined if none surely does. */
+  /** Returns the columns with one more device or metric column; undefined if no candidate certainly identifies series. */
   split(): Columns | undefined {
     const sure = this.#candidates.filter((candidate) => this.#verdict(candidate) === 'sure');
     const rank = ({ at, isText }: Candidate): number => (at === this.#columns.unit ? 0 : isText ? 2 : 1);
@@ -148,7 +151,7 @@ export class SeriesFinder {
     const columns = this.#columns;
     const { device, metric, unit, value } = columns;
     if (found === undefined) {
-      // In time,sensor,value,unit only the unit says what was measured.
+      // In a file with the columns time,sensor,value,unit, use the unit as the metric, since nothing else names it.
       const isByUnit = columns.isSplit && metric.length === 0 && unit !== undefined && value !== undefined;
       return isByUnit ? { ...columns, metric: [unit] } : undefined;
     }
@@ -170,7 +173,7 @@ export class SeriesFinder {
       if (verdict === 'possible')
         report.warn(`${column} was read as a state, but may name series; ${advice(`"${names}"`)}`);
     }
-    // Two downloads from one logger overlap too, but they share values.
+    // Check sections that overlap in time. Overlapping values suggest two downloads from one logger, and get only a warning.
     for (const [at, { line, times, values }] of this.#sections.entries()) {
       const before = this.#sections[at - 1];
       if (before === undefined || this.#last.size > 1 || !overlap(times, before.times)) continue;
@@ -178,7 +181,7 @@ export class SeriesFinder {
       if (overlap(values, before.values) || values[0] === Infinity) report.warn(reason, line);
       else throw report.error(`${reason}, else set --one-series`, line);
     }
-    // A logger that is faster than its timestamps also repeats them, but its values continue each other.
+    // Reject repeated timestamps only if their values jump: a logger that samples faster than its timestamps repeats them too.
     const [backward, tied, forward] = this.#steps;
     const isJumpy = this.#distance.tied / tied > (2 * this.#distance.apart) / (backward + forward);
     if (tied > 1 && tied * 3 >= backward + forward && isJumpy)
@@ -202,11 +205,12 @@ export class SeriesFinder {
     const recurs = labels.size * 2 <= steps + this.#last.size;
     if (!recurs && (!isText || steps >= FEW_ROWS || key === 'id')) return undefined;
     const isNamed = ID.test(key) || METRIC.test(key) || (isText && PLACE.test(key));
-    // A device may have moved or been renamed, and the integers under `sensor` may be its readings.
+    // Distrust the heading if there is a device column already (a device may move or be renamed), or if integers may be readings.
     const isDetail = this.#columns.device.length > 0 && !METRIC.test(key) && !/sensor|probe|channel|meter/.test(key);
     if (isNamed && !isDetail && (isText || /id$|n[or]$|number|serial|channel/.test(key))) return 'sure';
     const isState = !isNamed && (STATE.test(key) || all.some((label) => STATE_WORD.test(label)));
-    // A raw reading beside its converted value determines that value.
+    // Whether each label has its own smooth series. Integers need `within > 0`, or a raw reading beside its converted value would
+    // pass.
     const isSmooth = returns.within < returns.across / 2 && (isText || (returns.within > 0 && labels.size <= FEW_ROWS));
     const shares = switches[1] * 10 >= steps && switches[1] >= tied * (isNamed || isSmooth ? 0.1 : 0.95);
     const against = forward - switches[2] >= backward - switches[0] ? 0 : 2;

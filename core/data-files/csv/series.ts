@@ -4,21 +4,21 @@ import type { Columns } from './columns.ts';
 import { cellAt } from './records.ts';
 
 export interface Series {
-  /** Empty without a device column. */
+  /** The device name; empty if the file has no device column. */
   device: string;
   /** Empty unless a column names the metric. */
   metric: string;
   /** Unique for a device and metric. */
   key: string;
-  /** Empty if the series states none. */
+  /** The unit; empty if the series states none. */
   unit: string;
-  /** It is no reading, but describes a Home Assistant entity. */
+  /** Whether the series is an attribute of a Home Assistant entity rather than a reading. */
   isAttribute?: boolean;
 }
 
 const WHOLE_TABLE: Series = { device: '', metric: '', key: '', unit: '' };
 
-/** Returns a function from a row to its series. It keeps each series, so its caller must limit their number. */
+/** Returns a function that maps a row to its series. It caches every series, so the caller must limit their number. */
 export function seriesReader(headings: readonly string[], columns: Columns): (cells: readonly string[]) => Series {
   const { device, metric, influxTags } = columns;
   const identity = [...device, ...metric, ...(influxTags ?? [])];
@@ -31,7 +31,7 @@ export function seriesReader(headings: readonly string[], columns: Columns): (ce
     const found = known.get(key);
     if (found !== undefined) return found;
     const series = { key, ...(influxTags ? influxSeries : plainSeries)(cells, headings, columns) };
-    // Other labels must not end in the same series, as two hosts of one topic would.
+    // If different labels map to one device and metric (two hosts with one topic), name the device after all the labels.
     for (const among of [influxTags ?? [], identity])
       if (taken.has(`${series.device}\n${series.metric}`))
         series.device = among.map((at) => cells[at]).join('.') || series.device;
@@ -42,7 +42,7 @@ export function seriesReader(headings: readonly string[], columns: Columns): (ce
 }
 
 function plainSeries(cells: readonly string[], headings: readonly string[], columns: Columns): Omit<Series, 'key'> {
-  // InfluxDB 1 has all tags in one column: host=pi,room=hall.
+  // An InfluxDB 1 export has all tags in one column (`host=pi,room=hall`); join their values with dots.
   const label = (at: number): string =>
     headings[at] === 'tags'
       ? cellAt(cells, at).replace(/(^|,)[^=,]+=/g, (_, comma) => comma && '.')
@@ -51,7 +51,7 @@ function plainSeries(cells: readonly string[], headings: readonly string[], colu
   const name = join(columns.metric.filter((at) => at !== columns.unit));
   const unit = columns.metric.includes(columns.unit ?? -1) ? standardUnit(cellAt(cells, columns.unit)) : undefined;
   const metric = unit === undefined ? name : `${name || cellAt(headings, columns.value)}${unit && ` (${unit})`}`;
-  // Sensors in °C and in °F have one metric.
+  // Use the known metric name if there is one, so that sensors in °C and in °F share it.
   return { device: join(columns.device), metric: (unit && recognize(metric)?.metric) || metric, unit: '' };
 }
 
@@ -61,7 +61,7 @@ function influxSeries(cells: readonly string[], headings: readonly string[], col
   tags.delete('_measurement');
   const deviceTags = columns.device.map((at) => cellAt(headings, at));
   const target = mapSeries({ measurement, tags, field }, { deviceTags });
-  // As in Home Assistant's own export, an entity is a metric.
+  // Treat a Home Assistant entity as a metric rather than a device, as in Home Assistant's own CSV export.
   const entity = tags.has('domain') && deviceTags.length === 0 ? tags.get('entity_id') : undefined;
   return entity === undefined
     ? target

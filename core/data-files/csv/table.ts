@@ -18,15 +18,18 @@ const METRICS_MAX = 500;
 const DEVICES_MAX = 100_000;
 
 export interface TableOptions extends TimeOptions {
-  /** For a replay: no text, the device column is ordinary, headings keep their names, and time needs `timeColumn`. */
+  /**
+   * Reads for a replay: skips text, keeps headings as names, treats a device column as values, and reads time only with
+   * `timeColumn`.
+   */
   isReplay?: boolean;
 }
 
 export interface TableRow {
   line: number;
-  /** Since 1970; 0 if time is ignored. */
+  /** Unix time in ns; 0 if time is ignored. */
   timeNs: bigint;
-  /** Empty without a device column. */
+  /** The device name; empty if the file has no device column. */
   device: string;
   /** The row's metric in the long format; otherwise empty. */
   series: string;
@@ -40,14 +43,14 @@ export interface Table {
   rowCount: number;
   /** In file order. Can be iterated once. */
   rows: AsyncIterable<TableRow>;
-  /** The same rows, without a promise for each. Iterate one of the two, and each batch to its end. */
+  /** The same rows in batches, which avoids a promise per row. Use either this or `rows`, and consume each batch fully. */
   batches: AsyncIterable<Iterable<TableRow>>;
 }
 
 /**
- * Reads CSV in two streaming passes. The first settles the formats from the whole file, so an ambiguous file is refused
- * (FILE_INVALID) before any row is used. It is repeated if it finds a column that identifies series, unless the first
- * rows already show that. Everything that is skipped goes to the file's report.
+ * Reads CSV in two streaming passes. The first detects the formats from the whole file, so an ambiguous file is rejected
+ * (FILE_INVALID) before any row is used. That pass is repeated if it finds a column that identifies series, unless the first rows
+ * already showed it. Everything that is skipped goes to the file's report.
  */
 export async function readTable(file: TextFile, options: TableOptions): Promise<Table> {
   const { report } = file;
@@ -73,7 +76,7 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
     columns = split ?? columns;
     lines = lines === undefined ? (split === undefined ? first : undefined) : again();
   }
-  // Lazy, so that a caller's warnings and the reader's come in file order.
+  // Converts rows lazily, so that the caller's warnings and the reader's are in file order.
   function* rowsOf(records: readonly CsvRecord[]): Generator<TableRow> {
     for (const record of records) {
       const row = reader.read(record);
@@ -109,10 +112,10 @@ class RowReader {
   readonly #unused: number[];
   readonly #missing: Set<string | number>;
   readonly #values: ValueColumn[] = [];
-  /** By series, then by column number. */
+  /** The value columns by series, then by column index. */
   readonly #bySeries = new Map<string, ValueColumn[]>();
   #names = new Map<ValueColumn, string>();
-  /** The column that the column of units describes. */
+  /** The index of the value column to which the file's unit column applies. */
   readonly #unitOwner: number | undefined;
 
   constructor(layout: Layout, columns: Columns, options: TableOptions, choices: ColumnChoices, report: FileReport) {
@@ -140,7 +143,8 @@ class RowReader {
       influxTags ?? [],
       isLong ? (unit ?? []) : [],
     ].flat();
-    // Home Assistant adds a column for each attribute of a thermostat; other long tables add tags, and sometimes a cost.
+    // Besides the value column, a long-format table keeps Home Assistant attribute columns and decimal ones such as a cost, not
+    // tags.
     const isEntity = /entity/i.test(cellAt(headings, metric[0])) && !headings.includes('domain');
     const isMeasured = (at: number): boolean => sample.some(({ cells }) => /^\W?\d+[.,]\d+$/.test(cellAt(cells, at)));
     const others = [...headings.keys()].filter((at) => !special.includes(at));
@@ -163,7 +167,7 @@ class RowReader {
     this.#eachValue(cells, series, (column, cell, unit) => column.survey(cell, unit, line));
   }
 
-  /** Returns the names of the metrics. */
+  /** Fixes each column's format and name after the first pass, and returns the metric names. */
   settle(): string[] {
     const report = this.#report;
     const { decimal, isReplay = false, keepNames = false } = this.#options;
@@ -181,7 +185,7 @@ class RowReader {
     this.finder?.check(report);
     const columns = this.#values.filter(({ choice }) => !choice.isDropped);
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
-    // Beside Temp_E, Temp_F is the sixth probe.
+    // A final C or F is a probe letter rather than a unit if the preceding letter exists too, as with Temp_E and Temp_F.
     const isLettered = (label: string): boolean =>
       /[CF]$/i.test(label) &&
       headings.includes(label.replace(/.$/, (last) => String.fromCharCode(last.charCodeAt(0) - 1)));
@@ -231,7 +235,7 @@ class RowReader {
     return { line, timeNs, device: series.device, series: series.metric, values };
   }
 
-  /** Loggers repeat the header after a restart. A different header would silently change the meaning of the columns. */
+  /** Whether a row is a comment or a repeated header, as after a logger's restart. Throws for a header with other columns. */
   #isHeader({ cells, line }: CsvRecord): boolean {
     const { headings } = this.#layout;
     if (cells[0]?.startsWith('#') && /^#(?![A-Z/0]+[!?]?$|\d)/.test(cells[0])) return true;
@@ -286,7 +290,7 @@ class RowReader {
   }
 }
 
-/** Lets the placeholder -200 match -200,0. */
+/** Parses a cell with either decimal mark, so that the missing-value marker -200 also matches `-200,0`. */
 function numberOf(cell: string): number | undefined {
   const number = parseNumber(cell);
   return number?.point || number?.comma;

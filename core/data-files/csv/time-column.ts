@@ -4,9 +4,9 @@ import type { FileReport } from '../report.ts';
 import { type DateCell, type DateOrder, parseDate, zoneOffsetMs } from './dates.ts';
 
 const NUMBER = /^(-?\d{1,20})(?:[.,](\d+))?(e\+?\d\d?)?$/i;
-/** Days since 1899-12-30, from 1982 to 2064. */
+/** The accepted range of spreadsheet serial dates (days since 1899-12-30): 1982 to 2064. */
 const SERIAL = { min: 30_000, max: 60_000, unixEpoch: 25_569 };
-/** 1973; anything smaller is an elapsed time. */
+/** The smallest number that is read as Unix time (1973); a smaller one is an elapsed time. */
 const EPOCH_S_MIN = 1e8;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -22,7 +22,7 @@ interface Example {
 export interface TimeOptions extends FileOptions {
   /** For timestamps without an offset, unless `timeZone` or the heading names one. */
   defaultTimeZone: string;
-  /** Whether times counted from an unknown start will do. */
+  /** Whether to accept elapsed times, which count from an unknown start. */
   allowsElapsed?: boolean;
 }
 
@@ -32,7 +32,7 @@ export function epochUnit(value: number): Precision {
   return value < 1e17 ? 'us' : 'ns';
 }
 
-/** Reads timestamps in two passes: `survey` every cell, `settle` on one format, then `read` every cell. */
+/** Reads timestamps in two passes: `survey` inspects every cell, `settle` chooses one format, then `read` converts every cell. */
 export class TimeColumn {
   readonly #heading: string;
   readonly #headingZone: string;
@@ -40,14 +40,14 @@ export class TimeColumn {
   readonly #report: FileReport;
   readonly #counts = { date: 0, compact: 0, epoch: 0, serial: 0, elapsed: 0 };
   readonly #fits: Record<DateOrder, number> = { dmy: 0, mdy: 0, ymd: 0 };
-  /** The first cell of each sort; `dmy` and `mdy` fit that order and not the other. */
+  /** The first example of each kind of cell, for error messages. `dmy` and `mdy` are valid in that order only. */
   readonly #first: Partial<Record<'any' | 'ambiguous' | 'dmy' | 'mdy', Example>> = {};
   readonly #lastMs = new Map<string, number>();
-  /** By day since 1970: whether the clocks go forward around it. */
+  /** Caches whether daylight saving time starts around a day, keyed by days since 1970. */
   readonly #isShortDay = new Map<number, boolean>();
-  /** The local times of those days. */
+  /** The local times near the start of daylight saving time, for #checkGaps. */
   readonly #nearGaps = new Map<string, Example>();
-  /** The zone of the previous cell. */
+  /** Caches the previous cell's time zone and its offset. */
   #zone = { text: '', offsetMs: undefined as number | undefined };
   #stepMs = 0;
   #hasFractions = false;
@@ -63,7 +63,7 @@ export class TimeColumn {
     const fixed = FIXED_ZONE.exec(timeZone)?.[0];
     if (fixed === undefined && !isTimeZone(timeZone))
       throw report.error(`unknown time zone "${timeZone}"; examples are Europe/Berlin and UTC+01:00`);
-    // (CET) often means local time, but (CEST) is one offset.
+    // Take a fixed offset from the heading. `(CEST)` is one, but `(CET)` is ignored, because it often means local time.
     const stated = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=\()(?:[ECMP]DT|CEST|MESZ)(?=\))/i.exec(heading);
     this.#headingZone = stated?.[0].trim() ?? fixed ?? '';
     this.#options = options;
@@ -90,7 +90,7 @@ export class TimeColumn {
     return position;
   }
 
-  /** Throws FILE_INVALID, naming the option that resolves an ambiguity. */
+  /** Chooses the timestamp format. Throws FILE_INVALID, naming the option that resolves an ambiguity. */
   settle(): void {
     this.#kind = this.#settledKind();
     const { dateFormat, allowsElapsed } = this.#options;
@@ -102,7 +102,7 @@ export class TimeColumn {
   read(text: string, series: string): bigint | undefined {
     const value = numberOf(text);
     if (value !== undefined && this.#kind === 'serial') {
-      // Ten decimals of a day resolve milliseconds; fewer do not.
+      // Round a serial date to milliseconds if it has at least nine decimals, and otherwise to seconds.
       const stepMs = /[.,]\d{9}/.test(text) ? 1 : 1_000;
       const localMs = Math.round(((value - SERIAL.unixEpoch) * DAY_MS) / stepMs) * stepMs;
       return value > 0 && value < 2 * SERIAL.max ? this.#instant(localMs, '', series) : undefined;
@@ -154,7 +154,7 @@ export class TimeColumn {
     if (isShort && !this.#nearGaps.has(text)) this.#nearGaps.set(text, { line, text });
   }
 
-  /** A time that daylight saving skips is read as an hour later, where it must not meet the rows of that hour. */
+  /** Throws if a local time that daylight saving skips, which is read as an hour later, would collide with the rows of that hour. */
   #checkGaps(): void {
     const times = [...this.#nearGaps.values()].map((example) => {
       const { localMs } = parseDate(example.text) as DateCell;
@@ -224,7 +224,7 @@ export class TimeColumn {
         dmy.line,
       );
     }
-    // Locales that write 01.03.2026 put the day first.
+    // Dotted dates such as 01.03.2026 are not ambiguous, because the locales that write them put the day first.
     if (orders.length === 1 || ambiguous === undefined || /^\d+\. ?\d+\. ?\d{4}/.test(ambiguous.text))
       return orders[0] as DateOrder;
     const stated = /dd?\W(?:mm?)\Wyy/i.test(this.#heading)
@@ -246,7 +246,7 @@ export class TimeColumn {
     return BigInt(offsetMs === undefined ? this.#fromLocal(localMs, series) : localMs - offsetMs) * NS_PER_UNIT.ms;
   }
 
-  /** When daylight saving ends, an hour occurs twice; the row order tells which one is meant. */
+  /** Converts a local time to Unix ms. The row order resolves the hour that occurs twice when daylight saving ends. */
   #fromLocal(localMs: number, series: string): number {
     const { timeZone, defaultTimeZone, allowsElapsed } = this.#options;
     if (timeZone === undefined && !allowsElapsed && this.#lastMs.size === 0) {
@@ -258,7 +258,8 @@ export class TimeColumn {
     const near = (days: number): number => zonedToUtcMs(localMs, timeZone ?? defaultTimeZone, localMs + days * DAY_MS);
     const first = near(-sign);
     const lastMs = this.#lastMs.get(series);
-    // An equal timestamp is the repeated hour only in hourly data.
+    // Time running backward marks the second pass of the repeated hour. An equal timestamp does so only in hourly or coarser
+    // data.
     const isPassed =
       lastMs !== undefined && (sign * (lastMs - first) > 0 || (lastMs === first && this.#stepMs >= DAY_MS / 24));
     const instantMs = isPassed ? near(sign) : first;
@@ -288,7 +289,7 @@ function elapsedUnit(heading: string): Precision {
   return (['ms', 'us', 'm', 'h'] as const).find((unit) => names[unit].test(heading.replaceAll('_', ' '))) ?? 's';
 }
 
-/** Exact, since a double cannot hold a timestamp in nanoseconds. */
+/** Converts a numeric timestamp to nanoseconds with bigint arithmetic, since a double would lose digits. */
 function scaled(text: string, unit: Precision): bigint {
   if (/^\d+$/.test(text)) return BigInt(text) * NS_PER_UNIT[unit];
   const [, whole, fraction = '', exponent = 'e0'] = NUMBER.exec(text) ?? [];

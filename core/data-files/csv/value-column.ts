@@ -6,14 +6,14 @@ import type { FileReport } from '../report.ts';
 import { splitUnit } from './headings.ts';
 import { type NumberCell, parseFormatted, parsePlain, provenMark, rescale } from './numbers.ts';
 
-/** Leading zeros, or more digits than a double holds. */
+/** Digits that are an identifier rather than a number: with leading zeros, or longer than a double holds. */
 const IDENTIFIER = /^(?:0\d{2,}|\d{16,})$/;
 const PLACEHOLDER = /^(?:-999+|999+[.,]9+)(?:[.,][09]+)?$/;
-/** As spreadsheets and people write them. */
+/** Words for true (the first group) and false, as spreadsheets and people write them. */
 const BOOLEAN = /^(?:(yes|wahr|vrai|verdadero)|no|falsch|faux|falso)$/i;
-/** As displays and loggers show a missing value. */
+/** The texts that displays and loggers write for a missing value. */
 const NO_VALUE = /^(?:-+[.,:]-+|[*–—]+|n\.? ?[acv]\.?|k\. ?a\.|no ?data|missing)(?: ?[°%].*)?$/i;
-/** No such quantity can be -999. */
+/** Metrics that cannot be -999, so that such a value means "unavailable". */
 const BOUNDED = /(?:temperature|dew_point|humidity|moisture|co2|rain|wind_\w+)$/;
 const UNITS_MAX = 16;
 
@@ -23,14 +23,17 @@ interface Settings {
   keepsName: boolean;
 }
 
-/** Reads one metric in two passes: `survey` every cell, `settle` on a type, decimal mark and unit, then `read` every cell. */
+/**
+ * Reads one metric in two passes: `survey` inspects every cell, `settle` chooses the type, decimal mark and unit, then `read`
+ * converts every cell.
+ */
 export class ValueColumn {
   readonly label: string;
-  /** The decimal marks that its numbers prove. */
+  /** The decimal marks (point, comma) that occur unambiguously in this column. */
   readonly marks = new Set<DecimalMark>();
-  /** Set if it is a known quantity in a convertible unit. */
+  /** Set if the column is a known quantity in a convertible unit. */
   quantity: Quantity | undefined;
-  /** Whether the label is that metric's own name. */
+  /** Whether the heading is exactly the metric's name, rather than a synonym. */
   isExact = false;
   readonly choice: ColumnChoice;
   type: 'number' | 'text' | 'empty' = 'empty';
@@ -50,7 +53,7 @@ export class ValueColumn {
     this.#report = report;
   }
 
-  /** `unit` comes from a row or column of units. */
+  /** Records a cell in the first pass. `unit` comes from the file's row or column of units. */
   survey(cell: string, unit: string, line: number): void {
     const value = parseCell(cell);
     if (value === null) return;
@@ -66,7 +69,10 @@ export class ValueColumn {
     else if (value.point !== value.comma) this.#ambiguous ??= { line, cell };
   }
 
-  /** `keepsText`: whether text is of any use to the caller. Throws FILE_INVALID if the decimal mark is ambiguous. */
+  /**
+   * Chooses the column's type, unit and decimal mark. `keepsText`: whether the caller accepts text. Throws FILE_INVALID if the
+   * mark is ambiguous.
+   */
   settle(fileMarks: ReadonlySet<DecimalMark>, { decimal, keepsText, keepsName }: Settings): void {
     const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
     const quantity = this.#quantityIn(this.choice.unit === undefined ? units : [this.choice.unit], keepsName);
@@ -82,7 +88,7 @@ export class ValueColumn {
       throw this.#report.error(`"${this.label}" is no known quantity in ${this.choice.unit}; name one with ${option}`);
     }
     if (units.length === 0) this.#headingUnit ||= quantity?.unit ?? '';
-    // Grafana's short format has a bare multiplier: 950, then 1.2 K.
+    // Detect Grafana's "short" format, in which K, Mil and Bil are multipliers rather than units: 950, then 1.2 K.
     const isShort = units.every((unit) => /^(K|Mil|Bil)$/.test(unit)) && this.#units.size > 1;
     this.#unit = this.#headingUnit || (isShort ? '' : (units[0] ?? ''));
     if (!isKnown && units.length > 1 && !isShort)
@@ -90,7 +96,7 @@ export class ValueColumn {
     this.#mark = decimal ?? this.#settledMark(fileMarks);
   }
 
-  /** Its unit in the file; empty if unknown. */
+  /** The column's unit in the file; empty if unknown. */
   get unit(): string {
     return this.quantity?.unit || this.#unit;
   }
@@ -161,7 +167,7 @@ export class ValueColumn {
   }
 }
 
-/** Null means unavailable. */
+/** Parses a cell as a number, a boolean or text. Returns null for a missing value. */
 export function parseCell(cell: string): NumberCell | boolean | string | null {
   const number = parsePlain(cell) ?? parseFormatted(/^0x[\da-f]{1,8}$/i.test(cell) ? String(Number(cell)) : cell);
   if (number !== undefined) return number;

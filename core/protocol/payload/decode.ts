@@ -36,7 +36,7 @@ export function decodeMessage(message: InputMessage, options: DecodeOptions): De
   }
 }
 
-/** A Lattice topic that ends in a metric, or whose device has a free-form name. */
+/** Decodes a `mesh/v1/` topic that ends in a metric name, or whose device name is not a valid id. */
 function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext): DeviceUpdate[] {
   const [, , site = '', name = '', ...rest] = topic.split('/');
   const source = { site, device: deviceId(name) };
@@ -55,7 +55,7 @@ function decodeFreeTopic({ topic, payload }: InputMessage, context: TimeContext)
     : updates.map((update) => ({ ...update, input: 'lattice', label: labelOf(name) }));
 }
 
-/** An untrusted account writes only as itself or as `account.name`. */
+/** Returns the site and device to store under. An untrusted account writes only as itself or as `account.name`. */
 function sourceOf(named: DeviceName, account: string, options: DecodeOptions): { site: string; device: string } {
   const isTrusted = account === '' || (options.trustedAccounts?.includes(account) ?? true);
   const site = deviceId(named.site ?? options.site);

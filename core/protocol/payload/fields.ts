@@ -7,7 +7,7 @@ import { type FieldRole, type NormalReading, PAYLOAD_LIMITS, type Sample } from 
 import { convertUnit } from './units.ts';
 import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
-/** A store gives these fields another type or meaning. */
+/** Field names that are reserved, because the store gives them another type or meaning. */
 const RESERVED = /^(?:ts|seq|boot|tq|time|site|device|_field|_measurement)$|_text$/;
 const IDENTIFIER =
   /(?:^|[\W_])(?:id|uid|uuid|serial|serial_?number|sn|mac|imei|iccid|eui|ssid|version|firmware|fw|device|site|name)$/i;
@@ -18,7 +18,7 @@ const UNIT_LENGTH_MAX = 32;
 const PATHS_MAX = 8_192;
 const ISSUES_MAX = 32;
 
-/** A flattened name. Cached, because devices repeat their names in every message. */
+/** A flattened field name and its properties. Cached, because devices repeat their names in every message. */
 interface Path {
   raw: string;
   name: string;
@@ -38,7 +38,7 @@ export function pathOf(key: string, parent?: Path): Path {
   const siblings = parent?.children ?? roots;
   const known = siblings.get(key);
   if (known !== undefined) return known;
-  // A long parent is represented by its hash, which keeps the work per field constant.
+  // A long parent path is replaced by its shortened, hashed name, which keeps the work per field constant.
   const prefix = parent && (parent.raw.length > READING_LIMITS.textLengthMax ? parent.name : parent.raw);
   const raw = prefix === undefined ? key : `${prefix}.${key}`;
   const name = fieldName(raw);
@@ -65,7 +65,7 @@ type Declared = Pick<Sample, 'units' | 'roles' | 'textNames'>;
 
 /** Flattens raw values into the fields of a reading. */
 export class Fields {
-  /** Values and unavailable metrics so far. */
+  /** The number of fields added so far, including unavailable ones. */
   count = 0;
   readonly #reading: NormalReading;
   readonly #declared: Declared;
@@ -76,7 +76,7 @@ export class Fields {
     this.#declared = declared;
   }
 
-  /** `keepsText`: a top-level string is also stored as it was sent. */
+  /** Adds all values. With `keepsText`, a top-level string is also stored verbatim beside the value parsed from it. */
   addAll(values: Record<string, unknown>, keepsText: boolean): void {
     const keys = Object.keys(values);
     for (const key of keys) if (!this.#isFull) this.#add(pathOf(key), values[key], 1, keepsText);
@@ -122,7 +122,7 @@ export class Fields {
     const unit = ownUnit ?? this.#declared.units?.[path.raw];
     if (typeof value === 'number' && typeof unit === 'string' && unit !== '')
       this.#addQuantity(path, name, value, unit);
-    // A switch called `power` must not count as 1 W in the fleet's statistics.
+    // Store a boolean under a numeric metric as `NAME.state`, so that a switch called `power` does not count as 1 W.
     else this.#set(path, typeof value === 'boolean' && path.isNumeric ? fieldName(`${name}.state`) : name, value);
   }
 

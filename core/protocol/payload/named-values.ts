@@ -7,7 +7,7 @@ type Json = Record<string, unknown>;
 
 const withCapitals = (keys: string): string[] =>
   keys.split(' ').flatMap((key) => [key, key.charAt(0).toUpperCase() + key.slice(1)]);
-/** In order of preference. */
+/** The keys that may name the metric in a `{name, value}` item, in order of preference. */
 const NAME_KEYS = withCapitals('name metric key variable parameter measurement value_type type label tag sensor id');
 const VALUE_KEYS = withCapitals('value val');
 const UNIT_KEYS = withCapitals('unit units uom unit_of_measurement');
@@ -34,7 +34,10 @@ export function putUnique(json: Json, wanted: string, value: unknown): void {
   json[key] = value;
 }
 
-/** Turns `{name, value}` items into ordinary objects. Neighbours with the same header share one, until a name repeats. */
+/**
+ * Merges `{name, value}` items into ordinary objects. Consecutive items with equal time, seq, boot and tq share one, until a name
+ * repeats.
+ */
 export function foldNamedValues(items: readonly unknown[]): unknown[] {
   const folded: unknown[] = [];
   let open: { header: [string, unknown][]; json: Json } | undefined;
@@ -70,7 +73,7 @@ function namedFields(item: Json): [string, unknown][] | undefined {
   const isText = (key: string): boolean => typeof item[key] === 'string' && item[key] !== '';
   const [nameKey, valueKey, unitKey] = [NAME_KEYS.find(isText), valueKeyOf(item), unitKeyOf(item)];
   if (nameKey === undefined || valueKey === undefined) return undefined;
-  // A `type` is either a quantity or a data type.
+  // Add `type` to the name only if it is a known quantity; it may also be a data type.
   const quantity = isText('type') && metricOf(item['type'] as string) ? ['type'] : [];
   const nameKeys = ['location', 'room', 'sensor', nameKey, ...quantity].filter(isText);
   const path = [...new Set(nameKeys.map((key) => item[key]))].join('.');

@@ -2,7 +2,7 @@ import { fnv1a } from '../fnv1a.ts';
 import { isMeshName } from '../topics.ts';
 import { PAYLOAD_LIMITS } from './types.ts';
 
-/** Line protocol cannot carry these, or stores disagree on them. */
+/** Characters that line protocol cannot carry in a field name, or that stores treat differently. */
 const UNSTORABLE = /[\p{Cc}\p{Cs}\u2028\u2029"\\]/gu;
 const HASH_LENGTH = 8;
 const DEVICE_LENGTH_MAX = 64;
@@ -33,7 +33,7 @@ export function deviceId(raw: string): string {
   return `${words.join('-').slice(0, DEVICE_LENGTH_MAX - HASH_LENGTH - 1)}-${hashOf(raw.normalize())}`;
 }
 
-/** 41 bits. */
+/** A 41-bit hash, as 8 base-36 digits. */
 function hashOf(text: string): string {
   const bits = fnv1a(text) * 2 ** 9 + (fnv1a(`#${text}`) >>> 23);
   return bits.toString(36).padStart(HASH_LENGTH, '0');

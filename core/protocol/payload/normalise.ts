@@ -10,9 +10,9 @@ import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 type Json = Record<string, unknown>;
 
 const YEAR_MS = 366 * 86_400_000;
-/** Real-time clocks restart at 2000-01-01. */
+/** Timestamps before this come from an unset clock: real-time clocks restart at 2000-01-01. */
 const UNSET_CLOCK_END_MS = READING_LIMITS.pastWallMs + YEAR_MS;
-/** After 11 days, `millis()` looks like Unix seconds of the year 2000. */
+/** Unix seconds older than this are taken for an uptime: after 11 days, Arduino's `millis()` looks like the year 2000. */
 const SECONDS_AGE_MS_MAX = 10 * YEAR_MS;
 const MILLISECONDS_END = 1e14;
 const DATE_ONLY = /^\d{4}\D\d\d?\D\d\d?$/;
@@ -72,7 +72,7 @@ function setUnixMs(reading: NormalReading, tsMs: number, quality: TimeQuality | 
   reading.isKeyedByTime = true;
 }
 
-/** An object from a Lattice topic, with its header and time keys. Throws READING_SCHEMA, READING_STAMP_FUTURE. */
+/** Converts a JSON object from a Lattice topic to a reading. Throws READING_SCHEMA, READING_STAMP_FUTURE. */
 export function normaliseObject(json: Json, context: TimeContext, { units, issues }: Sample = {}): NormalReading {
   const reading = emptyReading();
   for (const { field, reason } of issues ?? []) addIssue(reading, field, reason);
@@ -90,7 +90,7 @@ export function normaliseObject(json: Json, context: TimeContext, { units, issue
   return reading;
 }
 
-/** An input decoder's sample; undefined if it has no values. Throws READING_SCHEMA if it has only invalid ones. */
+/** Converts an input decoder's sample to a reading; undefined if it has no values. Throws READING_SCHEMA if all are invalid. */
 export function normaliseSample(sample: Sample, context: TimeContext): NormalReading | undefined {
   const { time, isTimeRelative, values = {}, labels, issues } = sample;
   const reading = emptyReading();
@@ -127,7 +127,7 @@ function noMetrics({ issues }: NormalReading): LatticeError {
   return new LatticeError('READING_SCHEMA', issue ? `${issue.field} ${issue.reason}.` : 'The reading has no metrics.');
 }
 
-/** Returns the time quality that the device states. */
+/** Copies a valid `seq` and `boot` into the reading, and returns the time quality (`tq`) that the device states. */
 function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQuality | undefined {
   const counter = { seq: typeof seq === 'string' ? Number(seq) : (seq ?? undefined) };
   if (hasHeader(counter)) reading.seq = counter.seq;
@@ -135,7 +135,7 @@ function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQualit
   else addIssue(reading, 'seq', 'is not an integer from 1 to 10^12');
   if (typeof boot === 'string' || typeof boot === 'number') {
     const text = String(boot);
-    // The added space makes the id end in a hash of the whole text.
+    // Shorten an invalid boot id. The added space forces deviceId to append a hash of the whole text, which keeps ids distinct.
     reading.boot = hasHeader({ boot: text }) ? text : deviceId(`${text} `).replaceAll('.', '-').slice(-BOOT_LENGTH_MAX);
   } else if (boot !== undefined && boot !== null) addIssue(reading, 'boot', 'is neither a string nor a number');
   const stated = { tq: tq ?? undefined };
@@ -144,7 +144,7 @@ function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQualit
   return undefined;
 }
 
-/** Returns whether the value is a usable timestamp. An uptime or an unset clock is not reported as an issue: `tq` marks it. */
+/** Sets the reading's timestamp, and returns whether it was usable. An unset clock is not an issue, because `tq` marks it. */
 function takeTime(reading: NormalReading, key: string, raw: unknown, { timeZone, receivedMs }: TimeContext): boolean {
   if (raw === undefined || raw === null) return false;
   // A decoder may pass a function of the site's time zone.

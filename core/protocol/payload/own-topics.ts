@@ -25,7 +25,7 @@ const LIST_KEYS = ['readings', 'measurements', 'samples', 'records', 'data', 'va
 const LIST_SIBLINGS_MAX = 16;
 const HEADER = /^(?:seq|boot|tq)$/;
 
-/** `mesh/v1/{site}/{device}/state` */
+/** Decodes a message on `mesh/v1/{site}/{device}/state`. */
 export function decodeState(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
   const issues: FieldIssue[] = [];
   let isRepaired = false;
@@ -49,7 +49,7 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
   return decodeParts(source, parts, context, issues);
 }
 
-/** `mesh/v1/{site}/{device}/backfill` */
+/** Decodes a SenML pack on `mesh/v1/{site}/{device}/backfill`. */
 export function decodeBackfill(source: Source, payload: Uint8Array, context: TimeContext): DeviceUpdate[] {
   const isLarge = payload.length > READING_LIMITS.payloadBytesMax;
   const json = isLarge ? parseSenmlJson(payload) : parsePayload(payload);
@@ -78,7 +78,7 @@ export function decodeMetric(
 }
 
 function metricPart(metric: string, item: unknown): Part {
-  // Pairs are stored beside their text. One pair among words is more likely a log line.
+  // Store numeric `key=value` pairs as fields beside the original text. Text with other values is more likely a log line.
   const pairs = typeof item === 'string' && item.includes('=') ? parsePairs(item) : undefined;
   if (pairs !== undefined && Object.values(pairs).every((value) => typeof value === 'number')) {
     const fields = Object.entries(pairs).map(([key, value]) => [`${metric}.${key}`, value]);
@@ -90,7 +90,7 @@ function metricPart(metric: string, item: unknown): Part {
   const entries = Object.entries(item).flatMap(([key, value]) => {
     if (key === valueKey) return [[metric, value]];
     if (key === 'unit' && unit !== undefined) return [];
-    // Topics may share a sequence number, so here it cannot identify a retry.
+    // Prefix all keys but the time, including `seq`: metric topics may share a sequence number, so it cannot identify a retry.
     return [[key === 'tq' || timeKeyRank(key) >= 0 ? key : `${metric}.${key}`, value]];
   });
   return {
@@ -101,7 +101,7 @@ function metricPart(metric: string, item: unknown): Part {
 }
 
 function bare(value: unknown): unknown {
-  // Python's null.
+  // `None` is how Python prints null.
   if (value === 'None') return null;
   return typeof value === 'string' && typeof parseValue(value) === 'number' ? parseValue(value) : value;
 }

@@ -6,8 +6,8 @@ const KEY = String.raw`[\p{L}_][^=:,;&\n"']{0,99}`;
 const WORD = String.raw`[\p{L}_][^=:,;&\s"']{0,99}`;
 
 /**
- * Tried in order, until every part is one pair. A separator counts only before a key, so a decimal comma or a unit stays with its
- * value. A key may have spaces unless spaces separate the pairs.
+ * Returns the pair syntaxes, which are tried in order until one fits the whole text. A separator counts only before a key, so a
+ * decimal comma or a unit stays with its value. A key may have spaces unless spaces separate the pairs.
  */
 function syntaxesOf(sign: string): { separator: RegExp; pair: RegExp }[] {
   return [
@@ -21,7 +21,7 @@ function syntaxesOf(sign: string): { separator: RegExp; pair: RegExp }[] {
 
 const SYNTAXES = { '=': syntaxesOf('='), ':': syntaxesOf(':') };
 const FORM = /^[^\s=&]+=[^\s=&]*(?:&[^\s=&]+=[^\s=&]*)*&?$/;
-/** In a form, a plus is a space, except in a UTC offset or exponent that a sketch left unencoded. */
+/** In URL-encoded forms a plus is a space, except in a UTC offset or exponent that the firmware left unencoded. */
 const ENCODED_SPACE = /(?<!\de|:\d\d(?:\.\d{1,9})?)\+/gi;
 
 /**
@@ -59,7 +59,7 @@ function valueFrom(raw: string): unknown {
   return quoted ?? (typeof value === 'number' || value === null ? value : text);
 }
 
-/** A number, also with a unit, or on/off. */
+/** Whether the value is a number, with or without a unit, or a boolean such as on/off. */
 function isMeasured(value: unknown): boolean {
   return (
     typeof value === 'number' ||

@@ -25,12 +25,12 @@ export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = [], onR
   try {
     const json = parseJsonExactly(whole);
     if (typeof json === 'object' && json !== null && mayRepeatKey(whole, json)) return parseLoosely(whole, issues);
-    // JSON that was encoded twice.
+    // Unwrap JSON that was encoded twice.
     if (typeof json === 'string' && json.startsWith('{"')) {
       onRepaired?.();
       return parseJsonExactly(json);
     }
-    // Leave a bare 1234E5 or a 20-digit serial number to parseValue.
+    // Return a bare 1234E5 or a 20-digit number as text, because it may be a serial number; parseValue decides.
     return typeof json === 'number' && /e|^-?\d{16}/i.test(whole) ? whole.trim() : json;
   } catch {
     onRepaired?.();
@@ -47,14 +47,14 @@ export function parsePayload(payload: Uint8Array, issues: FieldIssue[] = [], onR
   }
 }
 
-/** JSON.parse keeps only the last value of a repeated key. */
+/** Whether the text may have a duplicate key, of which JSON.parse keeps only the last value. */
 function mayRepeatKey(text: string, json: object): boolean {
   let written = 0;
   for (let at = text.indexOf('":'); at >= 0; at = text.indexOf('":', at + 2)) written++;
   return written > keyCount(json, 1);
 }
 
-/** Infinite beyond the depth limit. */
+/** Counts the keys of all nested objects; infinite beyond the depth limit. */
 function keyCount(json: object, depth: number): number {
   if (depth > PAYLOAD_LIMITS.depthMax) return Number.POSITIVE_INFINITY;
   const weight = Array.isArray(json) ? 0 : 1;

@@ -69,7 +69,7 @@ export function isSenml(json: unknown): boolean {
   return 'bn' in json[0] || json.every((record) => isObject(record) && Object.keys(record).every(isLabel));
 }
 
-/** Groups a pack's records by time. A base name that ends in `device` is removed. Throws READING_SCHEMA. */
+/** Groups a pack's records by time. A base name that ends in the given device name is not used as a prefix. Throws READING_SCHEMA. */
 export function senmlSamples(json: unknown, receivedMs: number, device?: string): SenmlSample[] {
   const records = resolve(json, device);
   const nameOf = namer(records);
@@ -137,7 +137,7 @@ function resolve(json: unknown, device: string | undefined): Resolved[] {
   });
 }
 
-/** A record's field names: the resolved name, without the identity if the pack has only one. */
+/** Returns a function that gives a record's field names. The hardware identity is omitted if all records share it. */
 function namer(records: Resolved[]): (record: Resolved) => string[] {
   const isUniform = (some: Resolved[], key: keyof Resolved): boolean =>
     some.every((each) => each[key] === some[0]?.[key]);

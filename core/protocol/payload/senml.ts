@@ -14,14 +14,14 @@ import { inTableUnits } from './units.ts';
  * or a new time starts a reading; `boot` and `tq` apply until changed. The string `unavailable` lists metrics without a value.
  */
 
-/** A parsed `state` payload. */
+/** A parsed payload of a device's `state` topic. */
 export type ReadingJson = Record<string, unknown>;
 
 const MS_PER_S = 1_000;
 const UNAVAILABLE = 'unavailable';
 const HEADER = new Set(['ts', 'seq', 'boot', 'tq']);
 
-/** Every reading must have a timestamp. */
+/** Encodes readings as a SenML pack. Every reading must have a timestamp. */
 export function encodeSenml(source: { site: string; device: string }, readings: readonly ReadingJson[]): string {
   const baseMs = Number(readings[0]?.['ts']);
   let boot: unknown;

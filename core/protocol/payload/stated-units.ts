@@ -7,14 +7,14 @@ import { isObject, parseValue } from './values.ts';
 type Json = Record<string, unknown>;
 
 interface Stated {
-  /** By flattened name. */
+  /** The stated units, by flattened field name. */
   units: Record<string, string>;
   issues: FieldIssue[];
 }
 
-/** Ends a key that states a unit. The rest of the key names the metric: `temperature_unit`, `TempUnit`. */
+/** Matches the suffix of a key that states a unit, such as `temperature_unit` or `TempUnit`. The rest names the metric. */
 export const UNIT_SUFFIX = /(?:^|[_. -])(?:[Uu]nits?|UNITS?|uom|unit_of_measurement)$|(?<=[a-z])Units?$/;
-/** When a payload has several numbers, these units are too generic to assign to one, such as `co2` or `uptime`. */
+/** Units that fit too many metrics (such as `co2` or `uptime`) to be applied when a unit key could refer to several numbers. */
 const GENERIC_UNIT = /^(?:%|\/|ms|min|h|d)$/;
 
 /** Collects the units that a payload states, and replaces each `{value, unit}` by its value. */
@@ -37,21 +37,21 @@ function readObject(json: Json, prefix: string, depth: number, stated: Stated): 
   const unitKeys = stored.filter((key) => UNIT_SUFFIX.test(key));
   if (unitKeys.length === 0) return values;
   const numbers = stored.filter((key) => typeof parseValue(values[key]) === 'number');
-  // The longer key is the more specific one.
+  // Apply longer keys first, because they are more specific.
   for (const key of unitKeys.sort((a, b) => b.length - a.length)) {
     applyUnit(key.replace(UNIT_SUFFIX, '').toLowerCase(), json[key], numbers, prefix, stated);
   }
   return values;
 }
 
-/** Keys a list of objects by name, or else by index. */
+/** Converts a list of objects to one object, keyed by the items' names or else by index. */
 function keyed(list: unknown[]): unknown {
   if (!list.some(isObject)) return list;
   const folded = foldNamedValues(list);
   return folded.length === 1 && folded[0] !== list[0] ? folded[0] : { ...list };
 }
 
-/** Returns whether `child` is one value with its attributes. */
+/** If `child` is a `{value, unit, …}` object, flattens it into `values` and returns true. */
 function unwrap(values: Json, key: string, child: Json, prefix: string, { units }: Stated): boolean {
   const [valueKey, unitKey] = [valueKeyOf(child), unitKeyOf(child)];
   if (valueKey === undefined || (unitKey === undefined && metricOf(key) === undefined)) return false;

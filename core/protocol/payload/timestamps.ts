@@ -2,11 +2,11 @@
 const { UTC } = Date;
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
-/** Time zone offsets change only on quarter hours. */
+/** Offsets are cached per step of this length, because time zone offsets change only on quarter hours. */
 const OFFSET_STEP_MS = 15 * MINUTE_MS;
 const OFFSETS_MAX = 4_096;
 
-/** Lower case without separators, in order of precedence. */
+/** The keys that may hold a timestamp, in lower case without separators, in order of precedence. */
 const TIME_KEYS = [
   ...['ts', 'timestamp', 'time', 'datetime', 'timestampms', 'tsms', 'timems', 'timestamputc', 'timeutc', 'utc'],
   ...['epoch', 'epochms', 'epochtime', 'unixtime', 'unixtimestamp', 'tst', 'measuredat', 'recordedat', 'date'],
@@ -64,7 +64,7 @@ function epochMs(epoch: number): number | undefined {
   return Math.round(epoch / (size < 1e17 ? 1e3 : 1e6));
 }
 
-/** `localMs` is `Date.UTC` of a local time's parts. A time that daylight saving skips uses the offset before the change. */
+/** Converts a local time, given as `Date.UTC` of its parts, to Unix ms. A time that daylight saving skips uses the earlier offset. */
 export function zonedToUtcMs(localMs: number, timeZone: string, nearMs = 0): number {
   if (timeZone === 'UTC') return localMs;
   const early = localMs - offsetMs(timeZone, localMs - DAY_MS);

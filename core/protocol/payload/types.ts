@@ -26,28 +26,28 @@ export interface Sample {
   /** `time` was computed from the receive time. */
   isTimeRelative?: boolean | undefined;
   /**
-   * Neither kind shows that the device is alive now. `history`: values from `time`, which identifies the reading. `unheard`: new
+   * Set if the sample does not show that the device is online. `history`: past values, identified by `time`. `unheard`: new
    * values from the device's hub, such as a setpoint.
    */
   timing?: 'history' | 'unheard' | undefined;
-  /** A JSON tree. */
+  /** The values, which may be nested JSON. */
   values?: Record<string, unknown> | undefined;
   /** The units that the values were sent in, by flattened name. */
   units?: Record<string, string> | undefined;
-  /** The device's own names, by stored name. */
+  /** The device's own names for the fields, by stored name. */
   labels?: Record<string, string> | undefined;
-  /** By flattened name. */
+  /** The fields' roles, by flattened name. */
   roles?: Record<string, FieldRole> | undefined;
-  /** The flattened names whose strings are stored whole. */
+  /** The flattened names of the fields whose strings are stored as text, without parsing. */
   textNames?: readonly string[] | undefined;
   issues?: FieldIssue[] | undefined;
 }
 
-/** The declarations that a decoder's result depends on, for a gateway that caches it. */
+/** The declarations (facts from earlier messages, such as units) that a decoder's result depends on, so that a gateway can cache it. */
 export interface Basis {
   /** False if the message changed the declarations, or used an outdated one. */
   readonly isReusable: boolean;
-  /** What the decoder read. */
+  /** The declared values that the decoder read. */
   readonly values: readonly unknown[];
   /** Whether the declarations are unchanged. */
   isCurrent(): boolean;
@@ -57,7 +57,7 @@ export type DeviceName = Pick<Observation, 'site' | 'device'>;
 
 /** An input decoder's result for one device. */
 export interface Observation extends Sample {
-  /** As the user or vendor spells it. */
+  /** The device name as the user or vendor spells it, which may not be a valid id. */
   device: string;
   site?: string | undefined;
   /** The decoder's name. */
@@ -88,13 +88,13 @@ export type InputDecoder = (
  * number or boolean affects nothing but its own field, except under these keys.
  */
 export interface PayloadRules {
-  /** Keys whose numbers decide names or units. */
+  /** Keys whose numeric values affect field names or units. */
   constant: RegExp;
   /** Keys whose strings are not used, and may differ between devices or messages. */
   ignored: RegExp;
   /** Keys whose strings identify a sensor. They decide only which stored name its fields get. */
   bound?: RegExp;
-  /** Keys that give the sample's `time`. The first is a top-level string, which `resolve` turns into it. */
+  /** The keys that give the sample's `time`. The first holds a top-level string, which `resolve` converts to that time. */
   time?: { keys: readonly string[]; resolve: (text: string, receivedMs: number) => unknown };
 }
 
@@ -108,7 +108,7 @@ export interface NormalReading extends Reading {
   isCanonical: boolean;
   /** Original strings that are stored beside the values parsed from them. */
   texts?: Record<string, string> | undefined;
-  /** For metrics outside the metric table. */
+  /** The units of the metrics that are not in the metric table. */
   units?: Record<string, string> | undefined;
   /** The original units of converted metrics. */
   convertedFrom?: Record<string, string> | undefined;
@@ -130,7 +130,7 @@ export interface DeviceUpdate {
   reading?: NormalReading | undefined;
   availability?: 'online' | 'offline' | undefined;
   meta?: Partial<DeviceMeta> | undefined;
-  /** Rejects one of a message's readings. */
+  /** Set if this reading was rejected; the message's other readings are unaffected. */
   error?: LatticeError | undefined;
   /** The raw reading as a `state` payload, for its dead letter. */
   toPayload?: (() => string) | undefined;
@@ -140,6 +140,6 @@ export interface TimeContext {
   /** IANA name, for timestamps without a zone. */
   timeZone: string;
   receivedMs: number;
-  /** A canonical `ts` too far ahead of this is rejected. It never affects a point's content. */
+  /** The current time, used only to reject a `ts` that is too far in the future. It never affects a point's content. */
   nowMs: number;
 }

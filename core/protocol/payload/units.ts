@@ -1,6 +1,6 @@
 import { metricOf } from '../metrics.ts';
 
-/** Spellings separated by spaces, the factor to the dimension's first unit, and an offset that is added before it. */
+/** A unit: its spellings separated by spaces, its factor to the dimension's first unit, and an offset added before multiplying. */
 type Scale = readonly [spellings: string, factor: number, offset?: number];
 
 // biome-ignore format: one dimension per line
@@ -29,14 +29,14 @@ const DIMENSIONS: readonly (readonly Scale[])[] = [
 const SCALES = DIMENSIONS.map(
   (scales) => new Map(scales.flatMap((scale) => scale[0].split(' ').map((unit) => [unit, scale] as const))),
 );
-/** Hides the rounding error of a conversion. */
+/** Converted values are rounded to this many significant digits, to hide floating-point error. */
 const DIGITS = 12;
 
 export function isUnit(text: string): boolean {
   return SCALES.some((scales) => scales.has(text));
 }
 
-/** Returns undefined if the result is not finite. */
+/** Converts a value to another unit. Returns undefined if the result is not finite. */
 export type Converter = (value: number) => number | undefined;
 
 const unchanged: Converter = (value) => value;
@@ -62,7 +62,7 @@ export function convertUnit(metric: string, value: number, unit: string): number
   return converterOf(metric, unit)?.(value);
 }
 
-/** Converts each flat value that `convertUnit` supports. */
+/** Converts top-level numbers to the metric table's units, where a conversion exists. */
 export function inTableUnits(
   values: Record<string, unknown>,
   units: Record<string, string> = {},

@@ -2,16 +2,16 @@ import type { MetricValue } from '../reading.ts';
 import { isUnit } from './units.ts';
 
 export const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
-/** Leading zeros, more digits than a double holds, a phone number, or hexadecimal with an E. */
+/** Text that looks numeric but is an identifier: leading zeros, more digits than a double holds, a phone number, or hex with an E. */
 const IDENTIFIER = /^(?:0\d+|\d{16,}|\+\d{9,}|\d{2,}e\d+|\de\d{2,})$/i;
-/** From C, Arduino (`ovf`, and `?` for %f on AVR), Python, JavaScript and Home Assistant. */
+/** Spellings of a missing value in C, Arduino (`ovf`, and `?` for %f on AVR), Python, JavaScript and Home Assistant. */
 const UNAVAILABLE =
   /^(?:[+-]?(?:nan(?:\(\w*\))?|inf(?:inity)?|ovf|1\.#(?:inf|ind|qnan)0*)|null|nil|none|undefined|unavailable|unknown|#?n\/a|na|\?|-*)$/i;
 const BOOLEAN = /^(?:(on|true)|off|false)$/i;
 const DECIMAL_COMMA = /^[+-]?\d+,\d+$/;
-/** `1,013`, `1,013.25` and `1.013,25`. */
+/** Numbers that may have thousands separators: `1,013`, `1,013.25` and `1.013,25`. */
 const GROUPED = /^\s*[+-]?[1-9]\d{0,2}(?:,\d{3}|(?:,\d{3})+\.\d+|(?:\.\d{3})+,\d+)(?:\s*$|\s?[%°]|\s[A-Za-z]{1,4}$)/;
-/** Three digits after a comma may be thousands, so they do not match. */
+/** A number with an optional unit. Three digits after a comma do not match, because the comma may separate thousands. */
 const QUANTITY = /^([+-]?\d+(?:\.\d+|,\d\d?)?)(\s?)([^\d\s.,]\S*)?$/;
 
 /** A number, a boolean, null for "unavailable", or else the text itself. */

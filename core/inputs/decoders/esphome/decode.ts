@@ -12,9 +12,9 @@ const METRIC_OF_CLASS = new Map([
   ['atmospheric_pressure', 'pressure'],
   ['carbon_dioxide', 'co2'],
 ]);
-/** Here `off` is one of several values. */
+/** Entities with several text states, whose `on` and `off` are stored as text rather than as booleans. */
 const STATES = /^(?:select|text_sensor)\/|^(?:climate|fan)\/[^/]+\/(?:(?:fan_|swing_)?mode|action|preset|speed)$/;
-/** These share a device class with the node's main measurement. */
+/** Sensor ids that share a device class with the node's main measurement, and must not take its metric name. */
 const SECONDARY =
   /(?:^|[_-])(?:internal|cpu|chip|dew_?point|heat_index|target|set_?point|min|max|daily|today)(?:$|[_-])/;
 
@@ -28,7 +28,7 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   }
   // Only lights publish JSON, so anything else is another program's message.
   if (value === undefined || (isObject(value) && !path.startsWith('light/'))) return [];
-  // Ids are unique only within a component type.
+  // Keep the component type in the name, except for sensors, because ids are unique only within a type.
   const source = path.replace(/^sensor\//, '').replaceAll('/', '.');
   const unit = declared.get<Declared>(path);
   const report = { device, ...confirmDevice(message) };
@@ -36,7 +36,7 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   const quantity = unit && quantityOf(unit);
   const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared, unit?.[2]) : { source };
   const isText = (STATES.test(path) && /^(?:on|off|unknown)$/i.test(String(value))) || undefined;
-  // Under a custom prefix the stored name decides on conversion, so that a series of 0.2.0 keeps its scale.
+  // Under a custom topic prefix, ignore the device class when converting units, so that a series from 0.2.0 keeps its scale.
   const measured = converted(value, unit?.[0], unit?.[2] ? undefined : quantity);
   return reportOf(report, [{ ...named, label: source, isText, ...measured }]);
 }
@@ -56,7 +56,7 @@ function quantityOf([unit, deviceClass]: Declared): string | undefined {
   return convertUnit(quantity, 1, unit) === undefined ? undefined : quantity;
 }
 
-/** The first sensor to claim a metric keeps it. */
+/** Chooses a sensor's field name. The first sensor to claim a metric name keeps it. */
 function sensorField(
   id: string,
   quantity: string | undefined,
@@ -67,7 +67,7 @@ function sensorField(
   if (name === undefined) return { source: id };
   // 0.2.0 knew no quantities under a custom topic prefix, and stored each sensor under its id.
   const source = name === id ? `sensor.${id}` : hasOwnPrefix ? id : `${id}.${name}`;
-  // 0.2.0 kept the claims here.
+  // Respect the metric names that 0.2.0 assigned, which it recorded under `owner/`.
   const owner = declared.latest(`owner/${name}`) ?? id;
   if (owner === id && (name === id || !SECONDARY.test(id))) return { source, name, id: source };
   return source === id ? { source, name: `${id}.${name}`, id } : { source };

@@ -23,7 +23,7 @@ export const esphome: Descriptor<'esphome'> = {
     `  port: ${port}`,
     `  username: '${username}'`,
     `  password: '${password}'`,
-    // The will's topic comes from this. By default it lacks a node's MAC suffix, and a forbidden will fails the login.
+    // Set the prefix explicitly: the default lacks a node's MAC suffix, and a last will on a forbidden topic fails the login.
     `  topic_prefix: '${username}'`,
   ],
 };

@@ -8,11 +8,11 @@ import { parseTemplate } from './template.ts';
 /** How to take one value from the messages on a topic. */
 export interface Reader {
   device: string;
-  /** Null if the template is unsupported. */
+  /** The parsed `value_template`; null if it is unsupported. */
   steps: Step[] | null;
   /** The payloads for true and false. */
   states?: string[] | undefined;
-  /** Undefined for the device's availability. */
+  /** The field name; undefined if this reader gives the device's availability. */
   field?: string | undefined;
   label?: string | undefined;
   unit?: string | undefined;
@@ -42,16 +42,16 @@ const ABBREVIATIONS = new Map(Object.entries({
   stat_t: 'state_topic', sw: 'sw_version', t: 'topic', unit_of_meas: 'unit_of_measurement', val_tpl: 'value_template',
 }));
 const PLATFORMS = ['sensor', 'binary_sensor', 'switch', 'number', 'select'];
-/** Other device classes have the name of our metric, or no metric. */
+/** Device classes whose name differs from our metric's. Any other class has the same name, or no metric. */
 const METRIC_OF_CLASS = new Map([
   ['atmospheric_pressure', 'pressure'],
   ['carbon_dioxide', 'co2'],
   ['precipitation', 'rain'],
   ['precipitation_intensity', 'rain_rate'],
 ]);
-/** Mostly a temperature difference, and the pressure in a pipe rather than of the air. */
+/** Units that are not converted: K is mostly a temperature difference, and bar and psi a pipe's pressure rather than the air's. */
 const UNCONVERTED = ['K', 'bar', 'psi'];
-/** These share a device class with the main measurement. */
+/** Object ids that share a device class with the main measurement, and must not take its metric name. */
 const SECONDARY =
   /internal|cpu|chip|dew|frost|chill|feels|index|target|set_?point|daily|today|gust|tempin|humidityin|(?:^|[_-])m(?:in|ax)/i;
 
@@ -61,7 +61,7 @@ function expanded(json: unknown): JsonObject {
   );
 }
 
-/** The entities with a state in a discovery message on `PLATFORM/[NODE/]OBJECT`, which is `path`. */
+/** Returns the entities with a state topic that a discovery message announces. `path` is `PLATFORM/[NODE/]OBJECT`. */
 export function entitiesOf(path: string, json: JsonObject, account: string): Entity[] {
   const [platform, ...levels] = path.split('/');
   const shared = expanded(json);
@@ -69,7 +69,7 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
   const node = isDevice || levels.length > 1 ? levels[0] : undefined;
   const device = expanded(shared['device']);
   const [id, mac] = [[device['identifiers']].flat()[0], [device['connections']].flat(2)[1]].map(asText);
-  // ESPHome identifies a node by its MAC address, but its other topics by its name.
+  // If the identifier is a MAC address, as with ESPHome, use the node name, which the device's other topics use too.
   const name = (id === mac && /^[\da-f]{12}$/.test(id ?? '') ? node : undefined) ?? id ?? mac ?? node ?? account;
   const { meta } = metaOf({ ...device, software: device['sw_version'] });
   const components = isDevice ? asObject(shared['components']) : { [levels.at(-1) as string]: { platform } };
@@ -78,7 +78,7 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
     const topic = topicOf(config['state_topic'], config);
     const isRemoved = isDevice && Object.keys(asObject(own)).length === 1;
     if (isRemoved || topic === undefined || !PLATFORMS.includes(config['platform'] as string)) return [];
-    // An availability topic of one entity says nothing about the device.
+    // Ignore availability topics that belong to a single entity, since they say nothing about the whole device.
     const availability = availabilityOf(config, name).filter(
       ([other]) => other !== topic && !(node && object !== node && other.includes(`/${object}/`)),
     );
@@ -95,7 +95,7 @@ function stepsOf(template: unknown): Reader['steps'] {
   return parseTemplate(asText(template) ?? '{{ value }}') ?? null;
 }
 
-/** Home Assistant compares rendered text, in which Python writes `True`. */
+/** Converts a state to lower-case text for comparison: Home Assistant compares rendered text, in which Python writes `True`. */
 export function stateText(value: unknown): string {
   return typeof value === 'object' ? '' : String(value).toLowerCase();
 }
@@ -123,7 +123,7 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
   if (deviceClass === 'enum' || config['options'] !== undefined)
     return { ...reader, field: id, type: 'text', role: marked ?? 'state' };
   const stated = asText(config['unit_of_measurement']);
-  // EMS-ESP gives every percentage the class `power_factor`, so the id must agree. `/100` is SenML's percent of a ratio.
+  // Convert a `power_factor` in % to a ratio (unit `/100`) only if the id agrees: EMS-ESP gives every percentage that class.
   const unit = stated === '%' && deviceClass === 'power_factor' && /factor|pf$/i.test(object) ? '/100' : stated;
   const isTemperature = /^°[CF]$/.test(unit ?? '') && deviceClass !== 'temperature_delta';
   const metric = isTemperature ? 'temperature' : (METRIC_OF_CLASS.get(deviceClass) ?? deviceClass);
@@ -131,7 +131,7 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
   const isMain = platform === 'sensor' && !SECONDARY.test(object) && (!marked || /battery|signal/.test(metric));
   return {
     ...reader,
-    // The suffix gives the field its metric's unit.
+    // Append the metric's name if the id does not imply it, so that the value is converted to that metric's unit.
     field: isKnown && convertUnit(id, 1, unit) === undefined ? `${id}.${metric}` : id,
     unit,
     quantity: isKnown && isMain ? metric : undefined,

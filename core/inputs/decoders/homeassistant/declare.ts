@@ -30,7 +30,7 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
   const entities = payload.byteLength === 0 ? [] : entitiesOf(path, parseObject(payload), key);
   const readers = new Map<string, Slot[]>();
   const add = (topic: string, reader: Omit<Slot, 'config'>): void => {
-    // The copy has no undefined values, like a declaration that was replicated.
+    // The JSON round trip drops undefined values, so that the slot equals its replicated copy.
     const slot: Slot = JSON.parse(JSON.stringify({ ...reader, config: path }));
     const others = (readers.get(topic) ?? []).filter((other) => other.field || other.device !== slot.device);
     readers.set(topic, [...others, slot]);

@@ -5,7 +5,7 @@ import { stateText } from './config.ts';
 import { type Slot, slotsOf } from './declare.ts';
 import { extract } from './extract.ts';
 
-/** Decodes a message on the topic `path`. Undefined if nothing announces it. */
+/** Decodes a message on the topic `path`. Returns undefined if no discovery message has announced that topic. */
 export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
   const { path: topic, payload, declared } = message;
   const slots = slotsOf(topic, declared).filter((slot) => slot !== false);
@@ -27,9 +27,9 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
       }
       const [first, isSole] = (quantity && declared.get<[string, boolean]>(`quantity/${quantity}/${device}`)) || [];
       const name = first === field && isSole ? (quantity as string) : field;
-      // The device remembers the names of these, so that a sensor that is added later takes none of them.
+      // A field with an id keeps its name permanently, so that a sensor added later cannot take it.
       const id = first === field || (/^\w+$/.test(field) && metricOf(field)) ? field : undefined;
-      // Only binary sensors and switches are on or off; a sensor's `off` is one of its states.
+      // Keep a sensor's `on` or `off` as text; only binary sensors and switches are booleans.
       const isText =
         slot.type === 'text' || (typeof value === 'string' && typeof parseValue(value) === 'boolean') || undefined;
       fields.push({ source: field, name, id, label, value: value ?? null, unit, role, isText });
@@ -40,14 +40,14 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
           : 'does not fit its discovery message';
       report.issues = [...(report.issues ?? []), { field: fieldName(name), reason }];
     }
-    // Availability alone creates no device: only some accounts' state topics are ingested.
+    // Report availability only after a reading, so that it does not create a device whose state topics are not ingested.
     if (fields.length === 0) return report.availability && declared.get(`seen/${device}`) ? [report] : [];
     declared.set(`seen/${device}`, true);
     return reportOf({ ...report, meta: declared.get(`meta/${device}`) }, fields);
   });
 }
 
-/** Undefined if the value is not of the declared type. */
+/** Converts a raw value to the entity's declared type; undefined if it does not fit. */
 function typedValue(raw: unknown, { states, type }: Slot): unknown {
   if (typeof raw === 'object' || Number.isNaN(raw)) return undefined;
   if (states?.includes(stateText(raw))) return stateText(raw) === states[0];
@@ -56,7 +56,7 @@ function typedValue(raw: unknown, { states, type }: Slot): unknown {
   if (value === null) return null;
   if (states !== undefined) return undefined;
   if (type !== 'number') return raw;
-  // Leading zeros make no identifier here.
+  // The entity is declared numeric, so digits with leading zeros are a number rather than an identifier.
   return typeof value === 'number' ? raw : /^0\d{1,14}$/.test(String(raw)) ? Number(raw) : undefined;
 }
 

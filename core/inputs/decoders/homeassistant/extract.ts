@@ -3,7 +3,7 @@ import { isObject, parseValue } from '../../../protocol/index.ts';
 export type Literal = string | number | boolean | null;
 export type Step = readonly [operation: string, ...operands: Literal[]];
 
-/** Follows a template's steps. Undefined if the payload lacks the value; NaN if a step does not fit it. */
+/** Applies a parsed template to a payload. Undefined if the payload lacks the value; NaN if a step cannot be applied to it. */
 export function extract(steps: readonly Step[], text: string, json: unknown): unknown {
   let value: unknown;
   for (const [operation, operand = null, other] of steps) {

@@ -3,11 +3,11 @@ import type { Descriptor } from '../../descriptor.ts';
 export const homeAssistant: Descriptor<'homeassistant'> = {
   name: 'homeassistant',
   title: 'Home Assistant discovery',
-  // State topics are not listed, since these messages name them. zigbee2mqtt and Lattice itself need no discovery.
+  // Matches only discovery messages, which name the state topics. Those of zigbee2mqtt and Lattice itself are excluded.
   topics: [
     /^homeassistant\/(?<path>(?:device|sensor|binary_sensor|switch|number|select)\/(?!0x[\da-f]{16}\/|lattice_)(?<key>[^/]+)(?:\/[^/]+)?)\/config$/,
   ],
-  // See ../../discovery.ts, which needs the other decoders' topics.
+  // Decoding happens in ../../discovery.ts, because it needs the other decoders' topics.
   decode: () => [],
   publish: ['%u/#', 'homeassistant/#'],
   subscribe: ['%u/#', 'homeassistant/status'],

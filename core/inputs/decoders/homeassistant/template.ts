@@ -6,7 +6,7 @@ import { extract, type Literal, type Step } from './extract.ts';
  * Defaults and `else` branches for a missing value are dropped, because they are not measurements.
  */
 
-/** A constant, a value taken from the payload, or a test that such values are present. */
+/** A parsed subexpression: a constant, a value taken from the payload, or a test that such values are present. */
 interface Term {
   constant?: Literal;
   steps?: Step[];
@@ -17,7 +17,7 @@ const LENGTH_MAX = 1_024;
 const TOKEN = /\d+(?:\.\d+)?|\w+|'[^'\\]*'|"[^"\\]*"|[=!<>]=|\S/g;
 const OUTPUT = /^\{\{-?([^\0]*?)-?\}\}$/;
 const TAG = /\{%-?([^%]*?)-?%\}/;
-/** A default that repeats the entity's last state. */
+/** Matches references to an entity's last state, which templates use as a default. */
 const LAST_STATE = /\bthis\.state\b|\bstates\([^()]*\)/g;
 const KEYWORDS = new Map<string, Literal>(Object.entries({ true: true, false: false, none: null }));
 const COMPARISONS = ['==', '!=', '<', '>', '<=', '>='];
@@ -62,7 +62,7 @@ function constantOf({ constant }: Term): Literal {
 function choice(condition: Term, then: Term, otherwise: Term = { constant: null }): Term {
   const fallback = constantOf(otherwise);
   if (condition.present === undefined) return followedBy(condition, 'choose', constantOf(then), fallback);
-  // The test adds nothing if the value cannot be reached without what it tests.
+  // Drop a presence test if it only checks the path to the value itself; any other test is unsupported.
   const isImplied = (steps: Step[]): boolean =>
     JSON.stringify(steps) === JSON.stringify(then.steps?.slice(0, steps.length));
   return condition.present.every(isImplied) ? then : unsupported();
@@ -85,7 +85,7 @@ function filtered(term: Term, name: string, operands: Literal[]): Term {
   if (operands.length > 1) unsupported();
   if (name === 'multiply') return arithmetic(filtered(term, 'float', []), '*', { constant: first });
   if (name === 'round' && !/^\d$/.test(JSON.stringify(first))) unsupported();
-  // In `x / 10 | round(1)` the filter applies to the constant.
+  // Ignore a numeric filter on an integer constant: in `x / 10 | round(1)`, Jinja applies it to the 10.
   if (Number.isInteger(term.constant) && ['float', 'int', 'round'].includes(name)) return term;
   if (name === 'round') return followedBy(term, name, first);
   return ['float', 'int', 'abs', 'lower', 'upper'].includes(name) ? followedBy(term, name) : unsupported();
@@ -126,7 +126,7 @@ function expression(text: string): Term {
   }
   const sum = (): Term => binary(['+', '-'], () => binary(['*', '/'], postfix));
 
-  /** A `default=` argument is left out. */
+  /** Parses a call's constant arguments, skipping `default=`. */
   function operands(): Literal[] {
     const list: Literal[] = [];
     while (!accept(')')) {

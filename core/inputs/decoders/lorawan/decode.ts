@@ -4,16 +4,16 @@ import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage 
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
 import { Measurements } from './measurements.ts';
 
-/* Uplinks of LoRaWAN network servers. A codec that is set up there has turned the device's bytes into fields. */
+/* Decodes the uplinks of LoRaWAN network servers, where a codec has already turned the device's bytes into fields. */
 
 const STATUS = quantities({ batteryLevel: ['battery'], margin: ['margin', 'dB'] });
 
 interface Uplink {
   decoded: unknown;
   normalized?: unknown;
-  /** Base64. */
+  /** The undecoded payload, in base64. */
   raw: unknown;
-  /** One entry for each gateway that heard it. */
+  /** One entry for each LoRaWAN gateway that received the uplink. */
   receptions: unknown;
   frameCount: unknown;
 }
@@ -73,14 +73,14 @@ function uplinkReport(
   const link: Field[] = [
     { source: 'lora.rssi', name: 'signal_strength', value: best['rssi'] },
     { source: 'lora.snr', name: 'snr', value: best['snr'] ?? best['loRaSNR'], unit: 'dB' },
-    // Protobuf's JSON omits a zero.
+    // Default to 0, because Protobuf's JSON encoding omits zero values.
     { source: 'lora.f_cnt', name: 'f_cnt', value: frameCount ?? 0 },
     { source: 'payload', value: isUndecoded ? `base64:${raw}` : undefined },
   ];
   measurements.at().push(...link.filter(({ value }) => value !== undefined));
   const issues = [...untimed].map((field) => ({ field, reason: 'has an invalid time, so it is stored by position' }));
   if (isUndecoded) issues.push({ field: 'payload', reason: 'is not decoded: set a codec in the network server' });
-  // Live state takes the newest values from the last live reading, and nothing from the history that follows.
+  // Sort live readings before history entries, because a device's live state takes its values from the last live reading.
   const rank = (timeMs: number): number => Number(history.has(timeMs));
   return [...byTime]
     .sort(([one], [other]) => rank(one) - rank(other) || one - other)
@@ -90,7 +90,7 @@ function uplinkReport(
     });
 }
 
-/** Uplinks differ in their fields, so each field that may compete for a name keeps the one that it first gets. */
+/** Gives an id to a field that may compete for a name, so that it keeps its first name although uplinks differ in their fields. */
 function identified(field: Field): Field {
   return field.name === undefined && metricOf(field.source) === undefined ? field : { ...field, id: field.source };
 }

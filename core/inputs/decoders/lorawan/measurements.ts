@@ -2,7 +2,7 @@ import { isObject, metricOf, PAYLOAD_LIMITS, parseTimestamp, parseValue, timeKey
 import { asObject, asText, type JsonObject } from '../../decoder.ts';
 import { type Field, leavesOf, quantities } from '../../fields.ts';
 
-/** In lower case and without the channel: Cayenne LPP as each server names it, and common codecs. */
+/** Keyed by lower-case name without the channel: each server's Cayenne LPP names, and those of common codecs. */
 const QUANTITIES = quantities({
   temperature: ['temperature'],
   temperaturesensor: ['temperature'],
@@ -17,7 +17,7 @@ const QUANTITIES = quantities({
   co2: ['co2'],
   batv: ['voltage'],
 });
-/** By `measurementId`, or by key for the entries without one. */
+/** SenseCAP quantities, by `measurementId`, or by JSON key for entries without one. */
 // biome-ignore format: a table
 const SENSECAP = quantities({
   4097: ['temperature'], 4098: ['humidity'], 4099: ['illuminance'], 4100: ['co2'], 4101: ['pressure', 'Pa'],
@@ -31,31 +31,31 @@ const NORMALIZED = quantities({
   'air.lightIntensity': ['illuminance'], 'soil.moisture': ['moisture'], 'wind.speed': ['wind_speed'],
   'wind.direction': ['wind_direction'], battery: ['voltage'],
 });
-/** Parts of the names that codecs give these. Default: the first three letters. */
+/** Substrings that identify the codec field from which a normalized value was copied. Default: the key's first three letters. */
 const STEMS = new Map([
   ['relativeHumidity', ['hum', 'rh']],
   ['pressure', ['pres', 'baro']],
   ['lightIntensity', ['light', 'lu', 'lx']],
   ['battery', ['bat', 'volt', 'vdd']],
-  // In a calm, a speed in km/h would look like a copy.
+  // Never match speeds: with no wind, a codec's speed in km/h is also 0 and would look like a copy.
   ['speed', []],
 ]);
 const VALUE_KEYS = ['measurementValue', 'value'];
 const TYPE_KEYS = ['measurementId', 'name', 'variable', 'measurement', 'label', 'type'];
 const DESCRIPTION = /^(?:measurement[A-Z]\w*|unit|channel|sensor(?:Id|_id)?|id|type)$/;
-/** `off` is one of several values here. */
+/** Mode fields, whose `off` is one of several text states rather than a boolean. */
 const MODE = /(?:^|\.|(?:system|control|hvac|fan|operating|operation|work|working)_?)mode$/i;
 const HISTORY = /histor|(?<!ana)log$/i;
-/** An entry is older than this only if the device's clock is unset. */
+/** An older timestamp on an entry means that the device's clock is unset. */
 const AGE_MS_MAX = 10 * 366 * 86_400_000;
 const LIVE_MS = 3_600_000;
 
 /** The fields of an uplink by the time of their measurement. Those of the uplink's own time are under `uplinkMs`. */
 export class Measurements {
   readonly byTime = new Map<number, Field[]>();
-  /** The times that do not describe the present. */
+  /** The timestamps whose fields are historical, rather than the device's current values. */
   readonly history = new Set<number>();
-  /** The lists whose entries have a time that cannot be used. */
+  /** The names of the lists whose entries have unusable timestamps. */
   readonly untimed = new Set<string>();
   readonly #uplinkMs: number;
 
@@ -68,7 +68,7 @@ export class Measurements {
     return this.byTime.get(timeMs) as Field[];
   }
 
-  /** A codec's result. */
+  /** Adds the fields of a codec's decoded payload. */
   addDecoded(value: unknown, path = '', timeMs?: number, depth = 0): void {
     const entries = Array.isArray(value) && depth < PAYLOAD_LIMITS.depthMax ? value.flat(2) : [];
     if (isObject(value) && HISTORY.test(path) && timeKeyOf(value)) entries.push(value);
@@ -107,7 +107,7 @@ export class Measurements {
     else this.addDecoded(rest, join(list.replace(/\.?[^.]*$/, ''), sensorOf(rest, list)), timeMs, depth);
   }
 
-  /** Codecs run on the network server, whose zone is UTC. */
+  /** Parses an entry's timestamp; undefined if it is implausible. It is read as UTC, the zone of the server that runs the codec. */
   #timeOf(time: unknown, list: string): number | undefined {
     const timeMs = parseTimestamp(time, 'UTC') ?? 0;
     const ageMs = this.#uplinkMs - timeMs;
@@ -117,7 +117,7 @@ export class Measurements {
     return timeMs;
   }
 
-  /** Call after `addDecoded`. */
+  /** Merges in The Things Stack's normalized payload. Call after `addDecoded`. */
   addNormalized(list: unknown): void {
     const entries = [list ?? []].flat().map(asObject);
     for (const { time, ...entry } of entries) {
@@ -133,13 +133,13 @@ export class Measurements {
   }
 }
 
-/** A normalized value is usually a copy of a codec's field. That field then takes its name, or else its unit. */
+/** Adds a normalized value. If it duplicates a codec's field, that field gets its name instead, or its value in the standard unit. */
 function merge(fields: Field[], normalized: Field, path: string): void {
   const key = path.slice(path.lastIndexOf('.') + 1);
   const stems = STEMS.get(key) ?? [key.slice(0, 3).toLowerCase()];
   const decoded = fields.filter(({ source }) => !source.startsWith('normalized.'));
   const namesake = decoded.find(({ source, name = source }) => name === normalized.name);
-  // Another probe may have the same value, so the likelier fields come first.
+  // Search the fields of the same group (such as `soil`) before the rest, because another probe may have the same value.
   const ofGroup = decoded.filter(({ source }) => source.toLowerCase().includes(path.split('.')[0] as string));
   const copy = [namesake ?? [], ofGroup, decoded]
     .flat()
@@ -147,7 +147,7 @@ function merge(fields: Field[], normalized: Field, path: string): void {
       ({ source, value }) =>
         parseValue(value) === normalized.value && stems.some((stem) => source.toLowerCase().includes(stem)),
     );
-  // A `battery` in volts is not the metric of that name.
+  // Rename a codec's `battery` that is in volts, because the metric `battery` is a percentage.
   if (copy?.source === 'battery') Object.assign(copy, normalized);
   else if (copy !== undefined && metricOf(copy.name ?? copy.source) === undefined) copy.name = normalized.name;
   else if (copy === undefined && namesake !== undefined)
@@ -171,7 +171,7 @@ function typeOf(entry: JsonObject): string | undefined {
   return VALUE_KEYS.some((key) => key in entry) ? TYPE_KEYS.find((key) => asText(entry[key])) : undefined;
 }
 
-/** What distinguishes entries of one type. The `id` of a log entry is its number. */
+/** Returns the channel or sensor id that distinguishes entries of one type. A log entry's `id` is only a counter, and is ignored. */
 function sensorOf({ channel, sensor, sensorId, sensor_id: other, id }: JsonObject, list: string): string {
   return asText(channel ?? sensorId ?? other ?? sensor ?? (HISTORY.test(list) ? undefined : id)) ?? '';
 }
@@ -180,7 +180,7 @@ function typedFields(entry: JsonObject, typeKey: string, list: string): Field[] 
   const [id, type] = [String(entry[typeKey]), asText(entry['type']) ?? ''];
   const isId = typeKey === 'measurementId';
   let word = isId && type !== '' && type !== 'report_telemetry' ? type : id;
-  // Beside a name, a `type` is either a quantity or a data type.
+  // Append `type` to the name only if it is a known quantity; it may also be a data type.
   if (word !== type && metricOf(type) !== undefined) word = `${word}.${type}`;
   const plain = word.toLowerCase().replaceAll(' ', '_');
   const [

@@ -26,7 +26,7 @@ const SYSTEM = quantities({
 });
 const OMITTED =
   /^(id|mac|(mac|adv)_type|name|brand|model(_id)?|type|addr|res|(service|manufacturer)data(uuid)?|cidc|acts|cont|track|prmac|encr|unixtime|UTCtime)$/;
-/** Every Bluetooth advertisement has these, also one from a passing phone. */
+/** Fields that every Bluetooth advertisement has, even a passing phone's, so they alone do not indicate a sensor. */
 const RADIO = new Set(['rssi', 'txpower', 'distance']);
 
 export function decodeOpenMqttGateway(message: RoutedMessage): Report[] {
@@ -35,7 +35,7 @@ export function decodeOpenMqttGateway(message: RoutedMessage): Report[] {
   const value = parsePayload(payload);
   const json = asObject(value);
   if (path === 'RTL_433') return json['model'] === 'status' ? [] : rtl433Reports(json, receivedMs);
-  // Bare values repeat the JSON message field by field.
+  // Ignore bare values, which repeat the JSON message field by field.
   if (!isObject(value)) return [];
   const time = json['unixtime'] ?? json['UTCtime'];
   if (path === 'SYS') {

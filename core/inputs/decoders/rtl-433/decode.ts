@@ -33,17 +33,17 @@ const QUANTITIES = quantities({
   power_W: ['power'],
   energy_kWh: ['energy'],
 });
-/** In the order of the levels of the `devices` topic. */
+/** The fields that identify a sensor, in the order of the levels of rtl_433's `devices` topic. */
 const IDENTITY = ['type', 'model', 'subtype', 'channel', 'id'];
 const OMITTED = new Set([...IDENTITY, 'time', 'mic', 'protocol', 'mod']);
-/** By default, each event is followed by one message for each of its fields. */
+/** How long an event is remembered, to discard the per-field messages with which rtl_433 repeats it by default. */
 const REPEAT_WINDOW_MS = 5_000;
-/** The messages of several receivers may be interleaved. */
+/** How many recent events are remembered, since the messages of several receivers may be interleaved. */
 const EVENTS_MAX = 16;
 
 type Heard = [receivedMs: number, levels: string[], values: JsonObject];
 
-/** `events=` and `devices=` take any pattern, so the payload shows which of them a message is from. */
+/** Decodes a JSON event or a single field. The payload decides which, because users can configure any topic for either. */
 export function decodeRtl433({ path, payload, receivedMs, recent }: RoutedMessage): Report[] {
   const value = /^(?:[^/]+\/)?events(?:\/|$)/.test(path) ? parseObject(payload) : parsePayload(payload);
   const events = (recent.get<Heard[]>('events') ?? []).filter(([ms]) => Math.abs(receivedMs - ms) < REPEAT_WINDOW_MS);
@@ -65,17 +65,17 @@ export function decodeRtl433({ path, payload, receivedMs, recent }: RoutedMessag
   return reportOf({ device: joinLevels(levels) }, [mapField({ source, value })]);
 }
 
-/** rtl_433 replaces these characters in topics. */
+/** Returns the levels that name an event's sensor, with special characters replaced as rtl_433 does in topics. */
 function identityOf(event: JsonObject): string[] {
   return IDENTITY.flatMap((key) => asText(event[key])?.replace(/[^-.A-Za-z\d]/g, '_') ?? []);
 }
 
-/** The two outputs round differently. */
+/** Compares with a tolerance, because rtl_433 rounds differently in events and in per-field messages. */
 function isSame(one: unknown, other: unknown): boolean {
   return one === other || Math.abs(Number(one) - Number(other)) < 0.001;
 }
 
-/** Nothing for an event without a model, such as the receiver's statistics. */
+/** Converts an event to a report. Returns none for an event without a model, such as the receiver's statistics. */
 export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
   const model = asText(event['model']);
   if (model === undefined) return [];
@@ -89,6 +89,6 @@ export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
 function mapField(field: Field): Field {
   const [, probe, scale] = /^(temperature(?:_\d+)?)_([CF])$/.exec(field.source) ?? [];
   const [name, unit] = probe === undefined ? (QUANTITIES.get(field.source) ?? []) : [probe, `°${scale}`];
-  // Other sources of one name are one sensor in different units, but a battery's voltage is not the measured one.
+  // Only voltages get an id, to keep a battery's apart from a measured one. Other fields of one name are one sensor in two units.
   return { ...field, name, unit, id: name === 'voltage' ? field.source.replace('mV', 'V') : undefined };
 }

@@ -4,7 +4,8 @@ import { decodeRtl433 } from './decode.ts';
 export const rtl433: Descriptor<'rtl_433'> = {
   name: 'rtl_433',
   title: 'rtl_433',
-  // No `key`: with custom patterns, an event's topic and those of its fields have only the base in common.
+  // No `key` group, so all topics share a shard: with custom patterns, an event and its fields have only the base topic in
+  // common.
   topics: [/^rtl_433(?:\/(?!(?:.*\/)?(?:states|availability|online|LWT)$|(?:[^/]+\/)?status$)(?<path>.+))?$/],
   decode: decodeRtl433,
   publish: ['rtl_433/#'],

@@ -5,7 +5,7 @@ import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fie
 
 /* https://shelly-api-docs.shelly.cloud/gen1/#mqtt-support */
 
-/** By topic, without the channel. */
+/** Keyed by topic path, without the channel number. */
 const QUANTITIES = quantities({
   relay: ['relay'],
   input: ['input'],
@@ -36,7 +36,7 @@ const QUANTITIES = quantities({
     ]),
   ),
 });
-/** `info` is the whole status. The rest of it is configuration or has topics of its own. */
+/** The fields taken from `info`, the full status. Its other fields are configuration or have their own topics. */
 const INFO = quantities({
   'wifi_sta.rssi': ['signal_strength'],
   uptime: ['uptime'],
@@ -46,7 +46,7 @@ const INFO = quantities({
   'thermostats.0.target_t.value': ['target.temperature'],
   'thermostats.0.pos': ['valve_position', '%'],
 });
-/** These repeat other topics, in Fahrenheit or as JSON. */
+/** Topics that are ignored because they repeat others, in Fahrenheit or as JSON. */
 const REPEATED = /^(temperature_f|ext_temperature_f\/\d+|ext_temperatures(_f)?|ext_humidities)$/;
 const DISCONNECTED_PROBE = 999;
 
@@ -56,7 +56,7 @@ export function decodeShellyGen1({ key: device, path, payload, declared }: Route
   const json = asObject(value);
   if (path === 'online') return availabilityReport(device, value);
   if (path === 'announce') return [{ device, ...metaOf({ model: json['model'], software: json['fw_ver'] }) }];
-  // Battery sensors publish in the unit that their display is set to.
+  // Remember the temperature scale, because battery sensors publish in the unit that their display is set to.
   const scale = path === 'sensor/unit' ? asText(value) : temperatureScale(json);
   if (scale !== undefined) declared.set('scale', scale);
   const isDisconnected = path.startsWith('ext_') && parseValue(value) === DISCONNECTED_PROBE;
@@ -68,7 +68,7 @@ export function decodeShellyGen1({ key: device, path, payload, declared }: Route
     const hasScale = /^sensor\.temperature$|\.(tmp|target_t)\.value$/.test(field.source);
     if (hasScale && declared.get('scale') === 'F') field.unit = '°F';
   }
-  // The relay has switched itself off.
+  // `overpower` means that the relay has switched itself off.
   if (value === 'overpower' && /^relay\/\d+$/.test(path)) {
     const relay = channelName('relay', Number(path.slice('relay/'.length)));
     return [{ device, values: { [relay]: false, [`${relay}.error`]: value } }];
@@ -86,7 +86,10 @@ function channelField(field: Field): Field {
   return { ...field, name: name && channelName(name, Number(channel)), unit };
 }
 
-/** Shelly counts channels from 0, and add-on sensors from 100. */
+/**
+ * Appends a 1-based channel number, except for the first. Shelly counts channels from 0; add-on sensors (from 100) keep their
+ * number.
+ */
 export function channelName(name: string, channel: number): string {
   return channel === 0 ? name : `${name}_${channel < 100 ? channel + 1 : channel}`;
 }

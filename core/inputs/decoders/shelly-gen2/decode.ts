@@ -14,7 +14,7 @@ import { channelName } from '../shelly-gen1/decode.ts';
 
 /* https://shelly-api-docs.shelly.cloud/gen2/General/Notifications */
 
-/** By `component.field`, or by the field alone for any component. */
+/** Keyed by `component.field`, or by the field alone for any component. */
 const QUANTITIES = quantities({
   'switch.output': ['relay'],
   'input.state': ['input'],
@@ -43,9 +43,9 @@ const QUANTITIES = quantities({
   total_act_ret: ['returned.energy', 'Wh'],
   total_act_ret_energy: ['returned.energy', 'Wh'],
 });
-/** Only one component has each of these, so the device need not remember which. */
+/** Names that only one component can have, so their fields need no id to keep them. */
 const UNCONTESTED = /^(relay|input|uptime|signal_strength)$/;
-/** An energy meter's `temperature:0` is its board's. That of an H&T or a Wall Display is the room's, and add-ons start at 100. */
+/** Identifies energy meters, whose `temperature:0` is the board's. On an H&T or Wall Display it is the room's; add-ons start at 100. */
 const METER_COMPONENT = /^(em1?(data)?|pm1):/;
 const METER_MODEL = /^shelly-?(pro|mini)?-?(3?em|pm)/i;
 const OMITTED = /^(id|source)$|(^|\.)(tF$|minute_ts$|x?by_minute\.)/;
@@ -53,7 +53,7 @@ const OMITTED = /^(id|source)$|(^|\.)(tF$|minute_ts$|x?by_minute\.)/;
 export function decodeShellyGen2(message: RoutedMessage): Report[] {
   const { key: device, path, payload } = message;
   if (path === 'online') return availabilityIfDevice(message);
-  // The prefix is free, so only the default one proves that a malformed message is a Shelly's.
+  // Reject malformed messages only under the default `shelly…` prefix; any other prefix may belong to another program.
   const isShelly = /^shelly/i.test(device);
   const json = isShelly ? parseObject(payload) : asObject(tryParse(payload));
   const isStatus = path !== 'events/rpc';
@@ -66,7 +66,7 @@ export function decodeShellyGen2(message: RoutedMessage): Report[] {
   return reports.map((report) => ({ ...report, ...confirmDevice(message) }));
 }
 
-/** Each component may report alone, so earlier messages count. */
+/** Whether the device is an energy meter. The answer is remembered, because each component may report in a separate message. */
 function detectMeter({ declared }: RoutedMessage, components: string[], model: string): boolean {
   if (!METER_MODEL.test(model) && !components.some((component) => METER_COMPONENT.test(component))) {
     return components.includes('temperature:0') && declared.get('isMeter') === true;
@@ -74,7 +74,7 @@ function detectMeter({ declared }: RoutedMessage, components: string[], model: s
   try {
     declared.set('isMeter', true);
   } catch {
-    // A full store must not cost the reading.
+    // The declaration store is full; keep the reading anyway.
   }
   return true;
 }
@@ -94,7 +94,7 @@ function notificationReports(device: string, { method, params }: JsonObject, isM
   });
 }
 
-/** Components without an id are services, such as `sys`, `cloud` and `mqtt`. */
+/** Converts a component's status to fields. Components without an id are services, such as `sys`, `cloud` and `mqtt`. */
 function componentFields(component: string, status: unknown, isMeter: boolean): Field[] {
   const [type, id] = component.split(':');
   return leavesOf(status).flatMap(({ source: field, value }): Field[] => {

@@ -6,7 +6,7 @@ import { type Metric, metricValue, parseSparkplug } from './payload.ts';
 
 /* https://sparkplug.eclipse.org/specification/. Only birth messages have the name, type and unit that belong to an alias. */
 
-/** An absent alias or unit is empty. */
+/** A metric as a birth message defines it. An absent alias or unit is an empty string. */
 type Definition = [name: string, alias: string, datatype: number, unit: string];
 
 interface Birth {
@@ -16,7 +16,7 @@ interface Birth {
 }
 
 interface Session {
-  /** Pairs a node's death message with its birth. */
+  /** The birth/death sequence number, which pairs a node's death message with its birth message. */
   bdSeq: string;
   devices: string[];
 }
@@ -34,7 +34,7 @@ export function decodeSparkplug(message: RoutedMessage): Report[] {
   if (body?.length) throw new LatticeError('READING_SCHEMA', 'Compressed Sparkplug payloads are not supported.');
   const availability = path === 'DATA' ? [] : trackSession(message, device, metrics);
   if (path === 'DEATH') return availability;
-  // Data from before the first birth is a dead letter, which can be replayed after it.
+  // Fall back to a later birth message, so that data that was rejected before the first birth can be replayed.
   const birth = declared.get<Birth>(`birth/${device}`) ?? declared.latest<Birth>(`birth/${device}`);
   const known = birth !== undefined && receivedMs >= birth.sinceMs ? birth.definitions : [];
   const definitions = path === 'BIRTH' ? declareBirth(message, device, expand(metrics, new Map())) : known;
@@ -77,7 +77,7 @@ function declareBirth({ declared, receivedMs }: RoutedMessage, device: string, m
   if (receivedMs < before.sinceMs) return definitions;
   const aliases = aliasesOf(definitions);
   const hasChanged = [...aliasesOf(before.definitions)].some(([alias, name]) => aliases.get(alias) !== name);
-  // Deleted first, so that the old aliases are gone even if the new ones exceed a limit.
+  // Delete the old birth first, so that its aliases are gone even if the new one exceeds a size limit.
   if (hasChanged) declared.set(`birth/${device}`, undefined);
   declared.set(`birth/${device}`, { definitions, sinceMs: hasChanged ? receivedMs : before.sinceMs });
   return definitions;
@@ -102,14 +102,14 @@ function readingReport(report: Report, metrics: NamedMetric[], definitions: Map<
   return reportOf({ ...report, issues }, fields);
 }
 
-/** With a unit, `Tank/Temperature` is the known quantity `Tank/temperature`. */
+/** Lower-cases the last level if that gives a known quantity: `Tank/Temperature` becomes `Tank/temperature`. */
 function quantityName(source: string, definitions: Map<string, Definition>): string | undefined {
   const at = source.lastIndexOf('/') + 1;
   const name = source.slice(0, at) + source.charAt(at).toLowerCase() + source.slice(at + 1);
   return metricOf(name) === undefined || definitions.has(name) ? undefined : name;
 }
 
-/** A node's death takes its devices offline, unless it is the late will of an earlier connection. */
+/** Reports availability for births and deaths. A node's death also covers its devices; an earlier connection's late will is ignored. */
 function trackSession({ path, captures, declared }: RoutedMessage, device: string, metrics: Metric[]): Report[] {
   const name = `session/${captures['group']}`;
   const session = declared.get<Session>(name) ?? { bdSeq: '', devices: [] };

@@ -45,7 +45,7 @@ let root: protobuf.Root | undefined;
 /** Throws READING_TOO_LARGE, READING_SCHEMA. */
 export function parseSparkplug<Name extends keyof Messages>(name: Name, bytes: Uint8Array): Messages[Name] {
   assertPayloadSize(bytes);
-  // Decoding is synchronous, and most sites never need the library.
+  // Load protobufjs on first use, since most sites never need it, and with `require`, since decoding is synchronous.
   root ??= (createRequire(import.meta.url)('protobufjs') as typeof protobuf).parse(SCHEMA).root;
   const type = root.lookupType(name);
   try {
@@ -55,7 +55,7 @@ export function parseSparkplug<Name extends keyof Messages>(name: Name, bytes: U
   }
 }
 
-/** By datatype: Int8 to Int64 travel as unsigned integers. */
+/** The bit width of each signed datatype, Int8 to Int64, which are sent as unsigned integers. */
 const SIGNED_BITS = [undefined, 8, 16, 32, 64];
 
 /** The metric's value, or why it cannot be stored. `datatype` is 0 if unknown. */
@@ -73,7 +73,7 @@ export function metricValue(metric: Metric, datatype: number): { value: unknown 
   return value === undefined ? { reason: 'is a data set, an array, bytes or empty' } : { value };
 }
 
-/** 21.3 instead of 21.299999237060547. */
+/** Returns the shortest decimal for a 32-bit float: 21.3 instead of 21.299999237060547. */
 function shortest(float: number): number {
   const candidates = [6, 7, 8, 9].map((digits) => Number(float.toPrecision(digits)));
   return candidates.find((candidate) => Math.fround(candidate) === float) ?? float;

@@ -36,7 +36,7 @@ const ZIGBEE = quantities({
   LinkQuality: ['linkquality'],
 });
 const ZIGBEE_COUNTER = /^(EnergyTotal|CurrentSumm\w+)$/;
-/** Counters have 48 bits, and are sent so. */
+/** Zigbee energy counters have 48 bits, and Tasmota sends them as hexadecimal strings. */
 const HEXADECIMAL = /^0x0*[\dA-F]{1,12}$/i;
 const STATE_OMITTED = /^(Time|Epoch|Uptime|Sleep(Mode)?|Hostname|IPAddress|Wifi\.(AP|B?SSId|Mode|Downtime))$/;
 const STATE_DIAGNOSTIC = /^(UptimeSec|Heap|LoadAvg|MqttCount|Vcc|Battery\w*)$|^(Wifi|Ethernet|Berry)\./;
@@ -78,7 +78,7 @@ function stateFields(json: JsonObject): Field[] {
   });
 }
 
-/** Options of a Zigbee bridge remove either level of `{"ZbReceived":{"0x1234":{…}}}`. */
+/** Extracts the Zigbee devices from `{"ZbReceived":{"0x1234":{…}}}`. Tasmota options can remove either wrapping level. */
 function zigbeeNodes(json: JsonObject): [string, JsonObject][] {
   const wrapped = json['ZbReceived'] ?? json['ZbInfo'];
   const body = asObject(wrapped ?? json);
@@ -94,7 +94,7 @@ function zigbeeReport(report: Report, { Time, Device, Name, Endpoint, ...reading
   const fields = mapFields(leavesOf(readings), ZIGBEE).map((field): Field => {
     const source = field.source + suffix;
     const name = (field.name ?? field.source) + suffix;
-    // With an id, the two voltages stay apart, and a series that 0.2.0 stored under the source name continues.
+    // Give these fields an id, so that battery and mains voltage stay apart, and a series from 0.2.0 keeps its source name.
     if (/Voltage$|.Power$/.test(field.source)) return { ...field, source, name, id: field.name && source };
     if (!ZIGBEE_COUNTER.test(field.source)) return { ...field, name };
     const { value } = field;

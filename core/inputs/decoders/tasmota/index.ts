@@ -1,7 +1,7 @@
 import type { Descriptor } from '../../descriptor.ts';
 import { decodeTasmota, TASMOTA_RULES } from './decode.ts';
 
-/** Any other FullTopic, with the prefix last or in the middle. A leading `tasmota` is no part of the device's name. */
+/** Patterns for a custom FullTopic, with the prefix last or in the middle. A leading `tasmota` is not part of the device's name. */
 function fullTopics(prefix: string, paths: string): RegExp[] {
   const start = '^(?!(?:zigbee2mqtt|shellies|homie|homeassistant|rtl_433)/|(?:.*/)?cmnd/)';
   const levels = '[^/]+(?:/[^/]+){0,7}';

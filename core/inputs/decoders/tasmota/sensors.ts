@@ -34,7 +34,7 @@ const ENERGY = quantities({
 const TABLES = new Map<string, Quantities>([
   ['ENERGY', ENERGY],
   ['ESP32', quantities({ Temperature: ['cpu_temperature'] })],
-  // The metering chip inside a plug.
+  // These are metering chips inside plugs, so their temperature is the device's own.
   ...['BL09XX', 'BL0906', 'BL0940'].map((chip) => [chip, quantities({ Temperature: ['device_temperature'] })] as const),
 ]);
 /** Each of these keys states the unit of all fields of a quantity, at any depth. */
@@ -46,9 +46,9 @@ const UNIT_KEYS = [
 const OTHER_QUANTITY = /Delta|Diff|Offset|Hyst|Gra?d|Colou?r|Fan|Unit|Error|\.(Id|Address|Type)$/;
 const HEADER = new Set(['Time', 'Epoch', ...UNIT_KEYS.map(({ key }) => key)]);
 const OMITTED = new Set(['Id', 'Address', 'mac', 'TotalStartTime']);
-/** One of several sensors of a type, by index or address. These may report in separate messages. */
+/** Matches a sensor name that ends in an index or address, used for several of one type. Those may report in separate messages. */
 const NUMBERED_SENSOR = /[-_](0x)?[\dA-Fa-f]+$|[\da-f]{6}$/;
-/** By pin or bus address. Tasmota drops this number if it finds only one sensor of the type at startup. */
+/** Matches a pin or bus address suffix. Tasmota omits it if it finds only one sensor of the type at startup. */
 const WIRED_SENSOR = /-(0x)?[\dA-F]{1,2}$/i;
 
 const replacesNone = (): boolean => false;
@@ -68,7 +68,7 @@ export function sensorFields(json: JsonObject): Field[] {
     const isNumbered = NUMBERED_SENSOR.test(sensor);
     const serial = serialOf(readings);
     const add = (name: string, value: unknown, unit: string | undefined): void => {
-      // 0.2.0 stored a metering chip's temperature as `CHIP.temperature`.
+      // Strip `device_` from the source name, because 0.2.0 stored a metering chip's temperature as `CHIP.temperature`.
       const source = `${sensor}.${name.replace(/^device_/, '')}`;
       const short = isNumbered ? undefined : name;
       const id = !isNumbered || WIRED_SENSOR.test(sensor) ? source : undefined;
@@ -99,14 +99,17 @@ function serialOf(readings: unknown): string | undefined {
   return typeof serial === 'string' ? asText(serial) : undefined;
 }
 
-/** Tasmota numbers 1-Wire probes by address at each start, and does not number the only one. Old versions send no serial. */
+/**
+ * Identifies a 1-Wire probe by its serial, because Tasmota renumbers probes at each start and does not number a single one. Old
+ * versions send no serial.
+ */
 function probeOf(serial: string, source: string, name: string, isOnly: boolean): Pick<Field, 'id' | 'replaces'> {
   const replaces = (id: string): boolean =>
     id === source || (isOnly && id.startsWith('Id-') && id.endsWith(`.${name}`));
   return { id: `${fieldName(`Id-${serial}`)}.${name}`, replaces };
 }
 
-/** Fields outside the tables keep their source names. */
+/** Flattens the fields that are not in the quantity tables; they keep their source names. */
 function otherFields(json: JsonObject, sensor: string, key: string, tree: unknown): Field[] {
   const serial = serialOf(tree);
   return leavesOf(tree, `${sensor}.${key}`).map((leaf) => {
@@ -118,7 +121,7 @@ function otherFields(json: JsonObject, sensor: string, key: string, tree: unknow
     const stated = typeof value === 'number' && !OTHER_QUANTITY.test(path) ? statedUnit(json, path) : undefined;
     if (stated === undefined) return field;
     const { metric, unit } = stated;
-    // A speed was right in any unit, so its series continues as it is. A new one gets a name that says it is in m/s.
+    // An existing speed series keeps its name and unit. A new one gets a wind metric's name, and is thus converted to m/s.
     if (metric === 'wind_speed') return { ...field, name: windName(path), id: source, unit };
     const converted = convertUnit(metric, value as number, unit);
     return { ...field, value: converted ?? value, unit: converted === undefined ? unit : metricOf(metric)?.symbol };

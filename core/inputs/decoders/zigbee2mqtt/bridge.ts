@@ -4,15 +4,15 @@ import type { Declarations } from '../../declarations.ts';
 import { asObject, asText, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
 import { propertiesOf } from './exposes.ts';
 
-/** Further devices keep their availability while the hub is offline. */
+/** The most devices tracked per hub. Any beyond this are not marked offline when the hub goes offline. */
 const MEMBERS_MAX = 500;
 
-/** The devices that have published, and whether each is offline by itself. The hub's list also has those that a rule ignores. */
+/** Maps each device that has published to whether it is itself offline. The hub's own list would include devices that a rule ignores. */
 function membersOf(declared: Declarations): Map<string, boolean> {
   return new Map(declared.get<[string, boolean][]>('members'));
 }
 
-/** Call with each message of a device. Returns its description the first time. */
+/** Adds a device to the hub's members; call it with each of its messages. Returns the device's metadata the first time. */
 export function noteMember(declared: Declarations, device: string, isOffline?: boolean): Pick<Report, 'meta'> {
   const own = declared.of(device);
   const isMember = own.get('isMember');
@@ -23,12 +23,12 @@ export function noteMember(declared: Declarations, device: string, isOffline?: b
     declared.set('isFull', members.size >= MEMBERS_MAX || undefined);
     own.set('isMember', true);
   } catch {
-    // A full store must not cost the reading.
+    // The declaration store is full; keep the reading anyway.
   }
   return own.get('description') ?? {};
 }
 
-/** A hub that is offline cannot report its devices as offline, and does not repeat their availability when it reconnects. */
+/** Applies the hub's availability to its devices, because zigbee2mqtt neither reports them offline with it nor again on reconnect. */
 export function hubReports(declared: Declarations, state: unknown): Report[] {
   const availability = availabilityReport('', state)[0]?.availability;
   if (availability === undefined || (availability === 'online' && !declared.get('isOffline'))) return [];
@@ -51,12 +51,12 @@ export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
       declared.of(device).set('properties', Object.fromEntries(propertiesOf(exposes)));
       declared.of(device).set('description', description);
     } catch (error) {
-      // The other devices still get their units.
+      // Report the failure for this device and continue, so that the others still get their units.
       return { device, issues: [{ field: 'definition', reason: `cannot be stored: ${messageOf(error)}` }] };
     }
     return members.has(device) ? { device, ...description } : [];
   });
-  // These were renamed or removed.
+  // Forget the devices that are no longer in the hub's list: they were renamed or removed.
   for (const device of members.keys()) {
     if (!kept.has(device))
       for (const name of ['isMember', 'properties', 'description', 'states']) declared.of(device).set(name, undefined);

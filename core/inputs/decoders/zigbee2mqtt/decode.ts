@@ -24,7 +24,7 @@ export function decodeZigbee2mqtt(message: RoutedMessage): Report[] {
   }
   // A friendly name may have slashes. Bare values come from `output: attribute`.
   if (isObject(value)) return stateReports(message, path, value);
-  // Home Assistant's triggers repeat a field of the state.
+  // Skip the topics for Home Assistant's triggers, which repeat a field of the state message.
   return ['action', 'click', 'last_seen'].includes(attribute)
     ? []
     : stateReports(message, device, { [attribute]: value });

@@ -13,12 +13,12 @@ const QUANTITIES = quantities({
 });
 const COMPETING = /^(?:(?:local_)?temperature|(?:soil_)?moisture)$/;
 const OMITTED = /^(last_seen$|update_available$|(update|device)[.-])/;
-/** Usually enums. Their values are in lower case, and those of switches such as `away_mode` in upper case. */
+/** Property names that are usually enums. Enum values are in lower case; those of switches such as `away_mode` are in upper case. */
 const ENUM = /^(?:action|click)$|(?:^|_)(?:mode|preset|effect|behaviou?r|memory|actions)(?:_|$)/;
 const SETTING = /(?:^|_)(?:setpoint|brightness|color|position|tilt|calibration)(?:[_.]|$)/;
 const ACCESS_SET = 0b010;
 
-/** How a property differs from what its name suggests. */
+/** The overrides for a property whose `exposes` entry differs from what its name suggests. */
 interface Property extends Pick<Field, 'unit' | 'role'> {
   isText?: boolean;
   isSetting?: true;
@@ -26,7 +26,7 @@ interface Property extends Pick<Field, 'unit' | 'role'> {
 export type Properties = Record<string, Property>;
 
 export interface StateField extends Field {
-  /** A number that only the device itself can change. */
+  /** Whether the value is a measured number, rather than a setting or a state. */
   isMeasured: boolean;
 }
 
@@ -34,7 +34,7 @@ export function propertiesOf(exposes: unknown, prefix = '', depth = 0): [string,
   if (!Array.isArray(exposes) || depth >= PAYLOAD_LIMITS.depthMax) return [];
   return exposes.map(asObject).flatMap((expose): [string, Property][] => {
     const key = asText(expose['property']);
-    // A light or a thermostat only groups its features. A composite has a property, and nests them.
+    // Recurse into features. A composite has a property that prefixes their names; a light or a thermostat has none.
     if ('features' in expose) return propertiesOf(expose['features'], key ? `${prefix}${key}.` : prefix, depth + 1);
     const property = key === undefined ? {} : propertyOf(prefix + key, expose);
     return Object.keys(property).length === 0 ? [] : [[prefix + key, property]];
@@ -45,13 +45,13 @@ function propertyOf(source: string, { type, unit, category, access, values, valu
   const property: Property = {};
   const assumed = metricOf(source)?.symbol;
   if (type === 'numeric' && typeof unit === 'string' && unit !== '' && unit !== assumed) property.unit = unit;
-  // SenML's name for percent, which converts to a ratio.
+  // For a metric that is a ratio, use SenML's name for percent, so that the value is converted.
   if (property.unit === '%' && assumed === '') property.unit = '/100';
   if (type === 'numeric' && typeof access === 'number' && access & ACCESS_SET && !SETTING.test(source))
     property.isSetting = true;
   if (category === 'diagnostic' || category === 'config') property.role = 'diagnostic';
   const states: unknown[] = Array.isArray(values) ? values : [on];
-  // TOGGLE is only a command.
+  // An enum is text if it has values other than numbers and on/off. TOGGLE is ignored, since it is only a command.
   const isText = type === 'enum' && states.some((state) => state !== 'TOGGLE' && isWord(state));
   const isMisread = (state: unknown): boolean => isTextByName(source, state) !== isText && !isWord(state);
   if (states.some((state) => typeof state === 'string' && isMisread(state))) property.isText = isText;
@@ -80,7 +80,7 @@ export function stateFields(state: JsonObject, properties: Properties = {}): Sta
   });
 }
 
-/** `voltage` is a battery's in mV or the mains' in V. */
+/** Guesses whether `voltage` is a battery's, in mV, rather than the mains', in V. */
 function isMillivolts(state: JsonObject): boolean {
   const isBattery = 'battery' in state && !('power' in state || 'current' in state);
   return Number(parseValue(state['voltage'])) >= (isBattery ? 500 : 1_000);

@@ -4,7 +4,7 @@ import { decodeZigbee2mqtt, ZIGBEE2MQTT_RULES } from './decode.ts';
 export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
   name: 'zigbee2mqtt',
   title: 'Zigbee2MQTT',
-  // No `key`: the bridge's messages concern all devices, so a hub has one shard.
+  // No `key` group, so a hub's topics share one shard: the bridge's messages concern all of its devices.
   topics: [/^zigbee2mqtt\/(?!bridge(?!\/(?:devices|state)$)(?:\/|$)|.*\/[sg]et(?:\/|$))(?<path>[^/].*)$/],
   decode: decodeZigbee2mqtt,
   payloadRules: ZIGBEE2MQTT_RULES,

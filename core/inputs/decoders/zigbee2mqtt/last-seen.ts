@@ -4,17 +4,17 @@ import type { StateField } from './exposes.ts';
 
 /*
  * zigbee2mqtt publishes a device's whole cached state: when the device reports, at each start, after a `/set`, and when a timer
- * clears `occupancy`. Only a report advances `last_seen`. Of any other message, the fields that changed are new, though the device
- * was not heard, and the rest describes the time of `last_seen`.
+ * clears `occupancy`. Only a report advances `last_seen`. In any other message, the changed fields are new although the device
+ * sent nothing, and the other fields date from `last_seen`.
  *
- * The previous message shows exactly what changed. Its states and settings are also replicated, for the next process.
+ * Changes are found by comparing with the previous message. States and settings are also replicated, to survive a restart.
  */
 
-/** A report is published at once, unless it is debounced. */
+/** A message is fresh if its `last_seen` is at most this old. zigbee2mqtt publishes reports at once, unless it debounces them. */
 const FRESH_MS = 10_000;
-/** `ISO_8601_local` has whole seconds, so two reports may have one `last_seen`. */
+/** Messages with one `last_seen` within this time are separate reports, because `ISO_8601_local` has only whole seconds. */
 const SAME_SECOND_MS = 1_000;
-/** A device's reports that are equally late for this long show that the hub's clock is slow, or that they are debounced. */
+/** A lag that stays constant (within jitterMs) for sinceMs means that the hub's clock is slow, or that it debounces reports. */
 const SLOW_CLOCK = { sinceMs: 30_000, jitterMs: 2_000 };
 
 type Values = [source: string, value: unknown][];
@@ -23,11 +23,11 @@ interface Previous {
   /** When this `last_seen` was first and last received. */
   firstMs: number;
   lastMs: number;
-  /** Since when the device's reports have been as late as this one. */
+  /** The time since which the device's reports have had a constant lag. */
   steadyMs: number;
   values: Values;
 }
-/** `oldMs` is the `last_seen` of a message that was not fresh. */
+/** The replicated part of the previous message: its `last_seen` (null if it was fresh), and its states and settings. */
 type States = [oldMs: number | null, values: Values];
 
 export function seenReports(message: RoutedMessage, report: Report, fields: StateField[], seenMs: number): Report[] {
@@ -35,7 +35,7 @@ export function seenReports(message: RoutedMessage, report: Report, fields: Stat
   const declared = message.declared.of(report.device);
   const [key, values] = [`previous/${report.device}`, valuesOf(fields)];
   const last = recent.get<Previous>(key);
-  // A message that is read a second time must not be compared with itself, here or in `states`.
+  // Compare only with an earlier message, here and in `states`, so that a redelivered message is not compared with itself.
   const isLater =
     last && (last.lastMs < receivedMs || (last.lastMs === receivedMs && `${last.values}` !== `${values}`));
   const same = isLater && last.seenMs === seenMs ? last : undefined;
@@ -49,15 +49,16 @@ export function seenReports(message: RoutedMessage, report: Report, fields: Stat
     if (isFresh || (!same && receivedMs - steadyMs >= SLOW_CLOCK.sinceMs)) noteLag(message, isFresh ? 0 : lagMs);
     declared.set('states', [isFresh ? null : seenMs, valuesOf(fields.filter(({ isMeasured }) => !isMeasured))]);
   } catch {
-    // A full store must not cost the reading.
+    // The declaration store is full; keep the reading anyway.
   }
   if (isFresh && receivedMs - (same?.firstMs ?? receivedMs) < SAME_SECOND_MS) return reportOf(report, fields);
 
   const isStored = same !== undefined || oldMs === seenMs;
   const history: Report = { ...report, time: seenMs, timing: 'history' };
-  // Only after a restart is it unknown whether this is the last fresh report.
+  // Store a late report with a new `last_seen` in full, unless it may repeat the last fresh report from before a restart.
   if (!isStored && (isLater || oldMs !== null)) {
-    // A report that is no later than usual keeps its timestamp but is live, so that alerts work or `status` reports the clock.
+    // A report with the hub's usual lag keeps its timestamp but counts as live, so that alerts work or `status` reports the
+    // clock.
     const isLive = lagMs <= (message.declared.get<number>('lag') ?? 0) + FRESH_MS;
     return reportOf(isLive ? { ...report, time: seenMs } : history, fields);
   }
@@ -73,7 +74,7 @@ function valuesOf(fields: StateField[]): Values {
   return fields.map(({ source, value }) => [source, value]);
 }
 
-/** Replicates how late the hub's reports are, so that a device that rarely reports is live too, also after a restart. */
+/** Replicates the hub's usual lag, so that late reports count as live for rarely reporting devices too, and after a restart. */
 function noteLag({ declared }: RoutedMessage, lagMs: number): void {
   if (Math.abs((declared.get<number>('lag') ?? 0) - lagMs) > SLOW_CLOCK.jitterMs) declared.set('lag', lagMs);
 }
