@@ -16,7 +16,7 @@ import type { SiteNode } from './site-node.ts';
 import { encodeToken, TokenStore } from './tokens.ts';
 
 const TOKEN_ADDRESSES_MAX = 4;
-/** Covers the election that follows the previous join. */
+/** How long a join waits for a quorum: long enough for an election that the previous join caused. */
 const QUORUM_TIMEOUT_MS = 20_000;
 
 export class Admission {
@@ -37,7 +37,7 @@ export class Admission {
     return { token, expiresAt: new Date(expiresMs).toISOString() };
   }
 
-  /** `reachedAt`: this node's address on the connection. A refused request leaves the token valid. */
+  /** Admits a new node. `reachedAt` is the local address that it connected to. A refused request leaves the token valid. */
   join({ secret, publicKey, node: joining, ...wanted }: JoinRequest, reachedAt: string): Promise<JoinResponse> {
     const node = this.#node;
     const { setup } = node;
@@ -50,7 +50,7 @@ export class Admission {
         const name = nodeName({ number });
         return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
       });
-      // On a machine with several networks, the first join shows which one the site uses.
+      // If this machine has several addresses, advertise the one that the first joining node connected to.
       if (activeNodes(setup.state.nodes).length === 1 && setup.network.deviceHosts.indexOf(reachedAt) > 0) {
         await node.merge([{ ...node.own, host: reachedAt, revision: node.own.revision + 1 }]);
       }
@@ -113,7 +113,7 @@ export class Admission {
     );
   }
 
-  /** Goes through Raft, so that joins at two nodes never get the same number. */
+  /** Reserves the next free node number in the site's KV store, so that concurrent joins never get the same number. */
   async #claimNumber(): Promise<number> {
     const node = this.#node;
     await node.apply();

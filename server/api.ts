@@ -108,7 +108,7 @@ async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<
   if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
   if (caller.isRemoved) return { ...node.status(), nodes: [caller] };
   await node.merge(nodes);
-  // Checked after each wait, since a removal may arrive meanwhile.
+  // Check membership again after each await, because the caller may be removed meanwhile.
   const isMember = (): boolean => activeNodes(node.setup.state.nodes).some(({ number }) => number === caller?.number);
   if (isMember()) await node.keys.refresh(keys);
   if (isMember()) await node.followStore(store);

@@ -18,7 +18,7 @@ export interface NodeRequest<T> extends RequestOptions {
   timeoutMs?: number;
 }
 
-/** Throws the node's error, or NODE_UNREACHABLE. */
+/** Sends an HTTPS request to a node's API. Throws the error that the node returned, or NODE_UNREACHABLE. */
 export async function nodeRequest<T>(url: string, options: NodeRequest<T>): Promise<T> {
   const { body, schema, timeoutMs = 5_000, ...rest } = options;
   const signal = AbortSignal.timeout(timeoutMs);

@@ -22,7 +22,7 @@ import { hashOf, type JoinToken } from './tokens.ts';
 
 const JOIN_TIMEOUT_MS = 90_000;
 
-/** Makes the folder the first node of a site. It keeps the secrets and the CA of an `up` or restored folder. */
+/** Creates a site with this node as its first. Reuses any secrets and CA that `lattice up` or a restore left in `dataDir`. */
 export async function createSite(dataDir: string, planned: NodeState): Promise<NodeState> {
   const { publicKey, privateKey: key } = generateKeys();
   const nodes = planned.nodes.map((node) =>
@@ -76,10 +76,10 @@ export async function joinSite(
   const settingsFile = join(dataDir, 'settings.yaml');
   if (Object.keys(settings).length > 0 && !existsSync(settingsFile))
     await writeFileAtomic(settingsFile, stringify(settings));
-  // The paths of certificates are this machine's own.
+  // This node's etcd options override the site's, because certificate paths differ between machines.
   const etcd = engines.etcd && { ...engines.etcd, ...wanted.etcd, prefix: engines.etcd.prefix };
   if (engines.store ?? etcd) await saveEngines(dataDir, { ...engines, etcd });
-  // In this order, a crash cannot leave a folder that would start a second site with the same key.
+  // Save the state first: after a crash, a folder with only the secrets would start a second site with the same key.
   await saveState(dataDir, state);
   await saveSecrets(dataDir, secrets);
   return state;
@@ -93,7 +93,7 @@ function findIssuer(token: JoinToken): Promise<{ address: string; ca: string; cl
       schema: caSchema,
       timeoutMs: 10_000,
     });
-    // Only the first certificate of the text is pinned, so only that one may be trusted.
+    // Keep only the first certificate of the PEM text, because the fingerprint check covers no others.
     const ca = new X509Certificate(found.ca).toString();
     if (fingerprintOf(ca) === token.ca) return { ...found, ca, address };
     throw new LatticeError(

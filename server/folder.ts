@@ -20,14 +20,14 @@ const stateSchema = z
     nodes: z.array(nodeSchema),
     /** The hash of this node's join token. */
     joinedWith: z.string().optional(),
-    /** The store set for which this node's store has copied the history. */
+    /** The set of stores (see storeSetOf) for which this node's store has finished copying older readings from the others. */
     seededFor: z.string().optional(),
   })
   .refine(({ own, nodes }) => nodes.some(({ number }) => number === own), 'this node is not among the nodes');
 export type NodeState = z.infer<typeof stateSchema>;
 
 const CREDENTIAL_FILES = { ca: 'ca.crt', caKey: 'ca.key', cert: 'node.crt', key: 'node.key' };
-/** As PEM. */
+/** The node's certificates and private keys, as PEM text. */
 export type Credentials = Record<keyof typeof CREDENTIAL_FILES, string>;
 
 export function nodeFile(dataDir: string, name: string): string {

@@ -3,9 +3,9 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { type Clock, repeat, type Timer } from '../core/time/index.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
-/** The share of a check interval in which the event loop had work. */
+/** The event loop utilization at or above which a check counts as busy. */
 const BUSY_SHARE_MIN = 0.3;
-/** A burst, such as a fleet that reconnects, must not leave a large heap behind. */
+/** Consecutive busy checks before the heap may grow, so that a short burst, such as a fleet reconnecting, does not enlarge it. */
 const BUSY_CHECKS_MIN = 5;
 /** How far the old generation may grow between two full collections. V8's flag takes it as a percentage of the heap. */
 const GROWTH_BYTES = { quiet: 12 * 1024 * 1024, busy: 48 * 1024 * 1024 };
@@ -13,15 +13,16 @@ const PERCENT_MIN = 8;
 
 export interface HeapGrowthPorts {
   clock: Clock;
-  /** The event loop's total working time. */
+  /** Returns the event loop's cumulative active (non-idle) time. */
   activeMs?: () => number;
   heapBytes?: () => number;
   setFlags?: (flags: string) => void;
 }
 
 /**
- * Trades memory for fewer garbage collections only while the node is busy. V8 would grow the young generation whenever enough
- * objects have survived, as at startup; it shrinks it by itself. bin/launcher/small-memory.js sets its range and the quiet flags.
+ * Lets the V8 heap grow, to save garbage collections, only while the node is busy. By default V8 grows the young generation
+ * whenever enough objects survive, as at startup. V8 shrinks it unaided. bin/launcher/small-memory.js sets its size range and the
+ * initial flags.
  */
 export function growHeapWhenBusy({
   clock,

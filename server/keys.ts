@@ -4,8 +4,8 @@ import type { NodeSetup } from './plan.ts';
 import { serial } from './serial.ts';
 
 /**
- * Keeps a node's keys in line with secrets.json, which `lattice key` writes, and with those of its peers. They travel with the
- * roster over mutual TLS. Merge the roster first: a node then learns of a removal no later than of the key that followed it.
+ * Syncs a node's keys with secrets.json, which `lattice key` writes, and with its peers, which send theirs with the roster over
+ * mutual TLS. Callers must merge the roster first, so that a node learns of a removal before the key rotated in after it.
  */
 export class NodeKeys {
   readonly #setup: NodeSetup;
@@ -23,14 +23,14 @@ export class NodeKeys {
     return keyStateOf(this.#setup.secrets);
   }
 
-  /** Reads the file, and merges a peer's keys into it. Resolves once they are on disk. */
+  /** Reloads secrets.json and merges a peer's keys into it. Resolves once they are on disk. */
   refresh(peer?: MeshKeys): Promise<void> {
     const setup = this.#setup;
     return this.#inTurn(async () => {
       const saved = await updateKeys(setup.dataDir, (own) =>
         peer ? mergedKeys(own, peer, systemClock.wallMs()) : own,
       );
-      // Excludes users' passwords, which account records update without a restart.
+      // Do not reload users' passwords: that would restart the node's services, and account records already update them.
       setup.secrets = { ...setup.secrets, ...meshKeysOf(saved), consoleToken: saved.consoleToken };
     });
   }

@@ -14,6 +14,6 @@ function writeIfPossible(line: string): void {
   try {
     writeSync(STDERR, line);
   } catch {
-    // There is nowhere else to report it.
+    // Drop the line: there is nowhere else to report a failed log write.
   }
 }

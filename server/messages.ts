@@ -32,14 +32,14 @@ export const syncSchema = z.object({
   nodes: z.array(nodeSchema),
   version: z.string(),
   settingsHash: z.string(),
-  /** The store set that the node's running parts use, and the one for which its store has copied the history. */
+  /** Sets of stores (see storeSetOf): the one that the node runs with, and the one for which it has copied older readings. */
   runsWith: z.string().optional(),
   seededFor: z.string().optional(),
-  /** The keys that the node's running parts use; see keyStateOf. */
+  /** Identifies the site keys that the node currently runs with; see keyStateOf. */
   keyState: z.string().optional(),
-  /** Secret: only for a node that is in the roster and not removed. */
+  /** The site's secret keys. Sent only to nodes that are in the roster and not removed. */
   keys: meshKeysSchema.optional(),
-  /** The last --store; as secret as the keys. */
+  /** The latest `--store` choice. It may contain credentials, so it too is sent only to active nodes. */
   store: storeChoiceSchema.optional(),
 });
 export type Sync = z.infer<typeof syncSchema>;
@@ -61,7 +61,7 @@ const nodeViewSchema = z.object({
   roles: z.array(z.string()),
   online: z.boolean(),
   version: z.string().optional(),
-  /** Equal on nodes with the same shared settings. */
+  /** A hash of the site-wide settings, to detect nodes whose settings differ. */
   settingsHash: z.string().optional(),
   keyState: z.string().optional(),
   raft: z.enum(['leader', 'voter', 'learner']).optional(),

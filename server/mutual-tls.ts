@@ -3,7 +3,7 @@ import { hostPort } from '../core/net/index.ts';
 import { credentialFile, type NodeState, ownRecord } from './folder.ts';
 import { activeNodes, type NodeRecord, partId, portsOf } from './roster.ts';
 
-/** The `links` of a node's broker: TLS, and only the keys of active nodes. */
+/** Builds the `links` configuration of a node's broker: mutual TLS that accepts only the pinned keys of active nodes. */
 export function brokerLinks(dataDir: string, state: NodeState, bindAddress: string): Record<string, unknown> {
   const urlOf = (host: string, node: NodeRecord): string =>
     `lattices://${hostPort(host, portsOf(node).broker.linkPort)}`;
@@ -15,12 +15,12 @@ export function brokerLinks(dataDir: string, state: NodeState, bindAddress: stri
       url: urlOf(node.host, node),
       keyPin: node.keyPin,
     })),
-    // A leaf needs only the site key and a certificate, both of which a removed node has.
+    // Refuse leaf brokers (unlisted ones that dial in): they need only the site key and a certificate, which a removed node has.
     acceptsLeaves: false,
   };
 }
 
-/** The `agreement.tls` of a node's gateway. A change of the pins restarts it, which closes a removed node's connections. */
+/** Builds a gateway's `agreement.tls` configuration. Changed key pins restart the gateway, which disconnects removed nodes. */
 export function gatewayTls(dataDir: string, state: NodeState): Record<string, unknown> {
   const pins = othersWith('gateway', state).map((node) => [partId(node, 'gateway'), node.keyPin]);
   return { ...tlsFiles(dataDir), keyPins: Object.fromEntries(pins) };

@@ -17,7 +17,7 @@ import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 import { activeNodes, type Roster, removedParts } from './roster.ts';
 
-/** Each stage depends on the one before it. */
+/** Startup order. The roles of a stage start in parallel, and depend on those of the previous stage. */
 const STAGES: Role[][] = [
   ['store', 'broker'],
   ['gateway', 'console'],
@@ -35,7 +35,7 @@ interface StoreThreadSettings {
   broker: BrokerChannel | undefined;
 }
 
-/** The broker, gateway, store and console of this process. The code of each is loaded when it first starts. */
+/** Runs this node's parts: its broker, gateway, store and console. Each part's code is imported when it first starts. */
 export class Parts {
   readonly #log: Logger;
   readonly #onFatal: (error: unknown) => void;
@@ -49,12 +49,12 @@ export class Parts {
     this.#onFatal = onFatal;
   }
 
-  /** Undefined without a gateway, and while it restarts. */
+  /** The gateway's consensus service (Raft or etcd). Undefined if the node has no gateway, or while that restarts. */
   get agreement(): Consensus | undefined {
     return this.#running.get('gateway')?.agreement;
   }
 
-  /** Starts the parts, or restarts those whose configuration differs. The broker changes its peers while it runs. */
+  /** Starts missing parts and restarts those whose configuration changed. New broker peers are applied without a restart. */
   async apply(configs: PartConfigs, roster: Roster): Promise<void> {
     const withoutPeers = (config = {}): unknown => merged(config, { links: { peers: [] } });
     await this.stop((role) => !isDeepStrictEqual(withoutPeers(configs[role]), withoutPeers(this.#configs[role])));
@@ -117,14 +117,14 @@ function brokerAddressOf({ broker }: PartConfigs): string | undefined {
   return listen && hostPort(isWildcard(listen.host) ? '127.0.0.1' : listen.host, listen.port);
 }
 
-/** Like Promise.all, but it rejects only once nothing is pending. */
+/** Like Promise.all, but waits for every promise to settle before it rejects. */
 async function allFinished(work: Promise<void>[]): Promise<void> {
   await Promise.allSettled(work);
   await Promise.all(work);
 }
 
 async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Promise<Part> {
-  // gateway/index.ts would load the store too.
+  // Import the modules directly, because gateway/index.ts would also load the store's code.
   const { gatewayConfigSchema } = await import('../gateway/config.ts');
   const { startGateway } = await import('../gateway/gateway.ts');
   const { forceSoleVoter } = await import('../gateway/cluster/consensus/index.ts');
@@ -135,7 +135,7 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Prom
     const { salvageConsensus } = await import('../gateway/cluster/bootstrap/index.ts');
     const address = config.agreement.members[0]?.address ?? '';
     await salvageConsensus({ dataDir: config.dataDir, name: config.id, address, gone, clock, log });
-    // A gateway ingests even with a damaged Raft log.
+    // Only log a failure, because the gateway can ingest readings even with a damaged Raft log.
     await forceSoleVoter({ directory: join(config.dataDir, 'consensus'), name: config.id, gone }, clock).catch(
       (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),
     );

@@ -20,13 +20,13 @@ export interface PeersOptions {
 }
 
 /**
- * Exchanges the roster with the other nodes over mutual TLS. A node with a new address thereby announces it. In case all
- * addresses have changed, nodes also use mDNS while a peer is unreachable; its answers are hints that TLS then verifies.
+ * Exchanges the roster with the other nodes over mutual TLS, which also announces a node's new address. While a peer is
+ * unreachable, it is also looked up by mDNS, in case all addresses changed. TLS verifies any address found that way.
  */
 export class Peers {
   readonly #options: PeersOptions;
   readonly #agent: Agent;
-  /** By node name; undefined for an unreachable node. */
+  /** Each peer's last response, by node name; undefined for an unreachable node. */
   readonly #last = new Map<string, Sync | undefined>();
   readonly #hints = new Map<string, string>();
   #search: { address: string; mdns: MdnsDiscovery } | undefined;

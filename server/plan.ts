@@ -19,13 +19,13 @@ import { brokerLinks, gatewayTls } from './mutual-tls.ts';
 import { ROLES, type Role } from './roles.ts';
 import { activeNodes, type NodeRecord, partId, portsOf, raftMember, removedParts } from './roster.ts';
 
-/** Up to this many nodes, each has every reading, and so keeps working alone. */
+/** The replication factor for readings. In a site of up to this many nodes, each has every reading and can work alone. */
 export const STORE_COPIES = 3;
-/** Longer than a failover by the leader takes. */
+/** A gateway takes over an unreachable owner's shards after this long. Longer than a normal failover by the leader. */
 const TAKEOVER_AFTER_MS = 5_000;
 export const LOG_LEVEL = process.env['LATTICE_LOG_LEVEL'] ?? 'warn';
 
-/** Other nodes and commands derive these from the roster, so an override would disconnect the part. */
+/** Settings that users may not override: other nodes and commands derive them from the roster, and could no longer connect. */
 const MANAGED_SETTINGS = [
   'id',
   'site',
@@ -57,7 +57,7 @@ export interface NodeSetup {
 
 export type PartConfigs = Partial<Record<Role, Record<string, unknown>>>;
 
-/** The whole site as this node sees it, with its own parts first. */
+/** The addresses of all brokers, gateways and stores of the site, with this node's listed first. */
 export function siteLayout({ dataDir, state, network, settings }: Omit<NodeSetup, 'secrets'>): MeshLayout {
   const own = ownRecord(state);
   const alone = planMesh({ brokers: 1, gateways: 1, devices: 0, demo: false, portBase: own.portBase, network });
@@ -68,7 +68,7 @@ export function siteLayout({ dataDir, state, network, settings }: Omit<NodeSetup
       id: partId(node, role),
       remoteHost: node === own ? undefined : node.host,
     }));
-  // In a site without a store, gateways buffer until one joins, unless the settings name an external one.
+  // If no node has the store role, use the default local address: gateways buffer until a store joins, unless one is external.
   const [store = alone.stores[0], ...stores] = parts('store');
   return {
     ...alone,
@@ -82,12 +82,15 @@ export function siteLayout({ dataDir, state, network, settings }: Omit<NodeSetup
   };
 }
 
-/** A node keeps the role `store` while the site has an external one, and runs it again if the site switches back. */
+/** The roles that a node actually runs: `store` is skipped, but stays in the roster, while the site uses an external store. */
 export function runningRoles({ roles }: Pick<NodeRecord, 'roles'>, settings: SettingsFile): Role[] {
   return roles.filter((role) => role !== 'store' || runsEmbeddedStore(siteEngines(settings)));
 }
 
-/** The configurations of this node's parts: those of `up`, opened to the other nodes, then the settings. Throws CONFIG_INVALID. */
+/**
+ * Builds the configuration of each role on this node in three layers: the `lattice up` defaults, the multi-node settings from
+ * overlaysOf, and the user's overrides. Throws CONFIG_INVALID.
+ */
 export function partConfigs(setup: NodeSetup): PartConfigs {
   const { dataDir, state, secrets, settings } = setup;
   checkUnmanaged(settings);
@@ -112,14 +115,14 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
   const timeZone = nodes[0]?.timeZone ?? 'UTC';
   const timeServer = hostPort(layout.host, portsOf(own).gateway.port);
   return {
-    // With the local time server, a change of nodes affects only the links, which needs no restart.
+    // The broker uses only this node's time server, so that a roster change alters only its links and needs no restart.
     broker: {
       links: brokerLinks(setup.dataDir, setup.state, listen.host),
       ...(own.roles.includes('gateway') && { time: { servers: [timeServer] } }),
     },
     gateway: {
       broker: { removed: removedParts(nodes, 'broker') },
-      // A gateway that does not list itself never bootstraps a cluster of its own.
+      // `members` omits this gateway if there are others, so that it joins their Raft cluster instead of bootstrapping its own.
       agreement: {
         listen,
         tls: gatewayTls(setup.dataDir, setup.state),
@@ -129,7 +132,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
       },
       membership: { listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
       timeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
-      // Otherwise this node's disk could be the only one with a reading from another node's broker.
+      // Wait for all online replicas, or this node's disk could hold the only copy of a reading fetched from another node.
       replication: { awaitOnline: true, backoffMsMax: 2_000 },
       log: { level: LOG_LEVEL },
     },

@@ -27,7 +27,7 @@ import { ROLES, type Role } from './roles.ts';
 import { activeNodes, mergeRosters, type NodeRecord, nodeName, portsOf } from './roster.ts';
 import { decodeToken, hashOf, isLocalToken, type JoinToken } from './tokens.ts';
 
-/** The options of `lattice serve`. Omitted ones default to the data folder's. */
+/** The options of `lattice serve`. Omitted ones default to the values saved in the data folder. */
 export interface NodeChoice extends NetworkChoice, EngineOptions {
   portBase?: number | undefined;
   roles?: Role[] | undefined;
@@ -83,7 +83,7 @@ function checkEnrolled(dataDir: string, state: NodeState): void {
   throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json. Copy it from another node or a backup.`);
 }
 
-/** Undefined if the folder has joined with this token: a container restarts with the same command line. */
+/** Returns the token, or undefined if this node already joined with it, as when a container restarts with the same command line. */
 function unspentToken(dataDir: string, token: JoinToken, saved: NodeState | undefined): JoinToken | undefined {
   if (saved?.joinedWith === hashOf(token.secret)) return undefined;
   if (readSecrets(dataDir) === undefined) return token;
@@ -112,7 +112,7 @@ function withChoice(state: NodeState, choice: NodeChoice, { bindAddress }: MeshN
   return { ...state, nodes: mergeRosters(state.nodes, [changed]) };
 }
 
-/** The further brokers and gateways of an `up` folder become removed nodes. */
+/** Builds the first node's state. If `lattice up` ran several brokers or gateways here, the extra ones become removed nodes. */
 function asFirstNode(dataDir: string, state: NodeState, { forceLayout }: NodeChoice): NodeState {
   const own = ownRecord(state);
   if (!own.roles.includes('broker') || !own.roles.includes('gateway')) {

@@ -23,7 +23,7 @@ export function nextMemberChanges(
       .map((each) => ({ change: 'add', role, ...each }));
   const missing = wanted.filter(({ name }) => !members.some((member) => member.name === name));
   if (missing.length > 0) return assign('learner', missing);
-  // The roster is behind the log.
+  // Raft has members that this node's roster does not list yet, so change nothing until the roster catches up.
   if (members.length > wanted.length) return [];
   const voters = members.filter(({ role }) => role === 'voter');
   const ready = members.filter(

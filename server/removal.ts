@@ -3,7 +3,7 @@ import type { NodeView } from './messages.ts';
 import { STORE_COPIES } from './plan.ts';
 import { refuse } from './refuse.ts';
 
-/** Throws unless the site can do without the named nodes. `force` accepts a possible loss of data. */
+/** Throws if removing the named nodes would be unsafe for the site. `force` accepts a possible loss of data. */
 export function checkRemoval(
   nodes: readonly NodeView[],
   names: readonly string[],

@@ -4,14 +4,14 @@ import { hostPort, parseHost } from '../core/net/index.ts';
 import { keyPinSchema } from '../core/net/links/index.ts';
 import { ROLES, type Role } from './roles.ts';
 
-/** The limit of a store group. */
+/** The most nodes in a site, which is the most stores that can replicate as one group. */
 export const NODES_MAX = 16;
 
 /** Unknown fields are kept, so that nodes of different releases can share a roster. */
 export const nodeSchema = z.looseObject({
-  /** Never reused. */
+  /** The N in the name `node-N`. Never reused, even after the node is removed. */
   number: z.int().min(1),
-  /** Only the node itself changes its record, and counts the changes here. */
+  /** Incremented by the node whenever it changes its own record. The higher revision wins a merge. */
   revision: z.int().min(0),
   hostname: z.string().max(255),
   /** The first node's time zone is the site's default, so that all gateways parse local times alike. */
@@ -20,7 +20,7 @@ export const nodeSchema = z.looseObject({
   host: z.string().refine((host) => parseHost(host) === host, 'must be an IP address or a host name'),
   portBase: z.int().min(1).max(65_000).optional(),
   roles: z.array(z.enum(ROLES)),
-  /** The pin of the node's key, which alone identifies it to its peers. Empty for a node that never enrolled. */
+  /** The SHA-256 of the node's public key, by which peers authenticate it. Empty for a node that never enrolled. */
   keyPin: keyPinSchema.or(z.literal('')),
   /** A permanent tombstone, which any node may set. */
   isRemoved: z.boolean().optional(),
@@ -50,7 +50,7 @@ export function nodeName({ number }: Pick<NodeRecord, 'number'>): string {
   return `node-${number}`;
 }
 
-/** The id and folder of a node's part. The first node has those of `lattice up`. */
+/** The id, and folder name, of a node's broker, gateway, store or console. Node 1 uses the same names as `lattice up`. */
 export function partId({ number }: NodeRecord, role: Role): string {
   return role === 'console' || (role === 'store' && number === 1) ? role : `${role}-${number}`;
 }
@@ -59,12 +59,12 @@ export function removedParts(roster: Roster, role: Role): string[] {
   return roster.filter(({ isRemoved }) => isRemoved).map((node) => partId(node, role));
 }
 
-/** Identifies the set of stores, and with it the placement of readings. */
+/** A key for the current set of store nodes. When it changes, so does the assignment of readings to stores. */
 export function storeSetOf(roster: Roster): string {
   return activeNodes(roster, 'store').map(nodeName).join();
 }
 
-/** The ports of the smallest `lattice up` mesh, then the node's own. */
+/** A node's ports: those of `lattice up` with one broker and one gateway, plus the node API and gossip ports. */
 export function portsOf({ portBase }: Pick<NodeRecord, 'portBase'>) {
   const { brokers, gateways, stores, console } = planMesh({
     brokers: 1,

@@ -3,7 +3,7 @@ import { systemClock as clock } from '../core/time/index.ts';
 import { repair, repairPairs, storeTargetSchema } from '../gateway/outputs/index.ts';
 import { storeConfigSchema } from '../store/config.ts';
 
-/** Not the current time, because this machine's clock may be behind. */
+/** The end of the time range to copy. Far in the future rather than now, because this machine's clock may be behind. */
 const END_MS = Date.UTC(2200, 0);
 
 /** Copies the points that a store lacks from the others in its group, then marks it as complete for queries. */

@@ -1,13 +1,13 @@
 import type { SettingsFile } from '../core/local-mesh/index.ts';
 import { ROLES } from './roles.ts';
 
-/** Keys that describe one machine. A bridge must run on one broker only. */
+/** Settings that a joining node does not inherit: they are machine-specific, and a bridge must run on only one broker. */
 const LOCAL_KEYS = ['dataDir', 'listen', 'http', 'metrics', 'links', 'bridges', 'artifacts'];
 
-/** The settings that a joining node inherits: `inputs`, `tls.required`, and the sections of roles rather than of named parts. */
+/** The settings that a joining node inherits: `inputs`, `tls.required`, and role sections (`gateway`, but not `gateway-1`). */
 export function sharedSettings({ sections }: Pick<SettingsFile, 'sections'>): Record<string, unknown> {
   const shared: Record<string, unknown> = sections.inputs === undefined ? {} : { inputs: sections.inputs };
-  // Certificate files belong to one machine.
+  // Share only `tls.required`, because certificate paths are machine-specific.
   if (sections.tls?.required) shared['tls'] = { required: true };
   for (const role of ROLES) {
     const entries = Object.entries(sections[role] ?? {}).filter(([key]) => !LOCAL_KEYS.includes(key));

@@ -41,7 +41,7 @@ const INTERVAL_MS = 1_000;
 const RETRY_MS = 3_000;
 const MEMBER_CHANGE_TIMEOUT_MS = 5_000;
 
-/** One node of a site. It keeps its parts, the Raft membership and its copy of the readings in line with the roster. */
+/** One node of a site. As the roster changes, it reconfigures its services, updates the Raft membership and copies readings. */
 export class SiteNode {
   readonly setup: NodeSetup;
   readonly tls: Omit<Credentials, 'caKey'>;
@@ -55,7 +55,7 @@ export class SiteNode {
   readonly #renewCertificate: ReturnType<typeof certificateRenewer>;
   readonly #saving = serial();
   readonly #applying = serial();
-  /** The roster that the parts run with. */
+  /** The roster from which the running services were last configured. */
   #applied: Roster | undefined;
   #appliedKeys: string | undefined;
   #appliedSettings: NodeSetup['settings'] | undefined;
@@ -87,14 +87,14 @@ export class SiteNode {
     return ownRecord(this.setup.state);
   }
 
-  /** Throws NODE_REMOVED, and the error of a part that cannot start. */
+  /** Throws NODE_REMOVED, or the startup error of the broker, gateway, store or console. */
   async start(): Promise<void> {
-    // The loop below saves these changes once there is room.
+    // Start even on a full disk: the roster loop below saves any changes once there is space.
     const unlessDiskFull = (error: unknown): void => {
       if (codeOf(error) !== 'DISK_FULL') throw error;
     };
     await this.#followAddress().catch(unlessDiskFull);
-    // The roster may have changed while this node was offline.
+    // Sync with the peers before starting any service, because the roster may have changed while this node was offline.
     await waitAtMost(clock, INTERVAL_MS, this.#peers.exchange().catch(unlessDiskFull));
     await this.apply();
     void this.#loop('exchange the roster', async () => {
@@ -119,12 +119,12 @@ export class SiteNode {
     return this.#update((state) => ({ ...state, nodes: mergeRosters(state.nodes, nodes) }));
   }
 
-  /** Only for active nodes of this site. */
+  /** The site's keys and `--store` credentials. Send them only to active nodes of this site. */
   secrets(): Pick<Sync, 'keys' | 'store'> {
     return { keys: this.keys.current, store: this.setup.settings.engines?.store };
   }
 
-  /** Adopts a peer's --store if it is the later choice. */
+  /** Switches to a peer's `--store` choice if it is newer than this node's. */
   followStore(store: StoreChoice | undefined): Promise<void> {
     return this.#saving(async () => {
       const { dataDir, settings } = this.setup;
@@ -139,7 +139,7 @@ export class SiteNode {
     });
   }
 
-  /** Reconfigures the parts if the roster, the site key or the store has changed. */
+  /** Reconfigures the node's services if the roster, the site key or the `--store` choice has changed. */
   apply(): Promise<void> {
     return this.#applying(async () => {
       const { nodes } = this.setup.state;
@@ -176,7 +176,7 @@ export class SiteNode {
   endpoints(): Endpoints {
     const { dataDir } = this.setup;
     const layout = siteLayout(this.setup);
-    // `lattice user` changes passwords in the file.
+    // Reread secrets.json, because `lattice user` may have changed passwords in it.
     const secrets = readSecrets(dataDir) ?? this.setup.secrets;
     const nodes = [{ ...this.own, host: layout.host }, ...this.#peers.others];
     return {
@@ -244,14 +244,15 @@ export class SiteNode {
     }
   }
 
-  /** Keeps the recorded address while the machine has it, and while it has none at all. */
+  /** Updates this node's address in the roster if the machine no longer has that address but has another one. */
   async #followAddress(): Promise<void> {
     const { own, setup } = this;
     const { advertise, bindAddress } = setup.network;
     const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaceAddresses()) : [advertise];
     const host = hosts.includes(own.host) ? own.host : (hosts[0] ?? own.host);
     setup.network = { ...setup.network, deviceHosts: [...new Set([host, ...hosts])] };
-    // Renews before other nodes learn of the address. A full disk must not stop the roster exchange.
+    // Renew the certificate before peers learn of a new address. Only log a failure, so that a full disk does not stop the roster
+    // exchange.
     await this.#renewCertificate(setup.network, clock.wallMs()).catch((error: unknown) =>
       this.log.warn({ reason: messageOf(error) }, 'failed to renew the server certificate'),
     );
@@ -272,7 +273,7 @@ export class SiteNode {
     const storeSet = storeSetOf(this.setup.state.nodes);
     if (this.setup.state.seededFor === storeSet || !runningRoles(this.own, this.setup.settings).includes('store'))
       return;
-    // Once every gateway writes to the new set, no reading can fall between the copy and the live writes.
+    // Copy only once every gateway writes to the new set of stores, or readings written during the copy could be missed.
     const involved = this.#peers.others.filter(({ roles }) => roles.includes('store') || roles.includes('gateway'));
     const statuses = [this.status(), ...involved.map((node) => this.#peers.statusOf(node))];
     if (statuses.some((status) => status?.runsWith !== storeSet)) return;

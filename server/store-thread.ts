@@ -8,7 +8,7 @@ import { storeConfigSchema } from '../store/config.ts';
 import { startStore } from '../store/service.ts';
 import { createNodeLog } from './log.ts';
 
-/* The store has its own thread, so that a query delays neither a PUBACK nor a heartbeat. Any message stops it. */
+/* Worker thread that runs the store, so that a query delays neither a PUBACK nor a heartbeat. Any message from the parent stops it. */
 const parent = parentPort as MessagePort;
 const log = createNodeLog({ level: workerData.level, base: { part: 'store' } });
 if (workerData.broker !== undefined) routeOverChannel(workerData.broker);

@@ -17,7 +17,7 @@ const tokenSchema = z.object({
   at: z.array(z.string().refine((address) => URL.canParse(`https://${address}`))).min(1),
   /** The fingerprint of the site's CA. */
   ca: z.string(),
-  /** The issuer's key pin. A removed node could sign itself a certificate in the issuer's name. */
+  /** The hash of the issuer's public key. The CA alone is not enough: a removed node could sign a certificate in the issuer's name. */
   key: z.string(),
   secret: z.string(),
 });
@@ -27,7 +27,7 @@ export function hashOf(text: string): string {
   return createHash('sha256').update(text).digest('hex');
 }
 
-/** The checksum keeps a mistyped token from being sent to a wrong address. */
+/** Appends a checksum, so that a mistyped token is rejected instead of being sent to a wrong address. */
 export function encodeToken({ node, at, ca, key, secret }: JoinToken): string {
   const body = Buffer.from(JSON.stringify({ node, at, ca, key, secret })).toString('base64url');
   return `lattice1.${body}.${hashOf(body).slice(0, 8)}`;
@@ -41,7 +41,7 @@ export function decodeToken(text: string): JoinToken {
   throw new LatticeError('TOKEN_INVALID', 'The join token is incomplete or mistyped.');
 }
 
-/** Whether its issuer listens on loopback only. */
+/** Whether the node that issued the token listens only on loopback. */
 export function isLocalToken({ at }: JoinToken): boolean {
   return at.every((address) => isLoopback(hostOf(`https://${address}`)));
 }
@@ -73,7 +73,7 @@ export class TokenStore {
     return { secret, expiresMs };
   }
 
-  /** Spends the token if `admit` succeeds. Throws TOKEN_INVALID, TOKEN_USED, TOKEN_EXPIRED. */
+  /** Marks the token as used if `admit` succeeds. Throws TOKEN_INVALID, TOKEN_USED, TOKEN_EXPIRED. */
   async redeem<T extends { name: string }>(secret: string, admit: () => Promise<T>): Promise<T> {
     const tokens = await this.#read();
     const token = tokens.find(({ hash }) => hash === hashOf(secret));

@@ -11,7 +11,7 @@ type EtcdChoice = NonNullable<SavedEngines['etcd']>;
 const TIMEOUT_MS = 5_000;
 const FILES = { caFile: 'LATTICE_ETCD_CA_FILE', certFile: 'LATTICE_ETCD_CERT_FILE', keyFile: 'LATTICE_ETCD_KEY_FILE' };
 
-/** The cluster that `--etcd` names. A new choice must answer a read. Throws USAGE, ETCD_UNAVAILABLE. */
+/** Resolves `--etcd` to connection settings, and tests changed ones with a read. Throws USAGE, ETCD_UNAVAILABLE. */
 export async function chooseEtcd(
   list: string,
   saved: EtcdChoice | undefined,
@@ -24,7 +24,7 @@ export async function chooseEtcd(
   if (withPath !== undefined) throw new LatticeError('USAGE', `--etcd takes URLs without a path, unlike ${withPath}.`);
   const files = Object.entries(FILES).flatMap(([key, name]) => (env[name] ? [[key, resolve(env[name])]] : []));
   const choice: EtcdChoice = Object.assign(
-    // Another cluster does not get the saved password.
+    // Reuse the saved login only if an endpoint is unchanged, so that the password is never sent to another cluster.
     { ...(endpoints.some((url) => saved?.endpoints.includes(url)) && saved) },
     { endpoints, prefix: saved?.prefix ?? etcdPrefixOf(siteId) },
     ...[Object.fromEntries(files), loginIn(env, 'LATTICE_ETCD'), ...members.map(({ login }) => login)],

@@ -21,7 +21,10 @@ import { chooseEtcd } from './etcd-choice.ts';
 import type { EngineOptions } from './options.ts';
 import { chooseStore } from './store-choice.ts';
 
-/** The settings with the engines that the options choose. Saves nothing. Throws USAGE, REFUSED_FOR_SAFETY, and an engine's errors. */
+/**
+ * Returns the settings with `--store` and `--etcd` applied; saves nothing. Throws USAGE, REFUSED_FOR_SAFETY, or the error of a
+ * failed connection test.
+ */
 export async function withEngineOptions(
   dataDir: string,
   settings: SettingsFile,
@@ -54,7 +57,7 @@ export async function withEngineOptions(
   return { ...settings, engines };
 }
 
-/** Saves the engines before the parts start, and returns notes for the user. */
+/** Saves the `--store` and `--etcd` choices, and returns notices for the user. Call before the node starts. */
 export async function adoptEngines(dataDir: string, settings: SettingsFile, keepDays?: number): Promise<string[]> {
   const { engines = {} } = settings;
   if (!isDeepStrictEqual(engines, readEngines(dataDir))) await saveEngines(dataDir, engines);
@@ -69,7 +72,7 @@ export async function adoptEngines(dataDir: string, settings: SettingsFile, keep
     );
   }
   if (previous !== undefined && (previous.etcd === undefined) !== (etcd === undefined)) {
-    // The other coordinator counts epochs of its own, which a gateway would ignore as older than its saved map's.
+    // Delete the saved shard maps. Raft and etcd number epochs independently, so a gateway would ignore new maps as outdated.
     for (const name of readdirSync(dataDir).filter((each) => /^gateway-\d+$/.test(each)))
       await removeMirrored(join(dataDir, name, 'shards.json'));
     notes.push(
@@ -93,7 +96,7 @@ function checkUnset({ file, sections }: SettingsFile, key: string, option: strin
 
 const coordinatorOf = ({ etcd }: Endpoints): string => (etcd ? `etcd at ${etcd.join(', ')}` : "the gateways' Raft log");
 
-/** The endpoints of the last start. A damaged file is ignored, since it is about to be replaced. */
+/** The endpoints saved by the previous start. A damaged file is ignored, since it is about to be replaced. */
 function lastEndpoints(dataDir: string): Endpoints | undefined {
   try {
     return existsSync(dataDir) ? loadEndpoints(dataDir) : undefined;

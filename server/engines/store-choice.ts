@@ -18,8 +18,8 @@ const CREDENTIALS = 'LATTICE_STORE_USERNAME and LATTICE_STORE_PASSWORD, or LATTI
 type Driver = NonNullable<EngineOptions['storeDriver']>;
 
 /**
- * The store that `--store` names. A new choice must accept a write and a query. The saved one is returned unchecked, so that the
- * same command line starts a site while its store is down. Throws USAGE, STORE_UNREACHABLE, STORE_AUTH, STORE_MISCONFIGURED.
+ * Resolves `--store` to a store configuration, and tests a changed one with a write and a query. An unchanged one is not tested,
+ * so that the site can start while its store is down. Throws USAGE, STORE_UNREACHABLE, STORE_AUTH, STORE_MISCONFIGURED.
  */
 export async function chooseStore(
   options: EngineOptions & { store: string },
@@ -69,7 +69,7 @@ function driverOf(target: StoreConfig | undefined): Driver | undefined {
   return target.bucket === undefined ? target.driver : 'influx2';
 }
 
-/** VictoriaMetrics comes first, since it also answers InfluxDB's ping. */
+/** Detects the kind of database at a URL. Probes for VictoriaMetrics first, since it also answers InfluxDB's ping. */
 async function detect(store: Pick<StoreConfig, 'url' | 'username' | 'password' | 'token'>): Promise<Driver> {
   if (CLUSTER_PATH.test(store.url)) return 'victoriametrics';
   const http = new HttpClient({ ...store, timeoutMs: TIMEOUT_MS }, { clock });
@@ -109,7 +109,7 @@ async function tryStore(target: StoreConfig): Promise<void> {
   }
 }
 
-/** Rethrows with the URL and the next step. The codes' own remedies are for a running gateway. */
+/** Returns a handler that rethrows a store error with the URL and setup advice; the default advice assumes a running gateway. */
 function explained(url: string, credentials: Login & { token?: string }): (cause: unknown) => never {
   return (cause) => {
     if (!(cause instanceof LatticeError)) throw cause;

@@ -6,7 +6,7 @@ export interface Login {
   password?: string;
 }
 
-/** Splits the credentials off an option's URL. The message never repeats the text, which may hold a password. Throws USAGE. */
+/** Splits the credentials off an option's URL. Throws USAGE, without quoting the URL, which may contain a password. */
 export function parseEngineUrl(option: string, text: string, example: string): { url: string; login: Login } {
   const url = URL.parse(text.trim());
   if (url === null || !/^https?:$/.test(url.protocol))
@@ -24,7 +24,7 @@ export function parseEngineUrl(option: string, text: string, example: string): {
   }
 }
 
-/** From PREFIX_USERNAME and PREFIX_PASSWORD. Throws USAGE. */
+/** Reads the environment variables `{prefix}_USERNAME` and `{prefix}_PASSWORD`. Throws USAGE. */
 export function loginIn(env: NodeJS.ProcessEnv, prefix: string): Login {
   const [username, password] = [env[`${prefix}_USERNAME`], env[`${prefix}_PASSWORD`]];
   if (username) return { username, password: password ?? '' };
