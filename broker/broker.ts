@@ -78,7 +78,7 @@ export interface Broker {
 }
 
 const SWEEP_INTERVAL_MS = 60_000;
-/** An oversized record would evict the whole journal. */
+/** Caps a packet at this fraction (1/n) of the journal's size, because an oversized record would evict the whole journal. */
 const PACKETS_IN_JOURNAL_MIN = 4;
 
 export async function createBroker(config: BrokerConfig, deps: BrokerDeps): Promise<Broker> {
@@ -217,7 +217,7 @@ class RunningBroker implements Broker {
       brokerId: config.id,
       incarnation,
       renewIncarnation: () => {
-        // A peer has seen a newer journal than this one, so feed offsets would be reused too.
+        // Reset the feed epoch too: a peer has seen a newer journal than this one, so feed offsets would be reused.
         store.state.feed.epoch = undefined;
         return renewIncarnation(config.dataDir, deps.random);
       },
@@ -251,7 +251,7 @@ class RunningBroker implements Broker {
     });
   }
 
-  /** The general path of a PUBLISH, and the fast path unless it is disabled. */
+  /** Creates the general PUBLISH handler (`ingress`) and, unless it is disabled, the fast path. */
   #createPublishPaths(
     port: BrokerFederationPort,
     inputs: InputRules,
@@ -387,7 +387,7 @@ class RunningBroker implements Broker {
     const deps = this.#deps;
     const store = this.#store;
     if (config.metrics === undefined) return undefined;
-    // Scrapes have their own schedule, so they need a separate meter.
+    // Give Prometheus scrapes their own event loop utilization meter, because each reading resets the meter's interval.
     const sources = { ...this.#healthSources, loopBusy: loopBusyMeter() };
     return new MetricsServer({
       tls: config.tls,

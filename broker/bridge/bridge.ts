@@ -44,7 +44,7 @@ export class Bridge {
   #state: BridgeState['state'] = 'connecting';
   #reason: string | undefined;
   #setsBridgeBit: boolean;
-  /** Since process start: an earlier process may have had different routes. */
+  /** Whether this process has subscribed yet. Not persisted, because an earlier process may have had different routes. */
   #wasSubscribed = false;
   #hasSentRetained = false;
   #running: Promise<void> | undefined;

@@ -16,7 +16,7 @@ export interface ConnectionOptions {
   clientId: string;
   /** Whether an MQTT 3.1.1 CONNECT sets the bridge bit. */
   setsBridgeBit: boolean;
-  /** Outlives the connection, because the remote broker may queue echoes while the bridge is down. */
+  /** Sent messages that may be echoed. Outlives the connection, because the remote broker may queue echoes while the bridge is down. */
   echoes: EchoMemory;
   packetBytesMax: number;
   subscriptions: readonly StoredSubscription[];
@@ -37,10 +37,10 @@ export interface ConnectionOptions {
 }
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Received messages awaiting fsync. Reading pauses at the limit. */
+/** Limit on received messages awaiting fsync. Reading pauses at the limit. */
 const INBOUND_MAX = 1_000;
 const NO_EXPIRY_S = 0xff_ff_ff_ff;
-/** Fixed header, length of the topic, packet id, and the path. */
+/** Allowance for a packet's fixed header, topic length, packet id and `lattice-path` property. */
 const PACKET_BYTES_EXTRA = 1_024;
 
 /** One connection to the remote broker. The bridge, not MQTT.js, reconnects and resends. */
@@ -64,7 +64,7 @@ export class BridgeConnection {
       inFlightMax: INBOUND_MAX,
     });
     client.on('packetsend', (packet) => {
-      // mqtt-packet writes the bit, and MQTT.js has no option for it.
+      // Set the bridge bit on the outgoing CONNECT: mqtt-packet can encode it, but MQTT.js has no option for it.
       const isMarked = packet.cmd === 'connect' && config.protocolVersion === 4 && setsBridgeBit;
       if (isMarked) Object.assign(packet, { bridgeMode: true });
     });
@@ -129,7 +129,8 @@ export class BridgeConnection {
       bytesMax: (properties?.maximumPacketSize ?? Number.POSITIVE_INFINITY) - PACKET_BYTES_EXTRA,
       carriesPath: isV5,
       echoesOf: (retain) => {
-        // MQTT 5 messages carry their path. A broker that honours the bridge bit echoes only retained messages, on SUBSCRIBE.
+        // Track echoes only for MQTT 3.1.1, as MQTT 5 detects loops by path. With the bridge bit, only retained messages echo, on
+        // SUBSCRIBE.
         const comesBack = !setsBridgeBit && (this.#hasAsked || sessionPresent);
         return !isV5 && (comesBack || (retain && !this.#hasAsked)) ? echoes : undefined;
       },
@@ -161,7 +162,7 @@ export class BridgeConnection {
       manualConnect: true,
       resubscribe: false,
       queueQoSZero: false,
-      // The cache is 65,536 buffers, one for each packet id: 10 MB.
+      // Disable MQTT.js's write cache, which preallocates a buffer for each of the 65,536 packet ids: 10 MB.
       writeCache: false,
       ...(username === undefined ? {} : { username }),
       ...(protocolVersion === 5 ? { properties } : {}),

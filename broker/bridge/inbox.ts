@@ -43,7 +43,7 @@ export class Inbox {
   async take({ topic: remoteTopic, ...rest }: InMessage, echoes: EchoMemory | undefined): Promise<void> {
     const { clientId, port, routes, breaker, counters, monotonicMs } = this.#options;
     const topic = routes.toLocal(remoteTopic);
-    // MQTT.js accepts any topic; a wildcard in one would close every link that it reaches.
+    // Reject invalid topics, which MQTT.js lets through: a wildcard in one would close every broker link that it reaches.
     const isTopic = topic !== undefined && !topic.startsWith('$') && !/[+#\0]/.test(topic);
     const properties = rest.properties && fromPacketProperties(rest.properties, this.#options.wallMs());
     if (

@@ -22,7 +22,7 @@ export class EchoMemory {
     this.#sent.set(key, { count, sinceMs: nowMs });
   }
 
-  /** Each sent message matches one echo. */
+  /** Whether a received message is the echo of a sent one. Each sent message matches at most one echo. */
   isEcho(topic: string, payload: Uint8Array | string, nowMs: number): boolean {
     const key = contentKey(topic, payload);
     const entry = this.#sent.get(key);
@@ -64,7 +64,7 @@ export class LoopBreaker {
   /** Call for every outbound message. */
   mayLeave({ topic, payload, retain, mayFlood }: Leaving, nowMs: number): boolean {
     const passes = this.#at(topic, payload, nowMs);
-    // A toggling retained value is not a repeat.
+    // Count a retained message as repeated only if it equals the topic's previous one, so that a toggling value is not a loop.
     const isSame = retain && this.#retained.get(topic) === passes;
     if (retain) this.#noteRetained(topic, passes);
     const isLoop = passes.out >= LOOP_PASSES && (isSame || passes.in >= LOOP_PASSES);

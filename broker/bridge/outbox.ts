@@ -113,7 +113,7 @@ export class Outbox implements SessionConsumer {
       this.#shed();
       return;
     }
-    // QoS 0 completes inside publish(), which would re-enter here for every message.
+    // Guard against recursion: a QoS 0 send completes inside publish(), which would re-enter here for every message.
     if (this.#isSending) return;
     this.#isSending = true;
     try {

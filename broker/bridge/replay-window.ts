@@ -10,14 +10,14 @@ export class ReplayWindow {
   #untilMs = Number.NEGATIVE_INFINITY;
   #hasBacklog = false;
 
-  /** `hasBacklog`: the session was resumed, so queued messages may precede the replay. */
+  /** Call on SUBSCRIBE. `hasBacklog`: the session was resumed, so queued messages may precede the replay. */
   open(nowMs: number, hasBacklog: boolean): void {
     this.#settled.clear();
     this.#untilMs = nowMs + WINDOW_MS;
     this.#hasBacklog = hasBacklog;
   }
 
-  /** For a message with the retain flag. `isRepeat`: its payload was received before. */
+  /** Whether a message with the retain flag is a replay. `isRepeat`: its payload was received before. */
   isReplay(topic: string, isRepeat: boolean, nowMs: number): boolean {
     if (nowMs > this.#untilMs || this.#settled.has(topic)) return false;
     if (isRepeat || !this.#hasBacklog) this.#settled.add(topic);

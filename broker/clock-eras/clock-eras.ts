@@ -12,7 +12,7 @@ export interface ClockErasOptions {
   run: string;
   clock: Clock;
   trust: TimeTrust;
-  /** Since the machine booted. */
+  /** Time since the machine booted. */
   uptimeMs: number;
   lastNtpSyncMs: () => Promise<number | undefined>;
   /** Neither method throws or rejects. */
@@ -28,7 +28,7 @@ const HEAD_START_MS_MAX = 600_000;
 
 /** Records steps of the broker's clock, so that gateways can correct earlier receive times. */
 export class ClockEras {
-  /** Called when an era begins, ends or is corrected. */
+  /** Called when a clock era (the period between two clock steps) begins, ends or is corrected. */
   onChange: () => void = () => {};
   readonly #options: ClockErasOptions;
   readonly #timer: Timer;
@@ -87,7 +87,7 @@ export class ClockEras {
     this.#save([...this.#eras, { run: this.#options.run, tag, ...times, offsetsMs: [], isOpen: true }]);
   }
 
-  /** A time that NTP has confirmed is right, so a later step can only be wrong. */
+  /** Stops correcting past timestamps once NTP has confirmed the clock, because a later step can then only be wrong. */
   async #closeIfConfirmed(): Promise<void> {
     const { clock, trust, lastNtpSyncMs } = this.#options;
     if (!this.#current.isOpen) return;

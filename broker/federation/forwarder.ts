@@ -7,7 +7,7 @@ export interface ForwarderOptions {
   brokerId: string;
   routes: () => Routes;
   neighbourOf: (peer: string) => Neighbour | undefined;
-  /** Handles a frame whose destination number `index` is this broker. */
+  /** Handles a frame addressed to this broker, which is `frame.destinations[index]`. */
   onData: (frame: DataFrame, index: number, from: Neighbour) => Promise<void> | undefined;
   onAck: (ack: Ack) => void;
   onDatagram: (datagram: Datagram) => void;

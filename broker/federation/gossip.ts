@@ -18,7 +18,7 @@ export interface GossipOptions {
   onOutbid: (count: number) => void;
   /** The topology changed. */
   onRoutes: () => void;
-  /** Another broker's advertisement or filters changed. */
+  /** Called when another broker's advertisement or filters change. */
   onLearned: () => void;
 }
 

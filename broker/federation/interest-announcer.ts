@@ -72,7 +72,7 @@ export class InterestAnnouncer {
     this.#check();
   }
 
-  /** A broker that left reports its applied version again when it returns. */
+  /** Forgets the filter versions acknowledged by the brokers that `left`. They acknowledge again when they return. */
   onReachable(left: readonly string[]): void {
     for (const node of left) this.#applied.delete(node);
     this.#check();

@@ -48,7 +48,7 @@ export class InterestFollower {
       this.#pull(neighbour, node);
       return;
     }
-    // The previous acknowledgement may have been lost.
+    // Acknowledge the applied version again, because the previous acknowledgement may have been lost.
     const known = table.version(node);
     if (known !== undefined) reportApplied(node, known.boot, known.version);
   }

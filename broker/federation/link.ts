@@ -134,7 +134,7 @@ export class Link {
     this.#onClosed(connection, new LatticeError('LINK_DOWN', 'This broker started a new incarnation.'));
   }
 
-  /** Records a connection refused by either end. A link that is up stays up. */
+  /** Records that either end refused a connection. Has no effect while another connection of this link is established. */
   refused(error: LatticeError): void {
     if (this.#neighbour === undefined) this.#enter('refused', error);
   }

@@ -38,7 +38,7 @@ export interface Hop {
 
 const TICKS = 4;
 const APPLIED = 'applied';
-/** How long compared retained messages wait for the streams. On timeout, the next comparison fetches them again. */
+/** How long retained messages found by anti-entropy wait for their origin's stream. On timeout, the next comparison refetches them. */
 const CATCH_UP_MS_MAX = 10_000;
 
 type ReachableCallback = (joined: readonly string[], left: readonly string[]) => void;
@@ -263,7 +263,7 @@ export class FederationNode {
     return this.#catchUp.caughtUp(node, timeoutMs);
   }
 
-  /** Omits brokers whose next link filters out the topic, so that another member gets the message. */
+  /** The brokers with members of each matching shared subscription, except those behind a link that filters out the topic. */
   shareNodes(topic: string): ReadonlyMap<string, readonly string[]> {
     const { shares } = this.#interest.routeOf(topic);
     if (shares.size === 0) return shares;

@@ -41,7 +41,7 @@ export class OwnIncarnation {
     });
   }
 
-  /** At most once per process: no peer can be ahead of an incarnation that this process started. */
+  /** Starts a new incarnation (journal id) after a rollback. At most once per process: no peer can be ahead of the new one. */
   renew(node: string): void {
     const { port, log, onRenewed } = this.#options;
     if (this.#renewal !== undefined) return;

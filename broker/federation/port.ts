@@ -22,7 +22,7 @@ export interface FederatedMessage {
   shares?: readonly ShareTarget[];
   /** Deliver only to `shares`. */
   isForShareOnly?: true;
-  /** Gateways get it from its origin's feed. */
+  /** Set if gateways fetch the message from the origin broker's journal (its feed). */
   isFed?: true;
   /** The message's sequence at its origin, used to deduplicate it when a session migrates. */
   sequence?: number;
@@ -38,7 +38,7 @@ export interface RetainedEntry {
   stampBroker: string;
 }
 
-/** The batch completes its origin's journal up to `until`, exclusive. */
+/** Where a batch came from. With it, this broker has the origin's journal up to position `until`, exclusive. */
 export interface BatchSource {
   origin: string;
   incarnation: string;
@@ -50,7 +50,7 @@ export interface FederationPort {
   readonly brokerId: string;
   /** Persistent id of the data folder. An empty folder gets a new one. */
   readonly incarnation: string;
-  /** Call when a peer has received more than the journal holds. Durable once it resolves. */
+  /** Assigns a new `incarnation`, durably. Call when a peer has received more records than this journal holds. */
   renewIncarnation(): Promise<void>;
 
   /** Distinct filters of connected clients and persistent sessions, without `$SYS`. */
@@ -110,7 +110,7 @@ export interface Cluster {
   onDatagram(kind: string, handler: (from: string, body: Buffer) => void): () => void;
   /** Resolves true once every reachable broker has applied this broker's current subscriptions, or false on timeout. */
   interestSettled(timeoutMs: number): Promise<boolean>;
-  /** Resolves true once `node` has its messages published so far at all reachable brokers, or false on timeout. */
+  /** Resolves true once `node` has received everything published for it so far at reachable brokers, or false on timeout. */
   caughtUp(node: string, timeoutMs: number): Promise<boolean>;
   /** The remote `$share/{group}/{filter}` subscriptions that match a topic, each with the brokers that have members. */
   shareNodes(topic: string): ReadonlyMap<string, readonly string[]>;

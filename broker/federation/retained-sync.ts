@@ -107,13 +107,13 @@ export class RetainedSync {
   }
 
   async #merge(from: Neighbour, entries: readonly RetainedEntry[]): Promise<void> {
-    // A full disk must not fail the link. The next comparison retries.
+    // Ignore a failed merge, so that a full disk does not close the link. The next comparison retries.
     const won = await this.#options.port.mergeRetained(entries).catch(() => 0);
     from.counters.retainedHealed += won;
     if (won > 0) this.#passOn(from);
   }
 
-  /** Calls made during one catch-up request share the next one. */
+  /** Waits for the incoming streams to catch up. Calls made while a request is in flight share one follow-up request. */
   #streamsCaughtUp(): Promise<boolean> {
     this.#following ??= this.#asked.then(() => {
       this.#following = undefined;

@@ -29,21 +29,21 @@ export class StreamCounters {
     if (counters !== undefined) counters.resends += 1;
   }
 
-  /** For QoS 1 and 2 messages. */
+  /** Counts and logs QoS 1 and 2 messages that were dropped for `node`. */
   dropped(node: string, cause: DropCause, count: number): void {
     this.#countDropped(node, cause, count);
     const fields = { code: 'LINK_BACKLOG_DROPPED', node, cause, count };
     this.#options.log.error(fields, 'dropped messages for a remote broker');
   }
 
-  /** For QoS 0 messages dropped from a link's queue. */
+  /** Counts QoS 0 messages dropped from a link's queue. */
   shed(hop: string, count: number): void {
     const counters = this.#options.countersOf(hop);
     if (counters !== undefined) counters.dropped.volatile += count;
     if (count > 0) this.#options.port.noteGap(hop, 'volatile', count);
   }
 
-  /** For a QoS 0 message without a route. */
+  /** Counts a QoS 0 message dropped because there is no route to `node`. */
   unreachable(node: string): void {
     this.#countDropped(node, 'volatile', 1);
   }

@@ -20,7 +20,7 @@ export interface StreamsOptions {
   /** Whether a broker's filters are up to date. */
   isCurrent: (node: string) => boolean;
   neighbourOf: (peer: string) => Neighbour | undefined;
-  /** A destination is ahead of this journal. */
+  /** Called when a destination has received more than this journal holds, so the data folder was rolled back. */
   onRollback: (node: string) => void;
   onAdvanced: (node: string) => void;
   onDatagram: (datagram: Datagram) => void;

@@ -24,7 +24,7 @@ interface Shard {
   cost: number;
   activeUntilMs: number;
   isActive: boolean;
-  /** Boyer-Moore majority vote. */
+  /** The backlog's most frequent topic and its counter, by the Boyer-Moore majority vote algorithm. */
   topic: string;
   votes: number;
 }
@@ -40,24 +40,24 @@ const VOTES_MIN = 1_000;
 export const ingestCost = (topic: string, payloadBytes: number): number => MESSAGE_COST + topic.length + payloadBytes;
 
 /**
- * The messages that the gateways of this site have yet to fetch. Only shards that a gateway is fetching count against the window:
- * for the others, the journal is the outage buffer.
+ * Tracks the messages that this site's gateways have yet to fetch. Only shards that a gateway is fetching count towards
+ * backpressure: for the others, the journal is the outage buffer.
  */
 export class FeedBacklog {
-  /** Called after each batch, with its cost. */
+  /** Called after a gateway fetches a batch, with the batch's total `ingestCost`. */
   onProgress: (cost: number) => void = () => {};
   readonly #options: FeedBacklogOptions;
   readonly #shards: Shard[];
   /** Past samples of the received offsets, kept until everything before them is fetched. */
   #marks: { atMs: number; offsets: number[] }[] = [];
   #activeCost = 0;
-  /** The cost fetched in about the last `WINDOW.ms`. */
+  /** The total `ingestCost` of the messages fetched in about the last `WINDOW.ms`. */
   #recent = { cost: 0, atMs: 0 };
 
   constructor(options: FeedBacklogOptions) {
     this.#options = options;
     const cursors = options.feed.consumers.get(options.site);
-    // After a restart, devices may reconnect before the gateways do.
+    // Assume at first that known gateways are fetching, because after a restart devices may reconnect before they do.
     const isActive = cursors !== undefined;
     const activeUntilMs = isActive ? options.clock.monotonicMs() + GATEWAY_SILENCE_MS : Number.NEGATIVE_INFINITY;
     this.#shards = zeroPerShard().map((_, shard) => {
@@ -65,7 +65,7 @@ export class FeedBacklog {
     });
   }
 
-  /** The cost that can be added before the backlog exceeds about a second of gateway work. May be negative. */
+  /** The `ingestCost` that can be added before the backlog exceeds about a second of gateway work. May be negative. */
   get room(): number {
     return Math.max(WINDOW.costMin, this.#recent.cost) - this.#activeCost;
   }
@@ -148,7 +148,7 @@ export class FeedBacklog {
     this.#activeCost = 0;
     for (const [index, shard] of this.#shards.entries()) {
       shard.isActive = nowMs < shard.activeUntilMs;
-      // The offsets also cover messages that `add` has not seen: those of bridges, and those from before a restart.
+      // Estimate the cost from the offsets too, since `add` sees neither bridged messages nor those from before a restart.
       if (shard.isActive) this.#activeCost += Math.max(shard.cost, this.#waiting(index) * MESSAGE_COST);
     }
   }

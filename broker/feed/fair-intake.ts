@@ -19,15 +19,15 @@ export interface ThrottledPublisher {
 
 /** Each connection's allowance regardless of backlog, in `ingestCost`: about 150 readings, then 70 a second. */
 const GUARANTEED = { burst: 32 * 1_024, perMs: 16 };
-/** The part of each batch that paused connections may refill. The rest drains a backlog that exceeds the window. */
+/** The fraction of each fetched batch's cost that paused connections get as credit. The rest drains an excess backlog. */
 const REFILL_SHARE = 0.5;
-/** The shortest messages cost several times their bytes. */
+/** A cautious estimate of `ingestCost` per byte read, since the shortest messages cost several times their size. */
 const COST_PER_BYTE = 8;
 const READ_BYTES_MIN = 1_024;
 const TICK_MS = 250;
-/** For this long after the window was full, room is rationed; otherwise the first connection to resume would take it all. */
+/** For this long after the backlog was full, capacity is rationed; otherwise the first connection to resume would take it all. */
 const CONTENDED_MS = 1_000;
-/** A connection is reported after `afterMs` of repeated pauses, until `quietMs` pass without one. */
+/** A connection is reported as throttled after `afterMs` of repeated pauses, until `quietMs` pass without one. */
 const REPORT = { afterMs: 1_000, quietMs: 2_000, rateShare: 0.25 };
 
 /**
@@ -62,12 +62,12 @@ export class FairIntake {
     this.#recent.delete(share);
   }
 
-  /** The room that any connection may take. */
+  /** Spare backlog capacity that any connection may use, in `ingestCost`. Zero while capacity is rationed. */
   get freeRoom(): number {
     return this.#isContended ? 0 : this.backlog.room;
   }
 
-  /** Fastest first. Omits moderate clients that were only paused briefly during another's flood. */
+  /** The throttled publishers, fastest first. Omits moderate clients that were only paused briefly during another's flood. */
   throttled(): ThrottledPublisher[] {
     const nowMs = this.clock.monotonicMs();
     const ranked = [...this.#recent]
@@ -117,7 +117,7 @@ export class FairIntake {
 
 export class IntakeShare {
   readonly publisher: Publisher;
-  /** In `ingestCost`. A large message makes it negative. */
+  /** How much the connection may still publish, in `ingestCost`. A large message makes it negative. */
   credit = GUARANTEED.burst;
   charged = 0;
   topic = '';
@@ -149,7 +149,7 @@ export class IntakeShare {
 
   available(): number {
     const { freeRoom: room, clock } = this.#intake;
-    // Usage that fitted in the window incurs no debt.
+    // While the backlog has spare capacity, forgive any negative credit.
     if (room > 0) this.credit = Math.max(0, this.credit);
     else if (this.credit <= 0) {
       const nowMs = clock.monotonicMs();

@@ -27,17 +27,17 @@ export interface InputRulesOptions {
   permissionsOf: (user: InputsQuery['user']) => { mayRead(topic: string): boolean };
 }
 
-/** Limit on ended rule spans whose messages are still in the journal. The oldest is dropped first. */
+/** Limit on replaced or removed rules that are kept for messages still in the journal. The oldest is dropped first. */
 const ENDED_SPANS_MAX = ADDED_RULES_MAX;
 const RETRY_MS = 1_000;
 
 /**
- * This broker's input rules, and the topics that no rule matches. Added rules and this broker's spans are retained messages on
- * reserved topics, so they are persisted, replicated and backed up like accounts.
+ * This broker's input rules, and the topics that no rule matches. Added rules and their spans (the journal range in which each
+ * applies) are retained messages on reserved topics, so they are persisted, replicated and backed up like accounts.
  */
 export class InputRules {
   readonly unread: UnreadTopics;
-  /** Identifies the current spans; empty if there are none. */
+  /** Identifies the current `spans` (each rule with the journal range in which it applies); empty if there are none. */
   version = '';
   spans: RuleSpan[] = [];
   /** Called when a topic's route may have changed. */
@@ -59,7 +59,7 @@ export class InputRules {
     this.unread = new UnreadTopics(clock, this.isUnread);
     const [saved] = store.state.retained.matching(this.#spansTopic);
     const spans = (saved && tryParseJson(saved.payload, ruleSpansSchema)) ?? [];
-    // After a restore or a lost journal, the spans are those of another journal.
+    // Discard saved rule ranges that lie beyond the journal's end: after a restore or data loss, they refer to another journal.
     const isStale = spans.some(({ from, until }) => (until ?? from) > this.#nextSequence());
     this.#use(isStale ? [] : spans);
     this.#update(isStale);

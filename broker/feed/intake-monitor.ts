@@ -13,7 +13,7 @@ export interface IntakeMonitorOptions {
 }
 
 const INTERVAL_MS = 1_000;
-/** Longer than a gateway failover. */
+/** An older backlog is reported as a problem. Longer than a gateway failover takes. */
 const BACKLOG_AGE_MS_MAX = 10_000;
 const THROTTLED_LISTED_MAX = 10;
 const NAME_CHARS_MAX = 128;

@@ -1,4 +1,4 @@
-/** Enough for a reader that keeps up. One that is further behind reads from disk. */
+/** The cache size: enough for a reader that keeps up. One that is further behind reads from disk. */
 const TAIL_BYTES = 2 * 1_024 * 1_024;
 
 /** Caches the latest journal records that the in-process gateway has not read. */
@@ -18,14 +18,14 @@ export class JournalTail {
     if (record.length <= TAIL_BYTES) this.#bounds.push(this.#end + record.copy(this.#bytes, this.#end));
   }
 
-  /** A view that is valid until the tail changes. */
+  /** The cached record at `position`, as a view that is valid until the cache changes. */
   at(position: number): Buffer | undefined {
     const index = position - this.#firstPosition;
     if (index < 0 || index >= this.#bounds.length - 1) return undefined;
     return this.#bytes.subarray(this.#bounds[index], this.#bounds[index + 1]);
   }
 
-  /** Moves the remainder to the front, so that a quiet node touches few memory pages. */
+  /** Evicts earlier records and moves the rest to the buffer's start, so that a quiet node touches few memory pages. */
   dropBelow(position: number): void {
     const count = Math.min(position - this.#firstPosition, this.#bounds.length - 1);
     if (count <= 0) return;

@@ -32,7 +32,7 @@ export interface FeedOriginOptions {
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
 }
 
-/** Further concurrent requests get an error. */
+/** Limit on concurrent feed requests. Any beyond it get an error. */
 export const REQUESTS_MAX = 4_096;
 const EPOCH_DIGITS = 16;
 /** Deferred cursors get a write of their own after this many times `commitDelayMs`. */
@@ -108,7 +108,7 @@ export class FeedOrigin {
     return this.#options.eras?.addTo(result) ?? result;
   }
 
-  /** A consumer ahead of the journal means that the journal's tail was lost, as after a restore. */
+  /** Whether `epoch` is current. A consumer ahead of the journal ends the epoch: the journal's tail was lost, as after a restore. */
   #checkEpoch(epoch: string, offsets: Offsets): boolean {
     const { feed } = this.#store.state;
     if (epoch === feed.epoch && offsets.some(([shard, offset]) => offset > feed.received[shard]!))
@@ -122,7 +122,8 @@ export class FeedOrigin {
     while (feed.epoch === undefined) await this.#beginEpoch();
     const { epoch } = feed;
     if (isGateway && !feed.consumers.has(site)) {
-      // Messages trimmed before another site first connected do not count as lost for it.
+      // Start another site's cursors at the oldest message, so that messages trimmed before it first connected do not count as
+      // lost.
       const cursors = site === this.#options.site ? [] : oldest.map((offset, shard) => ({ shard, offset, counts: {} }));
       await this.#store.commit({ kind: 'feedCommit', epoch, site, cursors });
     }
@@ -142,7 +143,8 @@ export class FeedOrigin {
 
   async #fetch({ from, waitMs, rulesVersion }: FetchRequest, consumer: Consumer): Promise<FeedResult> {
     const { inputs } = this.#options;
-    // Another site's gateways, perhaps behind a slow link, never slow this site's devices.
+    // Track the backlog only for this site, so that another site's gateways, perhaps on a slow link, never throttle local
+    // devices.
     const backlog = consumer.site === this.#options.site ? this.#options.backlog : undefined;
     backlog?.requested(from, waitMs);
     if ((rulesVersion ?? inputs.version) === inputs.version) await this.#poll(from, waitMs);
@@ -196,7 +198,7 @@ export class FeedOrigin {
       return this.#store.commit({ kind: 'feedCommit', epoch, site, cursors });
     });
     this.#unsaved.clear();
-    // Also after a failure: on a full disk, only trimming makes room for the cursors.
+    // Trim the journal even if the writes failed: on a full disk, only trimming makes room for the cursors.
     await Promise.all(writes).finally(() => this.#store.trim(neededFrom));
   }
 }

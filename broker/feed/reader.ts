@@ -11,8 +11,8 @@ const READ_BYTES = 256 * 1_024;
 const RECENT_MARKS_MAX = 64;
 
 /**
- * Reads messages by shard and offset. Offsets are not stored, so the reader counts forward from a mark. After dropped or corrupt
- * records it counts backward from the next mark, which also gives the exact size of the loss.
+ * Reads messages by shard and offset. Records do not store offsets, so the reader counts forward from a mark (a journal position
+ * with known offsets). After dropped or corrupt records it counts backward from the next mark, which also sizes the loss.
  */
 export class FeedReader {
   readonly #store: Pick<BrokerStore, 'log' | 'state'>;
@@ -48,7 +48,7 @@ export class FeedReader {
     const head = this.#head();
     const scan = new Scan(from, [start, head], this.#names, options);
     while (scan.position < head.position && !scan.isFull) {
-      // The tail extends to the head, so no await happens while the scan holds views of it.
+      // The cache reaches the journal's end, so after a cache hit no await occurs that could invalidate the scan's views of it.
       const recent = scan.position < this.#store.log.firstPosition ? undefined : this.#tail?.at(scan.position);
       if (recent !== undefined) {
         scan.add(recent);
@@ -62,7 +62,7 @@ export class FeedReader {
         scan.add(asBuffer(payload));
       }
     }
-    // Messages that are counted but missing from the journal are lost.
+    // At the journal's end, adopt its offsets: messages that were counted but not found are lost.
     if (scan.position === head.position) scan.jumpTo(head);
     if (this.#recent.push({ position: scan.position, offsets: scan.offsets }) > RECENT_MARKS_MAX) this.#recent.shift();
     const messages = scan.messages();
@@ -78,7 +78,7 @@ export class FeedReader {
     return { position: position + 1, offsets: [...feed.received] };
   }
 
-  /** The latest mark with none of the requested messages before it. */
+  /** The latest known position from which a scan would miss none of the requested messages. */
   #markBefore(from: Offsets): FeedMark | undefined {
     const fits = ({ offsets }: FeedMark): boolean => from.every(([shard, offset]) => offsets[shard]! <= offset);
     let best = this.#store.state.feed.marks.findLast(fits);

@@ -38,7 +38,7 @@ export interface FeedRecorderOptions {
 const LOSS_RETRY_MS = 1_000;
 const SPARE_WRITERS_MAX = 32;
 
-/** Decides which messages enter the feed, issues their receipts, and journals QoS 0 messages after they were routed. */
+/** Decides which messages gateways ingest, assigns their shard and receive time, and journals QoS 0 messages after routing. */
 export class FeedRecorder {
   readonly #options: FeedRecorderOptions;
   readonly #times: DistinctReceiveTimes | undefined;
@@ -75,7 +75,7 @@ export class FeedRecorder {
     return this.#options.isAnnouncer(account) ? shardOf(this.#options.site, account) : NO_SHARD;
   }
 
-  /** Whether `announcerShardOf` takes precedence over `shardOf` for a topic. */
+  /** Whether Home Assistant discovery may claim the topic, in which case `announcerShardOf` takes precedence over `shardOf`. */
   isAnnounceable(topic: string): boolean {
     return isAnnounceable(topic, this.#options.routeOf);
   }

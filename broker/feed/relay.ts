@@ -21,7 +21,7 @@ export interface FeedRelayOptions {
   origin: FeedOrigin;
   federation: LinkFederation;
   clock: Clock;
-  /** Random, so that a response meant for the previous process matches no request. */
+  /** The first request id. Random, so that a response meant for the previous process matches no request. */
   firstToken: number;
   compresses: boolean;
 }
@@ -29,7 +29,7 @@ export interface FeedRelayOptions {
 const REQUEST = 'feed-request';
 const RESPONSE = 'feed-response';
 const LOCAL_BATCH_BYTES = 512 * 1_024;
-/** Smaller, since other traffic on the link waits behind a batch. */
+/** Batches sent over a broker link are smaller, since other traffic on the link waits behind them. */
 const LINK_BATCH_BYTES = 128 * 1_024;
 const HOPS_MAX = 16;
 
@@ -54,7 +54,7 @@ interface Pending {
   timer: Timer;
 }
 
-/** Gateways consume the feed, and operators may look at it. Throws TOPIC_FORBIDDEN. */
+/** Allows gateways any feed request, and operators only `origins` and `state`. Otherwise throws TOPIC_FORBIDDEN. */
 function authorize({ role, username }: Identity, type: FeedRequest['type']): void {
   if (role === 'gateway' || (role === 'operator' && (type === 'origins' || type === 'state'))) return;
   throw new LatticeError('TOPIC_FORBIDDEN', `"${username}" may not consume the feed.`);
@@ -141,7 +141,7 @@ export class FeedRelay {
     const envelope = tryParseJson(body, envelopeSchema);
     if (envelope === undefined || envelope.request.type === 'origins') return;
     const { request, site, isGateway, replyTo, token } = envelope;
-    // A broker enforces its own exports, whatever the request says.
+    // Add this broker's own export filters instead of trusting the request to carry them.
     for (const node of new Set([from, replyTo])) {
       const hop = federation.hopTo?.(node);
       if (hop === undefined) return;

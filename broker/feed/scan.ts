@@ -21,7 +21,7 @@ export interface ReadOptions {
 
 /** Limits the work for one request when few messages are wanted. */
 const SCAN_BYTES_MAX = 4 * 1_024 * 1_024;
-/** A gateway decodes a batch in one turn of the event loop, which under `serve` is also the broker's. */
+/** Limit on messages per batch. A gateway decodes a batch synchronously, which under `lattice serve` also blocks the broker. */
 const BATCH_MESSAGES = 4_096;
 const ACCOUNT_NAMES_MAX = 32_768;
 

@@ -36,8 +36,8 @@ export interface BalancerOptions {
 
 const LIST_INTERVAL_MS = 1_000;
 /**
- * Minimum interval between lists that differ only in weights. Weights change constantly under load and every client gets each
- * list, which unthrottled outnumbered the readings of 5,000 devices several times.
+ * Minimum interval between broker lists that differ only in weights. Weights change constantly under load and every client gets
+ * each list; unthrottled, the lists outnumbered the readings of 5,000 devices several times.
  */
 const WEIGHTS_INTERVAL_MS = 15_000;
 
@@ -130,7 +130,7 @@ export class Balancer {
     publish(meshTopic(site, brokerId, 'reply'), Buffer.from(JSON.stringify(reply)));
   }
 
-  /** Publishes the list if more than its timestamps changed. */
+  /** Publishes the broker list if anything but its timestamps changed. */
   #publishList(): void {
     if (this.#health === undefined) return;
     const list = this.#roster.list({ ...this.#health, isDraining: this.isDraining });

@@ -15,7 +15,7 @@ const BATCHES = 50;
 const BATCH_MIN = 5;
 const BATCH_INTERVAL_MS = 200;
 
-/** Administrative clients must still reach a draining broker. */
+/** Whether a role may stay connected to a draining broker, which administrative clients must still reach. */
 export function staysWhileDraining(role: Role): boolean {
   return role === 'operator' || role === 'console' || role === 'store';
 }

@@ -28,7 +28,7 @@ interface Seen {
   payload: Buffer;
   /** Undefined if the payload is not valid health for the topic's broker. */
   health: BrokerHealth | undefined;
-  /** Monotonic. Undefined if the only message is a stale one found at startup. */
+  /** When the health message last changed, in monotonic time. Undefined if only a stale one was found at startup. */
   heardMs: number | undefined;
 }
 

@@ -6,7 +6,7 @@ export interface Load {
   queuedMax: number;
   /** Event loop utilization, 0 to 1. */
   loopBusy: number;
-  /** From a message's arrival to its sync. */
+  /** The 99th percentile of the time from a message's arrival to its fsync. */
   commitP99Ms: number;
 }
 

@@ -34,7 +34,7 @@ export interface HealthSources {
   limits: Pick<BrokerLimits, 'connectionsMax' | 'retainedBytesMax' | 'sessionQueueMessagesMax'>;
 }
 
-/** Commit latency is kept per health interval, over the last minute. */
+/** The number of commit latency histograms: one per health interval, covering the last minute. */
 export const HEALTH_WINDOWS = Math.ceil(60_000 / HEALTH_INTERVAL_MS);
 
 const MS_PER_S = 1_000;

@@ -11,7 +11,7 @@ export interface LinkGapsOptions {
 /** Aggregates dropped link messages, so that many drops produce few reports. */
 export class LinkGaps {
   readonly #options: LinkGapsOptions;
-  /** By cause and destination, so its size is limited by the number of brokers. */
+  /** Unpublished gaps, keyed by cause and destination, so that the number of brokers limits the map's size. */
   readonly #waiting = new Map<string, LinkGap>();
 
   constructor(options: LinkGapsOptions) {
@@ -39,7 +39,7 @@ export class LinkGaps {
       return;
     }
     known.count += gap.count;
-    // The wall clock may have stepped back, and a retried gap is older.
+    // Widen the time range both ways: the wall clock may have stepped back, and a retried gap is older.
     known.fromMs = Math.min(known.fromMs, gap.fromMs);
     known.toMs = Math.max(known.toMs, gap.toMs);
   }

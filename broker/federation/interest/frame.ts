@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** Per broker. Receivers refuse and count a larger set. */
+/** Limit on one broker's subscription filters. Receivers refuse and count a larger set. */
 export const FILTERS_MAX = 1_000_000;
 const FRAME_TEXT_BYTES_MAX = 256 * 1024;
 
@@ -26,7 +26,7 @@ export const interestFrameSchema = z.object({
 
 export type InterestFrame = z.infer<typeof interestFrameSchema>;
 
-/** Versions are comparable only within one boot. */
+/** A version of a broker's filter set. Versions are comparable only within one process run (`boot`). */
 export interface InterestVersion {
   boot: string;
   version: number;

@@ -4,7 +4,7 @@ import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/inde
 export interface TopicRoute {
   /** Brokers with a subscriber to the topic, directly or under its shard prefix. */
   readonly nodes: ReadonlySet<string>;
-  /** For an ingested topic, the route of a message that is in no feed: it includes the brokers of the shard's gateways. */
+  /** The route for a message on an ingested topic that gateways cannot fetch from a journal: it adds the gateways' brokers. */
   readonly unfed?: TopicRoute;
   /** For each `$share/{group}/{filter}` that matches it, the brokers with members, sorted. */
   readonly shares: ReadonlyMap<string, readonly string[]>;

@@ -12,7 +12,7 @@ export interface RetainedKey {
 /** The number of groups, and of buckets per group. */
 export const FANOUT = BucketSums.FANOUT;
 export const BUCKETS = FANOUT * FANOUT;
-/** Two 32-bit halves. */
+/** The size of a bucket's checksum: two 32-bit halves. */
 export const SUM_BYTES = 8;
 
 /**

@@ -44,7 +44,7 @@ export function address(
       const index = indexOf.get(broker);
       return index === undefined || (closed & (1 << index)) !== 0 ? [] : [{ filter, to: index }];
     });
-    // An old journal may hold more shares than a frame allows, which would stall the stream.
+    // Truncate the shared subscriptions: an old journal may hold more than a frame allows, which would stall the stream.
     const shares = allShares?.slice(0, SHARES_MAX);
     for (const share of shares ?? []) anyTo |= 1 << share.to;
     if (to === 0 && (shares?.length ?? 0) === 0) continue;

@@ -68,7 +68,7 @@ export class BatchSender {
     for (const { position, payload } of records) {
       if (position >= limit) break;
       const found = messagesAt(port, position, payload);
-      // The receiver writes a batch as one record.
+      // End the batch at the per-record message limit, because the receiver writes it as one journal record.
       if (messages.length > 0 && messages.length + found.length > BATCH_MESSAGES_MAX) break;
       this.#dropMissing(present, position - until);
       until = position + 1;
@@ -82,7 +82,7 @@ export class BatchSender {
     this.#sendBatch(present, start, until, messages);
   }
 
-  /** The nearest position of another group. Stopping there merges the two. */
+  /** The next position at which other destinations are waiting. Ending the batch there lets both groups share later batches. */
   #meetingPoint(start: number): number {
     let nearest = Number.POSITIVE_INFINITY;
     for (const { isLive, next } of this.#destinations.values()) {

@@ -1,7 +1,7 @@
 import type { DataFrame, DataMessage } from '../wire/index.ts';
 import type { OutflowOptions } from './outflow-options.ts';
 
-/** Per frame: the width of a message's destination mask. */
+/** Limit on destinations per frame: the width of a message's destination bitmask. */
 export const DESTINATIONS_MAX = 32;
 
 export function headerOf({

@@ -55,7 +55,7 @@ export class Inflow {
       port.acceptVolatile(messages, frame.origin);
       return undefined;
     }
-    // A late frame from an earlier incarnation would overwrite the current one's position.
+    // Ignore a late frame from the origin's earlier incarnation, which would overwrite the current one's position.
     if (frame.incarnation !== incarnationOf(frame.origin)) return undefined;
     const taken = this.#take(frame, frame.destinations[index]?.from ?? 0, messages, counters);
     // Discard the result of all(), or it would retain every earlier result.
@@ -67,7 +67,7 @@ export class Inflow {
     await this.#settling;
   }
 
-  /** The query arrives behind the frames sent before it, so the response covers them. */
+  /** Answers a position query. The query arrives behind the frames sent before it, so the response covers them. */
   #onAsk(origin: string, incarnation: string): void {
     const stream = this.#streams.get(origin);
     const isPending = stream?.incarnation === incarnation && stream.pending > 0;
@@ -106,7 +106,7 @@ export class Inflow {
     try {
       await port.accept(messages, { origin, incarnation, until });
     } catch {
-      // The broker has logged the cause.
+      // The broker has already logged why it rejected the batch.
       stream.isRefused = true;
     }
     stream.pending -= 1;

@@ -200,7 +200,7 @@ export class Outflow {
     return opening;
   }
 
-  /** The next tick retries on failure. */
+  /** Opens the journal cursor for `node` in the background. After a failure, the next tick retries. */
   #tryToOpen(node: string): void {
     this.#open(node).catch((error: unknown) => this.#options.onFailed(error));
   }
@@ -226,7 +226,7 @@ export class Outflow {
     const { routes, onResend, incarnationOf, clock } = this.#options;
     const path = routes().path(destination.node)?.join('/') ?? '';
     const incarnation = incarnationOf(destination.node);
-    // A new incarnation may hold less than the previous one acknowledged.
+    // Restart the stream if the destination has a new incarnation (journal), which may hold less than the old one acknowledged.
     const isAnother = incarnation !== destination.incarnation;
     if (path === destination.path && !isAnother) return;
     destination.path = path;

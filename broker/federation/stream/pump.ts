@@ -30,7 +30,7 @@ export class Pump {
         if (!(await send())) await this.#pause();
       } catch (error) {
         if (signal.aborted) return;
-        // The disk error may be transient.
+        // Report the error and retry, because a disk error may be transient.
         onFailed(error);
         await delay(clock, RETRY_MS, signal);
       }

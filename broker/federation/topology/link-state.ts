@@ -10,7 +10,7 @@ import {
 } from './advertisement.ts';
 import { type Routes, shortestPaths } from './routes.ts';
 
-/** Includes this broker. At the limit, new brokers are refused and counted. */
+/** Limit on known brokers, including this one. At the limit, new brokers are refused and counted. */
 export const NODES_MAX = 1_024;
 
 /** The actions to take for a received advertisement. */

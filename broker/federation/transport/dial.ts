@@ -14,7 +14,7 @@ export const LINK_SUBPROTOCOL = 'lattice-link';
 export interface DialOptions {
   clock: Clock;
   tls?: LinkTls | undefined;
-  /** Checked instead of the host name. */
+  /** The expected hash of the peer's public key, checked instead of the host name. */
   keyPin?: string | undefined;
 }
 

@@ -97,7 +97,7 @@ function createServer(
 function upgrading(server: HttpServer, handOver: (stream: Duplex, socket: net.Socket) => void): HttpServer {
   const sockets = new WebSocketServer({ noServer: true, maxPayload: WRITE_BYTES_MAX, perMessageDeflate: false });
   server.on('upgrade', (request: IncomingMessage, socket, head) => {
-    // The socket has no other error listener before or after the WebSocket owns it.
+    // Ignore socket errors, which would otherwise be unhandled before and after the WebSocket owns the socket.
     socket.on('error', () => {});
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',').map((each) => each.trim());
     if (!offered.includes(LINK_SUBPROTOCOL)) {

@@ -34,9 +34,9 @@ const controlSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('auth'), proof: token }),
   z.object({ type: z.literal('welcome') }),
   z.object({ type: z.literal('refuse'), code: z.enum(['LINK_REFUSED', 'LINK_PROTOCOL']), reason: z.string().max(500) }),
-  /** Flooded. */
+  /** A link-state advertisement, flooded to all brokers. */
   advertisementSchema.extend({ type: z.literal('advertisement') }),
-  /** Flooded. */
+  /** A change of a broker's subscription filters, flooded to all brokers. */
   interestFrameSchema,
   /** Requests a snapshot of a broker's filters. */
   z.object({ type: z.literal('interestPull'), node: name }),

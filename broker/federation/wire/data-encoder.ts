@@ -41,7 +41,7 @@ export class DataEncoder {
   readonly #names: DictionaryWriter;
   readonly #head = new ByteWriter();
   readonly #section = new ByteWriter();
-  /** The peer starts empty, so the first reset only avoids a special case. */
+  /** Whether the next frame resets the dictionaries. The first reset is redundant, but avoids a special case. */
   #isResetDue = true;
 
   constructor({ compresses, accepts = [], aliasesMax = ALIASES_MAX }: DataEncoderOptions) {

@@ -13,7 +13,7 @@ export interface DataMessage {
   stamp?: { ms: number; broker: string };
   /** Sequence at the origin, ascending within a frame. All or none of a frame's messages have one. */
   sequence?: number;
-  /** Gateways get it from its origin's feed. */
+  /** Set if gateways fetch the message from the origin broker's journal (its feed). */
   isFed?: true;
   /** Shared subscriptions, each with the index of the destination that delivers it. */
   shares?: { filter: string; to: number }[];
@@ -42,9 +42,9 @@ export interface DataFrame {
   messages: DataMessage[];
 }
 
-/** The width of the `to` mask. */
+/** Limit on destinations per frame: the width of a message's `to` bitmask. */
 export const DESTINATIONS_MAX = 32;
-/** Per message. */
+/** Limit on shared subscriptions per message. */
 export const SHARES_MAX = 1_024;
 /** Limits how far a small compressed frame can expand. */
 export const DATA_MESSAGES_MAX = 65_536;

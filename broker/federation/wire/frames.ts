@@ -8,7 +8,7 @@ import { linkProtocolError } from './protocol.ts';
 
 /** Large enough for the largest message that a broker accepts. */
 export const FRAME_BYTES_MAX = 4 * 1024 * 1024;
-/** The limit before authentication. */
+/** The frame size limit before authentication. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 4 * 1024;
 export const FRAME_HEADER_BYTES = 5;
 
@@ -48,7 +48,7 @@ export function writeFrameHeader(frame: Buffer, kind: FrameKind): void {
 export class FrameReader {
   readonly #cutter = new FrameCutter(HANDSHAKE_FRAME_BYTES_MAX, linkProtocolError);
 
-  /** Raised after authentication. */
+  /** The frame size limit, which is raised after authentication. */
   set frameBytesMax(bytes: number) {
     this.#cutter.frameBytesMax = bytes;
   }

@@ -55,7 +55,7 @@ export class Handshake {
   #peer: LinkIdentity | undefined;
   #claimed: string | undefined;
   readonly #versions: VersionRange;
-  /** The dialer's range. */
+  /** The range of protocol versions that the dialer offered. */
   #offer: VersionRange;
   #version = 0;
 
@@ -119,7 +119,7 @@ export class Handshake {
 
   #onAuth(proof: string, peer: LinkIdentity): HandshakeStep {
     if (!equalSecrets(proof, this.#proof('dialer', peer))) return wrongSecret(peer.node);
-    // The peer may have been removed since its HELLO.
+    // Check the peer again, because it may have been removed since its HELLO.
     const objection = this.#options.objection(peer);
     if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
     return { send: [{ type: 'welcome' }], peer, version: this.#version };

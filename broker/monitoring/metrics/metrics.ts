@@ -1,7 +1,7 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { BridgeState, BrokerHealth, LinkState, StreamState } from '../../../core/protocol/index.ts';
 
-/** The name has no prefix, and counters end in `_total`. A null value is omitted. */
+/** A metric definition. The name has no prefix, and counters end in `_total`. A null value is omitted. */
 type Row<Thing> = [name: string, help: string, value: (thing: Thing) => number | boolean | null];
 
 const BROKER: Row<BrokerHealth>[] = [

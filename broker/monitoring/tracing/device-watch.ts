@@ -37,7 +37,7 @@ export class DeviceWatch implements DeviceObserver {
   readonly #matcher: DeviceMatcher;
   readonly #traces: Traces<Sighting>;
   readonly #logins = new Map<string, { address: string; atMs: number }>();
-  /** Separate logs, so that made-up names cannot evict the entries of real accounts. */
+  /** Rejections of known accounts are logged separately, so that made-up usernames cannot evict them. */
   readonly #ofAccounts = new RejectionLog();
   /** Keyed by a MAC of the unknown username, which may be a mistyped password. */
   readonly #ofUnknownUsers = new RejectionLog();
@@ -85,7 +85,7 @@ export class DeviceWatch implements DeviceObserver {
     error: unknown,
     topic?: string,
   ): void {
-    // The error's own message names server paths.
+    // Replace the error's message, which would reveal file paths on the server.
     const refusal = new LatticeError(codeOf(error), "The broker's journal cannot be written.");
     this.publishRefused({ address, account: identity?.username }, refusal, topic);
   }
@@ -114,9 +114,10 @@ export class DeviceWatch implements DeviceObserver {
     const permissions = permissionsOf({ ...config, directory }, inquiry.user);
     if (!permissions.mayRead(meshTopic(inquiry.site, inquiry.device, 'state')))
       return { ...NOTHING, isForbidden: true, account: 'none' };
-    // No ACL covers a `$` topic that a device made up.
+    // Show any rejected `$` topic: no ACL would grant access to one that a device made up.
     const mayRead = (topic: string): boolean => topic.startsWith('$') || permissions.mayRead(topic);
-    // A reader could otherwise test guesses at a password that somebody typed as a username, or watch people log in.
+    // Only operators see logins of users and unknown names. Others could guess at a password typed as a username, or watch people
+    // log in.
     const isOperator = inquiry.user.role === 'operator';
     const mayWatch = (account: string): boolean =>
       permissions.mayRead(`${MESH_ROOT}/${config.site}/${account}/state`) &&
@@ -179,7 +180,7 @@ export class DeviceWatch implements DeviceObserver {
     return { atMs: this.#nowMs(), node: this.#options.config.id, stage, code, reason, address };
   }
 
-  /** A device with a derived password has no record, and is known only once it has logged in. */
+  /** Whether the account is known to exist. A device with a derived password has no record, so it is known only after a login. */
   #isKnown(name: string): boolean {
     const { records, users, lockOuts } = this.#options.directory;
     return records.has(name) || users.has(name) || lockOuts.has(name) || this.#logins.has(name);

@@ -73,7 +73,10 @@ const NO_ENTRIES: readonly Entry[] = [];
 const NO_RULES: AccessList = { allow: NO_ENTRIES, deny: NO_ENTRIES };
 const EVERYTHING = new Entry('#', isReserved);
 const DEVICE_READS = [HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC, KEY_OFFER_TOPIC].map(exact);
-/** Hubs need `homeassistant/#` to announce their own devices. */
+/**
+ * Devices may not publish to the gateways' Home Assistant topics. The rest of `homeassistant/#` is not denied, because hubs
+ * announce their own devices there.
+ */
 const DEVICE_DENIALS = [new Entry('homeassistant/#', (topic) => !ENTITY_TOPIC.test(topic))];
 
 /** Concatenates with no spare capacity, and without copying if one list is empty. */
@@ -91,7 +94,7 @@ export interface AccessList {
 export interface Acl {
   publish: AccessList;
   subscribe: AccessList;
-  /** A member of a shared subscription takes messages away from the others, so read-only roles need a grant for it. */
+  /** Filters allowed in shared subscriptions. A member takes messages away from the others, so read-only roles need a grant. */
   share: readonly Entry[];
 }
 
@@ -108,7 +111,7 @@ type Access = 'publish' | 'subscribe';
 export function buildAcl(sources: AclSources): Acl {
   const { username, role } = sources.identity;
   const base = roleDefaults(sources);
-  // Rules must not lock out the mesh's own processes or the admin.
+  // Exempt the mesh's own processes and the admin from configured ACL rules, so that no rule can lock them out.
   const isSystem = role === 'gateway' || role === 'console' || role === 'store' || isAdmin({ username, role });
   const custom = (access: Access): AccessList => (isSystem ? NO_RULES : customList(sources, access));
   const [publish, subscribe] = [custom('publish'), custom('subscribe')];
@@ -200,7 +203,7 @@ function expand(pattern: string, { identity, clientId }: AclSources, isDeny: boo
     return '+';
   });
   const filter = levels.join('/');
-  // With `%c/#`, the client id `mesh` would otherwise own every device.
+  // Void an allow rule that expands into `mesh/`: with `%c/#`, the client id `mesh` would get every device's topics.
   const entersMesh = !isDeny && levels[0] === 'mesh' && !pattern.startsWith('mesh/');
   return isVoid || entersMesh ? [] : [filter];
 }

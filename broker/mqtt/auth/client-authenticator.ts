@@ -12,7 +12,7 @@ const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   DISK_FULL: 3,
   DISK_FAILED: 3,
   LOG_FULL: 3,
-  // Clients report 4 and 5 as a wrong password, and many stop retrying.
+  // Use 3 (server unavailable), because clients report 4 and 5 as a wrong password, and many stop retrying.
   AUTH_THROTTLED: 3,
   AUTH_FAILED: 4,
 };
@@ -41,7 +41,7 @@ export class ClientAuthenticator {
   }
 
   async identify({ address, username, password, certificate }: Login): Promise<Identity> {
-    // A bridge or node may present a certificate unrelated to the account that it logs in as.
+    // Ignore the certificate if the client logs in as another account: a bridge or node may present an unrelated one.
     const isOtherAccount = username && password !== undefined && username !== certificate?.device?.name;
     const isAnonymous = this.#allowAnonymous && !username && certificate?.device === undefined;
     if (certificate !== undefined && !isOtherAccount && !isAnonymous) {

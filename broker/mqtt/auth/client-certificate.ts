@@ -20,7 +20,7 @@ export function clientCertificateReader(
   config: TlsConfig | undefined,
 ): (socket: Duplex) => ClientCertificate | undefined {
   let siteCas: X509Certificate[] | undefined;
-  // The listener also trusts tls.caFile, whose CA may sign any name for anyone.
+  // Check for the site's own CA, because the listener also trusts tls.caFile, whose CA may sign any name for anyone.
   const isOurs = (certificate: X509Certificate): boolean => {
     siteCas ??= siteCasIn(readCas(config?.siteDir ? { siteDir: config.siteDir } : { caFile: config?.caFile }));
     return isSignedByAny(certificate, siteCas);
@@ -54,7 +54,7 @@ export function certificateIdentity(
   if (login.username && login.username !== device.name) throw refused(`is not for the username "${login.username}"`);
   const identity: Identity = { username: device.name, role: 'device', issue: device.issue };
   if (!authenticator.isCurrent(identity)) throw refused('was revoked');
-  // Every node has the CA key, so trusting the signature alone would let a stolen node log in as any device.
+  // Require the certificate recorded in the account. Every node has the CA key, so a stolen node could sign one for any device.
   if (authenticator.directory.records.get(device.name)?.certificate !== fingerprint)
     throw refused("is not the one in the device's account");
   return identity;

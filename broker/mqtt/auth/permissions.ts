@@ -13,7 +13,10 @@ import { isOfflineFilter } from '../shared-subscriptions/index.ts';
 import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from './acl.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
-/** The fast path caches its decisions, so a sensor needs its ACL only a few times. Caching the ACL costs 700 bytes per connection. */
+/**
+ * The ACL is cached only after this many builds. That costs 700 bytes per connection, and a sensor rarely needs its ACL, because
+ * the fast path caches decisions.
+ */
 const UNCACHED_BUILDS = 3;
 
 export interface AccessPolicy {
@@ -49,12 +52,12 @@ export class Permissions {
     return this.#identity.role === 'console';
   }
 
-  /** Whether violations are discarded without failing the client, which devices deployed against Mosquitto rely on. */
+  /** Whether ACL violations are dropped without disconnecting the client. Devices imported from Mosquitto rely on that. */
   get isLenient(): boolean {
     return this.#policy.directory.records.get(this.#identity.username)?.isImported === true;
   }
 
-  /** Imported accounts count, since Mosquitto does not distinguish devices from other clients. */
+  /** Imported accounts count as devices, since Mosquitto does not distinguish devices from other clients. */
   get isDevice(): boolean {
     return this.#identity.role === 'device' || this.isLenient;
   }

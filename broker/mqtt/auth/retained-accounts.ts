@@ -44,7 +44,7 @@ export function followRetainedAccounts(
   };
 }
 
-/** Decodes a valid record that has version 1 or a previous site key. */
+/** Decodes an account record that needs rewriting: it has format version 1 or was encoded with a previous site key. */
 function outdatedRecord(scope: Scope, topic: string, payload: Buffer): AccountRecord | undefined {
   for (const siteKey of allSiteKeys(scope).slice(payload[0] === 1 ? 0 : 1)) {
     try {

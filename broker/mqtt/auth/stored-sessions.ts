@@ -20,11 +20,12 @@ function identityOf({ users, records }: AccountDirectory, username: string): Ide
   return records.has(username) ? { username, role: 'device' } : undefined;
 }
 
-/** Call before the journal is replayed, so that unreadable messages cannot push readable ones out of a full queue. */
+/** Applies ACLs to stored sessions. Call before journal replay, so that forbidden messages cannot push others out of a full queue. */
 export function restrictStoredSessions(state: BrokerState, policy: Policy): void {
   state.permissionsOf = ({ clientId, username }) => {
     if (username?.startsWith(BRIDGE_SESSION_PREFIX)) return BRIDGE;
-    // A key of format 1 is a bare client id, which may look like another account's name.
+    // Check the key's account against the owner: in storage format 1 the key is a bare client id, which may look like another
+    // account.
     return accountOf(clientId) === username ? storedPermissions(policy, clientId) : undefined;
   };
   for (const session of state.sessions.values()) session.permissions = state.permissionsOf(session);

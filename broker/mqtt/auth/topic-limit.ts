@@ -1,6 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 
-/** For topics and filters. MQTT allows 65,535 bytes, but the broker prefixes topics, caches them and sends them to peers. */
+/** Limit on topics and filters. MQTT allows 65,535 bytes, but the broker prefixes topics, caches them and sends them to peers. */
 export const TOPIC_BYTES_MAX = 1_024;
 
 export function topicFault(topic: string): LatticeError | undefined {

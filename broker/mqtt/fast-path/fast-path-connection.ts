@@ -24,7 +24,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   readonly connection: Connection;
   readonly stream: StrictStream;
   readonly #fastPath: FastPath;
-  /** Packets in progress in Aedes, starting with CONNECT. */
+  /** The number of this client's packets that Aedes (the slow path) is still handling. Starts at 1, for CONNECT. */
   #slow = 1;
   #lastRoute: Route | undefined;
   /** Identifies this connection and ACL version, so that a route can cache an ACL decision as one number. */
@@ -47,13 +47,13 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     this.stream = stream;
   }
 
-  /** The packets of one chunk normally share a context. */
+  /** The receive time and account to record with a message. Packets from one socket read normally share them. */
   receiptContext(shard: number): ReceiptContext {
     this.#receiptContext ??= this.#fastPath.recorder.contextOf(this.connection.identity?.username ?? '');
     return this.#fastPath.recorder.contextIn(shard, this.#receiptContext);
   }
 
-  /** The start of message expiry. MQTT 3 has no expiry, so it skips the clock read. */
+  /** The time from which message expiry counts. 0 for MQTT 3, which has no expiry, to save reading the clock. */
   get receivedMs(): number {
     return this.connection.mqtt5 === undefined ? 0 : this.#fastPath.clock.wallMs();
   }
@@ -120,7 +120,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     const route = this.#routeOf(bytes, topicStart, topicEnd);
     if (route === undefined || this.#fastPath.isShared(route.topic)) return false;
     if (this.#fastPath.observer.follows(route.topic, this.connection)) return false;
-    // A batch does not record publishers, which No Local needs.
+    // Leave topics with a No Local subscription to the slow path, because a batch does not record who published.
     if (this.connection.sender.session.subscriptions.hasNoLocal(route.topic)) return false;
     this.hasPublished = true;
     // QoS 0 must not overtake what the same client published before it [MQTT-4.6.0-6].
@@ -179,7 +179,10 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     return this.#lastRoute;
   }
 
-  /** A copy, because routes are shared between connections and a batch reads their shards later. */
+  /**
+   * The route with this account's Home Assistant discovery shard. A copy, because connections share routes and a batch reads
+   * their shards later.
+   */
   #announced(route: Route): Route {
     const shard = this.#announcerShard;
     if (route.shard === shard) return route;

@@ -27,7 +27,7 @@ import { type Route, RouteTable } from './route-table.ts';
 import { type SyncDelays, SyncPacer } from './sync-pacer.ts';
 
 export interface FastPathOptions {
-  /** Handled by the broker itself, so it takes the slow path. */
+  /** The broker's command topic. The broker handles it itself, so it takes the slow path. */
   commandTopic: string;
   store: BrokerStore;
   messageRouter: MessageRouter;
@@ -54,7 +54,7 @@ export interface FastPathOptions {
 
 /** Reading pauses at this many unsynced bytes and resumes at half. */
 const PENDING_BYTES_MAX = 8 * 1_024 * 1_024;
-/** Pooled batches, about 100 KiB each. Large payloads fill many during one sync. */
+/** Limit on pooled batches, about 100 KiB each. Large payloads fill many during one sync. */
 const SPARE_BATCHES_MAX = 32;
 const PUBACK = 0x40;
 const PACKET_ID_BYTES = 2;
@@ -200,7 +200,7 @@ export class FastPath {
 
   #turnDone(): void {
     this.#isScheduled = false;
-    // Keep filling the next batch during a sync: sealing it early would not acknowledge it sooner.
+    // Keep filling the next batch during an fsync: writing it early would not acknowledge it sooner.
     if (this.#syncing === 0 && this.#pacer.isUrgent) this.#seal();
   }
 
@@ -229,7 +229,7 @@ export class FastPath {
       isWanted ||= route !== batch.routes[index - 1] && isWantedElsewhere(route.topic);
     }
     if (isWanted) onWanted(position);
-    // Without persistent subscribers, a batch changes only the position.
+    // Without persistent subscribers, skip applying the record: only the state's journal position would change.
     if (hasPersistent) messageRouter.applied(store.state.apply(position, batch.record()));
     else store.state.position = position;
     for (let index = 0; index < batch.count; index++) {

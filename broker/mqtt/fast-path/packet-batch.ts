@@ -28,7 +28,7 @@ export function contentOf(bytes: Buffer, start: number, at: number, end: number,
 /** A reusable batch of QoS 1 PUBLISH packets: one journal record, plus each packet's publisher and route. */
 export class PacketBatch {
   readonly #writer = new ReceiptsWriter(BATCH_BYTES_MAX);
-  /** The record, once sealed. */
+  /** The encoded journal record, set by `seal`. */
   bytes: Buffer = Buffer.alloc(0);
   readonly routes: Route[] = [];
   readonly handlers: FastPathConnection[] = [];

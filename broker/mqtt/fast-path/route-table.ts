@@ -4,7 +4,7 @@ import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 /** Cached routing data for a topic. `bytes` is the topic's encoding in packets. */
 export interface Route extends ByteEntry<Route> {
   readonly topic: string;
-  /** Its shard in the feed, or NO_SHARD. */
+  /** The shard in which gateways fetch this topic's messages, or NO_SHARD if it is not ingested. */
   readonly shard: number;
   /** The message router's version when the recipients were cached. */
   version: number;
@@ -14,9 +14,9 @@ export interface Route extends ByteEntry<Route> {
   isAwaited: boolean;
   /** The connection and ACL version that were last allowed to publish to it. */
   grant: number;
-  /** Whether the topic is listed as unread; undefined until a device publishes to it. */
+  /** Whether the topic is listed among those that no input rule reads; undefined until a device publishes to it. */
   isUnread: boolean | undefined;
-  /** This route's variant for the last announcer; see FeedRecorder.announcerShardOf. */
+  /** A cached copy of this route with the shard of a Home Assistant discovery account; see FeedRecorder.announcerShardOf. */
   announced: Route | undefined;
 }
 

@@ -37,7 +37,7 @@ export class SyncPacer {
     this.#onDue = onDue;
   }
 
-  /** Whether to seal the batch as soon as the disk is idle. */
+  /** Whether to write the batch as soon as the disk is idle. */
   get isUrgent(): boolean {
     return this.#isUrgent;
   }
@@ -61,7 +61,7 @@ export class SyncPacer {
   #waitMs({ ackedMs }: PublisherPace, hasSubscriber: boolean): number {
     const { reading, readingInterval } = this.#delaysMs;
     if (reading > 0) return reading;
-    // A first reading may come from a battery device that stays awake until its PUBACK.
+    // Do not delay a reading that has a subscriber, or a connection's first: a battery device stays awake until its PUBACK.
     if (hasSubscriber || ackedMs === undefined) return 0;
     const nowMs = this.#clock.monotonicMs();
     return nowMs - ackedMs < RESPONSE_MS_MAX ? 0 : this.#sealedMs + readingInterval - nowMs;

@@ -71,7 +71,7 @@ export class Admission {
   }
 }
 
-/** Node.js raises the soft limit to the hard one at startup. Infinity outside Linux. */
+/** The process's open file limit; Infinity outside Linux. Node.js raises the soft limit to the hard one at startup. */
 function openFileLimit(): number {
   try {
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? 'Infinity');

@@ -45,7 +45,7 @@ export function replaceRouting(hooks: AedesHooks): void {
   aedes.authorizePublish = (client, packet, done) => {
     const connection = connections.get(client as object);
     ingress.take(connection, packet as unknown as IncomingPacket, (error) => {
-      // Aedes would report any error as Not Authorized, and the client would not retry.
+      // Disconnect the client here on errors: Aedes would report any as Not Authorized, and the client would not retry.
       if (error === undefined) done(null);
       else if (codeOf(error) === 'RECEIVE_MAXIMUM_EXCEEDED') {
         throttled.warn(

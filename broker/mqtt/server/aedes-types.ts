@@ -15,7 +15,7 @@ export interface AedesClient
   connected: boolean;
   version: number;
   _wireVersion: number;
-  /** Whether closing unregisters it. */
+  /** Whether Aedes unregisters the client when it closes. */
   _authorized: boolean;
   /** Whether the session is in memory only. */
   clean: boolean;

@@ -51,7 +51,7 @@ export class ConnectHandler {
     const { store, config, claim } = this.#options;
     const { client, address, certificate } = connection;
     const clientId = client.id;
-    // Closing a connection affects the session under its id, so use a key without an account until it is authenticated.
+    // Until login succeeds, use a session key without an account, so that closing this connection cannot affect a real session.
     client.id = sessionKey('', clientId);
     const identity = await this.#clientAuthenticator.identify({ address, certificate, ...credentials });
     connection.identity = identity;
@@ -152,7 +152,7 @@ export class ConnectHandler {
       );
   }
 
-  /** The account may have lost permissions since it subscribed. */
+  /** Removes the stored subscriptions that the account is no longer permitted to have. */
   #dropForbidden(clientId: string, session: Session, permissions: Permissions): void {
     const { store } = this.#options;
     const filters = [...session.subscriptions.keys()].filter((each) => !permissions.maySubscribe(each));

@@ -19,7 +19,7 @@ export interface Connection {
   identity: Identity | undefined;
   permissions: Permissions | undefined;
   sender: SessionSender | undefined;
-  /** Charged for each message that enters the feed. */
+  /** The connection's backpressure credit, charged for each message that gateways will ingest. */
   share: IntakeShare | undefined;
   /** Publishes awaiting the journal. Later ones must not overtake them. */
   pendingPublishes: number;
@@ -35,7 +35,7 @@ export interface Connection {
   hasStoredWill: boolean;
   /** Other brokers that hold a session for the client. */
   holders: readonly string[];
-  /** Resolves once their sessions have migrated here; undefined if none is pending. */
+  /** Resolves once the sessions at `holders` have migrated here; undefined if no migration is pending. */
   transfer: Promise<void> | undefined;
 }
 

@@ -27,6 +27,6 @@ export interface DeviceObserver {
   /** Without a topic if the packet could not be parsed. */
   publishRefused(client: RefusedClient, error: LatticeError, topic?: string): void;
   journalRefused(publisher: Pick<Connection, 'identity' | 'address'>, error: unknown, topic?: string): void;
-  /** Without a receipt if the topic is not ingested. */
+  /** `receipt` is undefined if gateways do not ingest the topic. */
   received(message: ObservedMessage, account: string, receipt: Receipt | undefined): void;
 }

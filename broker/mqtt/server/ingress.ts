@@ -129,7 +129,7 @@ export class Ingress {
     const isAllowed = this.check(connection, will) === undefined;
     if (isAllowed)
       this.#admit(connection, { ...will, properties: receivedAt(will.properties, clock.wallMs()) }, true, () => {});
-    // A journalled will's own record clears the stored will.
+    // A will that is journalled needs no `willGone` record, because its publish record clears the stored will.
     if (isAllowed && (will.qos > 0 || will.retain)) return;
     store.commit({ kind: 'willGone', clientId: connection.client.id, connection: connection.number }).catch(() => {});
   }
@@ -272,7 +272,7 @@ export class Ingress {
       this.#routeVolatile(message);
       done();
     };
-    // Seals this client's earlier messages into the journal first.
+    // Append this client's earlier, still batched messages to the journal first, to keep their order.
     if (connection.pendingPublishes > 0) this.#options.store.beforeAppend();
     const account = connection.identity?.username ?? '';
     const receipt = this.#options.recorder.record(message, account);

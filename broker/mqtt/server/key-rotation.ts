@@ -9,7 +9,7 @@ import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Connection } from './connection.ts';
 import type { Ingress } from './ingress.ts';
 
-/** Polled, because the wall clock may be stepped. */
+/** How often to check whether the old key's grace period has ended. Polled, because the wall clock may be stepped. */
 const GRACE_CHECK_MS = 1_000;
 
 export interface KeyRotationOptions {
@@ -53,19 +53,19 @@ export class KeyRotation {
     this.#timer?.cancel();
   }
 
-  /** Retains the key that a device logged in with, for `lattice key status`. */
+  /** Publishes a retained message with the id of the site key that a device logged in with, for `lattice key status`. */
   noteLogin(identity: Identity | undefined): void {
     if (this.#offer === undefined || identity?.role !== 'device') return;
     const { config, store, ingress } = this.#options;
     const topic = keyUseTopic(config.site, identity.username);
     const keyId = Buffer.from(identity.previousKeyId ?? this.#keyId);
     const [known] = store.state.retained.matching(topic);
-    // Reserved topics are exempt from the retained limit, but anyone with a previous key can invent devices.
+    // Enforce the retained limit here, although reserved topics are exempt: anyone with a previous key can invent devices.
     const hasRoom = known !== undefined || store.state.retained.size < config.limits.retainedMessagesMax;
     if (hasRoom && !known?.payload.equals(keyId)) ingress.publishOwn(topic, keyId, { retain: true });
   }
 
-  /** Written to the connection directly, so that the password reaches no journal, link or other subscriber. */
+  /** Sends a device its key rotation offer directly, so that the new password reaches no journal, link or other subscriber. */
   sendOffer({ identity, stream, mqtt5 }: Connection): void {
     if (this.#offer === undefined || identity?.role !== 'device' || stream.destroyed) return;
     const offer = { ...this.#offer, password: identity.previousKeyId && this.#passwordOf(identity) };
@@ -74,7 +74,7 @@ export class KeyRotation {
     if (packet.length <= (mqtt5?.maximumPacketSize ?? packet.length)) stream.write(packet);
   }
 
-  /** Keeps the issue number, so that revoking the old password also revokes the new one. */
+  /** The device's password under the new key. It keeps the issue number, so that revoking the old password also revokes it. */
   #passwordOf({ username, issue }: Identity): string {
     const { siteKey } = this.#options.config;
     return issue === undefined

@@ -6,7 +6,7 @@ import type { MessageRouter } from './message-router.ts';
 export interface LinkPacerOptions {
   messageRouter: Pick<MessageRouter, 'backedUp' | 'isConnected' | 'isRecipient'>;
   clock: Clock;
-  /** Per session. */
+  /** The queue limit of each session. */
   queueMessagesMax: number;
 }
 
@@ -27,7 +27,7 @@ interface Pace {
 const FAST = { part: 0.05, periodMs: 2_000 };
 /** The longest that one subscriber may slow streams; reset when its queue empties. */
 export const PACING_MS_MAX = 30_000;
-/** The fraction of a queue's limit that may be syncing, and so not yet queued. */
+/** Limit on messages that are awaiting fsync and so not yet in subscribers' queues, as a fraction of the queue limit. */
 const SYNCING_PART = 0.25;
 const POLL_MS = 10;
 
@@ -77,7 +77,7 @@ export class LinkPacer {
       const before = batches.length;
       while (batches[0] !== undefined && this.#mayStart(batches[0], awaited)) batches.shift()?.start();
       if (batches.length === before) continue;
-      // The origins take turns.
+      // Move this origin to the end of the map, so that origin brokers take turns.
       this.#waiting.delete(origin);
       if (batches.length > 0) this.#waiting.set(origin, batches);
     }

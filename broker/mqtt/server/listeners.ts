@@ -96,7 +96,7 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   if (tls === undefined && tlsPort !== undefined)
     throw new LatticeError('CONFIG_INVALID', 'listen.tlsPort needs tls.certFile and tls.keyFile.');
 
-  /** Outside `serveEither`, so that the connection keeps none of its closures alive. */
+  /** Defined outside `serveEither`, so that a connection does not keep that function's closures in memory. */
   const servePlain = ({ socket, onChunk }: SharedRead, first: Buffer): void => {
     let take: (chunk: Buffer) => void = () => {};
     serve(socket, socket, { onChunk: (callback) => (take = callback) });
@@ -177,7 +177,10 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
   return { ...ports, acceptInProcess, refuse, close };
 }
 
-/** A fleet reconnects all at once after an outage. Beyond Node's default of 511, each client would wait a second or more to retry. */
+/**
+ * The TCP accept backlog. A fleet reconnects all at once after an outage; beyond Node's default of 511, clients would wait a
+ * second or more to retry.
+ */
 const ACCEPT_BACKLOG = 4_096;
 /** Maximum-size packets per WebSocket message. MQTT.js in a browser batches all of a turn's packets into one. */
 const PACKETS_IN_MESSAGE = 16;
@@ -208,7 +211,7 @@ function webSocketServer(
     handleProtocols: (offered) => SUBPROTOCOLS.find((name) => offered.has(name)) ?? false,
   });
   http.on('upgrade', (request, socket, head) => {
-    // The socket has no other error listener before or after the WebSocket owns it.
+    // Ignore socket errors, which would otherwise be unhandled before and after the WebSocket owns the socket.
     socket.on('error', () => {});
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',').map((each) => each.trim());
     if (!SUBPROTOCOLS.some((name) => offered.includes(name))) {

@@ -72,7 +72,8 @@ export class LivePersistence extends DurablePersistence {
     try {
       await super.incomingDelPacket(client, packet);
     } catch (error) {
-      // Otherwise Aedes would send PUBCOMP, and the client's next message with this packet id would be mistaken for a duplicate.
+      // Close the connection. Otherwise Aedes would send PUBCOMP, and the next message with this packet id would look like a
+      // duplicate.
       if (sender?.session.incoming.has(messageId)) stream?.destroy(error as Error);
     }
   }

@@ -98,7 +98,7 @@ export class MessageRouter {
     this.#senders.set(sender.session, sender);
     this.backedUp.add(sender.session);
     this.#refreshShares(sender.session);
-    // A device that only publishes must not invalidate every route.
+    // Invalidate cached routes only for a session with subscriptions, so that publish-only devices do not clear the cache.
     if (sender.session.subscriptions.size > 0) this.#connects += 1;
   }
 

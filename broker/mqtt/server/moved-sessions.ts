@@ -21,7 +21,7 @@ export interface MovedSessionsOptions {
 
 type MoveParts = Pick<BrokerRecord & { kind: 'moveBegin' }, 'subscriptions' | 'incoming' | 'inflight' | 'known'>;
 
-/** Far below the journal's record size limit. */
+/** Keeps each journal record far below the record size limit. */
 const SUBSCRIPTIONS_PER_RECORD = 100;
 const IDS_PER_RECORD = 2_048;
 /** Limit on the deduplication ids passed on with a session. Older messages may be delivered twice. */

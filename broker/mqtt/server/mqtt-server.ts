@@ -64,7 +64,7 @@ export class MqttServer {
   readonly #options: MqttServerOptions;
   readonly #aedes: AedesInternals;
   readonly #connections = new Connections();
-  /** These two are shared by all connections. */
+  /** The packet interceptor and the close listener are shared by all connections. */
   readonly #intercept: Intercept;
   readonly #onClose: (this: ClientStream) => void;
   readonly #presence: Presence;
@@ -187,14 +187,17 @@ export class MqttServer {
 
   async #discardSessionsOf(username: string): Promise<void> {
     const { store, offline } = this.#options;
-    // A session may still be on its way into the journal.
+    // Wait for pending journal writes first, because one of them may create a session for this account.
     await new Promise<void>((resolve) => store.after(resolve));
     const owned = [...store.state.sessions.values()].filter((session) => session.username === username);
     for (const { clientId } of owned) offline.discardWill(clientId);
     await Promise.all(owned.map(({ clientId }) => offline.end(clientId)));
   }
 
-  /** A member without read permission would lose its share of the group's messages. Closing it reassigns those that it holds. */
+  /**
+   * Removes sessions from shared subscriptions that they may no longer read, or the group would lose their messages. Closing the
+   * client reassigns the messages that it holds.
+   */
   #leaveForbiddenShares(): void {
     const { store, ingress } = this.#options;
     const { shares, sessions } = store.state;
@@ -221,7 +224,7 @@ export class MqttServer {
     if (authenticator.isRetired(identity))
       log.warn(fields, 'disconnected a device whose password belongs to a replaced site key: the grace period is over');
     else log.info(fields, 'disconnected a client whose credentials were revoked');
-    // A removed device's will would recreate its live state.
+    // Discard a removed device's will, which would recreate its live state.
     if (authenticator.directory.records.get(identity.username)?.isRemoved) this.#presence.discardWill(client);
     disconnect(this.#connections.get(client), REASON.notAuthorized, 'The password or certificate was revoked.');
   }

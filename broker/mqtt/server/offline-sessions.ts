@@ -20,9 +20,9 @@ interface DelayedWill {
   publish: () => void;
 }
 
-/** Timers overflow after 24 days; an interval can be 136 years. */
+/** Longer delays are split into timers of this length: a timer overflows after 24 days, and an expiry interval can be 136 years. */
 const TIMER_MS_MAX = 86_400_000;
-/** How long a session outlives its expiry after another broker last fetched a part of it. */
+/** An expired session is kept for this long after another broker last fetched a part of it during migration. */
 const MIGRATION_GRACE_MS = 60_000;
 
 /** Session expiry and will delay timers for offline persistent sessions. */

@@ -77,7 +77,7 @@ export class PacketHandlers {
     if (mqtt5 !== undefined) incoming.properties = forwardedProperties(bytes, propertiesAtOf(bytes), clock.wallMs());
     const refusal = packet.topic === FEED_REQUEST_TOPIC ? undefined : ingress.check(connection, incoming);
     if (refusal === undefined) return undefined;
-    // MQTT 3 can only close the connection or acknowledge [MQTT-3.3.5-2].
+    // MQTT 3 has no negative acknowledgement: close the connection, or acknowledge anyway for a lenient account [MQTT-3.3.5-2].
     if (mqtt5 === undefined && !permissions?.isLenient) return Promise.reject(refusal);
     if (packet.qos === 0) return Promise.resolve();
     const cmd = packet.qos === 1 ? 'puback' : 'pubrec';
@@ -131,7 +131,7 @@ function acknowledgement(
     sender.acknowledge(messageId);
     return Promise.resolve();
   }
-  // For a persistent session, the journal record does this.
+  // Record the PUBREC in memory only for a clean session. For a persistent one, applying the journal record does that.
   if (!sender.isPersistent) queue.release(messageId);
   return undefined;
 }

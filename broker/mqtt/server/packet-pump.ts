@@ -126,7 +126,7 @@ export class PacketPump {
   }
 }
 
-/** The parser's only state from CONNECT. */
+/** The only state that the parser keeps from a connection's CONNECT. */
 interface ParserSettings {
   protocolVersion: number;
   bridgeMode: boolean;
@@ -150,7 +150,7 @@ function parse(packet: Buffer, settings: ParserSettings): Packet | Error {
   return sharedParser.error;
 }
 
-/** MQTT 3 allows a remaining length that is not minimally encoded. */
+/** The offset after the packet at `start`. Scans the length field, because MQTT 3 allows it to be non-minimally encoded. */
 function packetEnd(chunk: Buffer, start: number): number {
   let last = start + 1;
   while ((chunk[last] as number) >= 0x80) last++;
