@@ -13,7 +13,10 @@ export const messagePropertiesSchema = z.strictObject({
 export type MessageProperties = z.output<typeof messagePropertiesSchema>;
 type Expiry = NonNullable<MessageProperties['expiry']>;
 
-/** In journal batches and link frames, precedes a message's properties and then its flags. As flags it would mean QoS 3. */
+/**
+ * In journal batches and link frames, this byte shows that properties precede a message's flags. As flags it would be the invalid
+ * QoS 3.
+ */
 export const PROPERTIES_MARKER = 3;
 
 /** Parses the valid property block at `start` of a PUBLISH or will. Undefined if nothing needs forwarding. */

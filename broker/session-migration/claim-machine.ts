@@ -30,7 +30,7 @@ export interface ClaimMachineOptions {
 
 interface Entry {
   claim: Claim;
-  /** Substitute timestamps for brokers that responded `ahead`. */
+  /** This claim's substitute timestamps, for the brokers that rejected the original as too far ahead of their clocks. */
   stampsMs: Map<string, number> | undefined;
   /** The claiming connection, preceded by any admitted one that it will replace. */
   connections: number[];
@@ -200,7 +200,7 @@ export class ClaimMachine {
       return;
     }
     if (answer.hasSession && isLive && isClean) {
-      // A clean session discards remote ones, so repeat the claim until that broker has none.
+      // Repeat a clean-session claim until the other broker confirms that it has discarded its session.
       entry.unanswered = including(entry.unanswered, from);
     } else {
       entry.unanswered = without(entry.unanswered, from);
@@ -277,7 +277,7 @@ export class ClaimMachine {
     return this.#options.hlc.receive(stampMs, from);
   }
 
-  /** Ignores small changes from latency or drift, so that a resent claim translates to the same time. */
+  /** Updates the estimated clock offset to `from`. Ignores small changes, so that a resent claim translates to the same time. */
   #compareClocks(sentMs: number, from: string): void {
     const aheadMs = Math.max(0, this.#options.hlc.now() - sentMs);
     const knownMs = this.#aheadMs.get(from) ?? 0;

@@ -15,7 +15,7 @@ export type MoveStep = 'session' | 'deliveries' | 'confirm' | 'rest' | 'end';
 
 export interface MoveRequest {
   clientId: string;
-  /** The requester's claim. Only the newest known claim may take a session. */
+  /** The timestamp of the requester's claim on the client id. Only the newest known claim may take a session. */
   stampMs: number;
   step: MoveStep;
   /** Increases each time the requester starts at page 0, to detect late duplicates. `confirm` carries the run that it confirms. */

@@ -17,7 +17,7 @@ import { SessionImporter } from './session-importer.ts';
 /** Storage of persistent sessions. Every promise resolves once the change is durable. */
 export interface MoveStore extends Pick<SessionExporterOptions, 'sessionOf' | 'forget' | 'end'> {
   isConnected: (clientId: string) => boolean;
-  /** Merges the image into the session, creating it if needed, and starts deduplicating deliveries. */
+  /** Merges the source's subscriptions and packet ids into the session, creating it if needed, and starts deduplication. */
   install: (clientId: string, from: string, image: SessionImage) => Promise<void>;
   /** Queues deliveries at the front, skipping duplicates. */
   adopt: (clientId: string, from: string, deliveries: MovedDelivery[]) => Promise<void>;
@@ -38,8 +38,8 @@ export interface MoverOptions {
 }
 
 /**
- * With several source brokers, deliveries are fetched only after every image has arrived, because images list what was already
- * delivered.
+ * With several source brokers, deliveries are fetched only after every SessionImage has arrived, because those list what was
+ * already delivered.
  */
 interface ImageBarrier {
   arrived: Promise<unknown>;

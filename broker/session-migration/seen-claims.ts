@@ -1,6 +1,6 @@
 import { isGreater } from './claim.ts';
 
-/** Client ids remembered, with LRU eviction. */
+/** Limit on remembered client ids, with LRU eviction. */
 const SEEN_MAX = 65_536;
 
 /** The latest known claim of each client id, from any broker. */

@@ -33,7 +33,7 @@ interface Transfer {
   given: Set<string>;
 }
 
-/** Concurrent transfers. At the limit, the longest idle one is evicted and must restart. */
+/** Limit on concurrent transfers. At the limit, the longest idle one is evicted and must restart. */
 const TRANSFERS_MAX = 1_024;
 const NOTHING: Buffer = Buffer.alloc(0);
 

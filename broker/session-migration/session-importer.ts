@@ -28,7 +28,7 @@ export interface SessionImporterOptions {
 
 const RETRY_DELAY_MS = 200;
 const RETRY_DELAY_MS_MAX = 2_000;
-/** Extra time for messages to reach the source broker from senders that `settle` timed out on. */
+/** Extra wait for messages still on their way to the source broker, in case `settle` timed out. */
 const LINGER_MS = 1_000;
 
 interface Expected {
@@ -134,7 +134,7 @@ export class SessionImporter {
     }
   }
 
-  /** Based on time, so that it exceeds the runs of earlier importers under the same claim. */
+  /** Numbers a new transfer attempt by the clock, so that it exceeds those of earlier importers under the same claim. */
   #beginRun(): void {
     this.#run = Math.max(this.#run + 1, this.#options.clock.monotonicMs());
   }

@@ -25,7 +25,7 @@ type Scope = Pick<BrokerConfig, 'id' | 'site' | 'dataDir' | 'siteKey' | 'previou
   log: Logger;
 };
 
-/** Without its own file, as after an upgrade, a broker reads the caches of the mesh's other components. */
+/** The broker's backup of the accounts, in accounts.json. If that is missing, as after an upgrade, other components' caches are read. */
 export class AccountCopy {
   readonly #scope: Scope;
   readonly #own: CachedMessages | undefined;
@@ -65,7 +65,8 @@ export class AccountCopy {
       if (!this.#isRecord(topic) && !this.#isLockOut(topic)) return false;
       present.set(topic, entry);
       const saved = this.#messages.get(topic);
-      // A peer that has missed a change can send an older record; the directory ignores that too.
+      // Keep the saved record if it is newer: a peer that missed a change can send an older one. The account directory does the
+      // same.
       if (saved?.equals(payload) || (saved && this.#isRecord(topic) && this.#isNewer(topic, saved, payload)))
         return false;
       this.#messages.set(topic, Buffer.from(payload));
@@ -74,11 +75,11 @@ export class AccountCopy {
     for (const entry of retained.entries()) note(entry);
     retained.onChange((_, added) => added && !this.#isStopped && note(added) && this.#writer.save());
     for (const [topic, payload] of [...(this.#own ?? []), ...this.#others.flatMap((cache) => [...cache])]) {
-      // An offline component's cache can hold a lock-out that has since been lifted.
+      // Use another component's cached lock-outs only after data loss: if it was offline, they may since have been lifted.
       const isTrusted = this.#isRecord(topic) || (this.#isLockOut(topic) && (this.#own !== undefined || hasLostState));
       const entry = present.get(topic);
       if (!isTrusted || entry?.payload.equals(payload) || !this.#isNewer(topic, payload, entry?.payload)) continue;
-      // The earliest timestamp that wins here, so that it cannot override a change that this broker has missed.
+      // Use the lowest timestamp that wins locally, so that the restored entry cannot override a change that this broker missed.
       const stampMs = (entry?.stampMs ?? 1) + 1 / HLC_COUNTS;
       retained.merge({ topic, payload, qos: 1, stampMs, stampBroker: this.#scope.id });
       this.#scope.log.warn({ topic }, `restored an account from ${ACCOUNTS_FILE}`);
@@ -102,7 +103,7 @@ export class AccountCopy {
     return topic.endsWith('/access') && parseMeshTopic(topic)?.site === this.#scope.site;
   }
 
-  /** Lock-outs carry no order, so the stricter one counts as newer. */
+  /** Compares account records by update time. Lock-outs have none, so the stricter one counts as newer. */
   #isNewer(topic: string, payload: Buffer, other: Buffer | undefined): boolean {
     const rank = (bytes: Buffer | undefined): number =>
       (bytes && (this.#isRecord(topic) ? this.#updatedMs(topic, bytes) : issuedSinceIn(bytes))) ?? -1;
@@ -121,7 +122,7 @@ export class AccountCopy {
   }
 }
 
-/** A component that has never seen an account has no cache. */
+/** The other components' intact account caches. If all are missing, no account was ever created, which counts as an empty cache. */
 function cachesBeside(dataDir: string): CachedMessages[] {
   const caches = cachesOfMesh(dirname(resolve(dataDir)));
   const intact = caches.filter((cache) => typeof cache !== 'string');

@@ -21,7 +21,7 @@ export class BrokerBridgePort implements BridgePort {
   constructor(options: BrokerBridgePortOptions) {
     this.#options = options;
     this.packetBytesMax = options.packetBytesMax;
-    // Broker ids are unique only within a mesh.
+    // Derive a mesh id from the site key to prefix broker ids with, since those are unique only within a mesh.
     this.#mesh = createHmac('sha256', options.siteKey).update('bridge path').digest('hex').slice(0, 12);
   }
 

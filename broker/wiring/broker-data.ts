@@ -58,7 +58,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     checkRecord: unknownRecordFormat,
     bytesMax: journal.bytesMax,
     segmentBytes: Math.min(journal.segmentBytes, Math.floor(journal.bytesMax / 8)),
-    // The journal is the only copy of a reading until a gateway has fetched it.
+    // Enable bit error correction, because the journal is the only copy of a reading until a gateway has fetched it.
     correctsBits: true,
     atBound: 'drop-oldest',
     recordBytesMax: RECORD_BYTES_EXTRA + 2 * PACKET_BYTES_MAX,

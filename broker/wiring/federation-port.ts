@@ -61,7 +61,7 @@ export class BrokerFederationPort implements FederationPort {
     this.#messageRouter = messageRouter;
     this.#pacer = options.pacer;
     this.#shares = shares;
-    // Earlier records have not been classified.
+    // Assume that other brokers may want any record from before this start.
     this.#unwantedFrom = store.log.nextPosition;
     // Persistent and clean sessions have separate indexes. Report a filter only when neither had it before, or neither has it
     // now.
@@ -225,7 +225,7 @@ export class BrokerFederationPort implements FederationPort {
     let committed: Committed | undefined;
     let failure: unknown;
     try {
-      // A rejected batch stays in its origin's journal.
+      // If this fails, nothing is lost: the batch stays in the origin broker's journal.
       committed = await this.#store.commit(record);
     } catch (error) {
       failure = error;

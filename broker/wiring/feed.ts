@@ -37,7 +37,7 @@ export interface Feed {
   intake: FairIntake;
   monitor: IntakeMonitor;
   isClockSynced(): boolean;
-  /** For a connection inside this process. */
+  /** Gives a gateway in this process direct access to the feed, over its connection. */
   localFeed(connection: Connection): LocalFeed;
   /** Appends all deferred records. Call it before the store closes. */
   stop(): Promise<void>;

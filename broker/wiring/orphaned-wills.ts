@@ -26,7 +26,8 @@ export async function fireOrphanedWills({ store, ingress, offline, policy }: Orp
       if (storedPermissions(policy, clientId)?.mayPublish(topic) !== false) await ingress.publishWill(will, stampMs);
       else await store.commit({ kind: 'willGone', clientId, connection });
     } catch (error) {
-      // It stays in the journal for the next start. A full disk must not keep the broker from serving subscribers.
+      // Keep the will in the journal for the next start, and go on: a full disk must not keep the broker from serving
+      // subscribers.
       ingress.noteRefusal(error);
     }
   };

@@ -48,7 +48,7 @@ export class Presence {
     if (client.closed) throw new LatticeError('UNREACHABLE', 'The client disconnected during its login.');
     this.#claimed.set(number, client);
     this.#claims.set(client.id, (this.#claims.get(client.id) ?? 0) + 1);
-    // An MQTT 3 client never learns an assigned id, so it cannot use it elsewhere.
+    // Skip the claim for a generated id in MQTT 3: the client never learns it, so it cannot use it at another broker.
     if (isIdGenerated && connection.mqtt5 === undefined) return;
     const request = { clientId: client.id, connection: number, username, isClean: client._cleanStart };
     connection.holders = await roaming.claim(request);

@@ -17,13 +17,13 @@ export interface PublishEncoderOptions {
 export type Outgoing = Pick<Delivery, 'message' | 'topic' | 'qos' | 'share'>;
 
 const NONE: readonly StoredSubscription[] = [];
-/** Shared by all connections: a packet is complete before the next begins. */
+/** Scratch buffer for MQTT 5 properties. All connections share it, because each packet is finished before the next begins. */
 const block = new ByteWriter();
 
 /** Writes one client's PUBLISH packets according to its version, its limits and its subscription options. */
 export class PublishEncoder {
   readonly #options: PublishEncoderOptions;
-  /** Aliases go to the connection's first topics and are never reassigned. */
+  /** Topic aliases for outgoing messages. The connection's first topics get them, and they are never reassigned. */
   #aliases: Map<string, number> | undefined;
 
   constructor(options: PublishEncoderOptions) {

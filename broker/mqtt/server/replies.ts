@@ -39,7 +39,7 @@ export function disconnect(
   client.close();
 }
 
-/** Only the error code is sent: the message of a disk error names server paths. */
+/** Disconnects a client for an error. Only the error code is sent, because a disk error's message reveals server paths. */
 export function disconnectFor(connection: Connection, error: unknown): void {
   disconnect(connection, reasonCodeOf(error), error instanceof LatticeError ? error.code : undefined);
 }

@@ -89,12 +89,12 @@ export class Roaming {
    * SESSION_TAKEN_OVER.
    */
   claim(request: ClaimRequest): Promise<string[]> {
-    // An older connection's transfer would continue under an obsolete claim.
+    // Abort any session migration for an older connection, which would continue under an obsolete claim.
     this.#mover.abort(request.clientId);
     return this.#claims.claim(request);
   }
 
-  /** Resolves once delivery may start. */
+  /** Migrates the client's session here from the brokers in `holders`. Resolves once delivery may start. */
   async take(clientId: string, holders: readonly string[]): Promise<void> {
     const stampMs = this.#claims.stampOf(clientId);
     if (stampMs !== undefined) await this.#mover.take(clientId, stampMs, holders);

@@ -30,7 +30,7 @@ export interface SessionSenderOptions extends PublishEncoderOptions {
   onSlow: (error: LatticeError) => void;
 }
 
-/** Shared; never add to it. */
+/** An empty set shared by all senders; never add to it. */
 const NO_DELIVERIES = new Set<Delivery>();
 const PUBLISH_QOS_0 = 0x30;
 const PUBLISH_QOS_1 = 0x32;
@@ -189,7 +189,10 @@ export class SessionSender {
     return true;
   }
 
-  /** Any progress restarts the timeout. Disconnecting a client on a slow link would only resend the same messages forever. */
+  /**
+   * Starts the timeout for a full socket. Any progress restarts it: disconnecting a slow client would only resend the same
+   * messages forever.
+   */
   #watchDrain(): void {
     const { stream, outbox, clock, drainTimeoutMs, onSlow } = this.#options;
     const { sentBytes } = outbox;
@@ -223,7 +226,7 @@ export class SessionSender {
     return packetId;
   }
 
-  /** Persists the packet id before sending, so that QoS 2 holds even if the broker crashes right after the write. */
+  /** Sends a QoS 2 message after persisting its packet id, so that it is delivered exactly once even if the broker then crashes. */
   #sendOnce(delivery: Delivery, messageId: number): void {
     const { clientId } = this.session;
     this.#options.store.commitWith(
@@ -242,7 +245,7 @@ export class SessionSender {
     return properties !== undefined && isExpired(properties, this.#options.clock.wallMs());
   }
 
-  /** False when the window is full: this connection's Receive Maximum may be smaller than the last one's. */
+  /** Resends one in-flight message. False if the window is full: Receive Maximum may be smaller than on the last connection. */
   #resendNext(): boolean {
     const { queue } = this.session;
     const delivery = this.#toResend.values().next().value as Delivery;

@@ -38,7 +38,7 @@ export function sharedReader(): (accepted: net.Socket) => SharedRead {
       },
     };
     const socket = new net.Socket(options as net.SocketConstructorOpts);
-    // The server counts its connections to know when it has closed.
+    // Move the server reference to the new socket, because the server counts its connections to know when it has closed.
     (socket as Handover)._server = from._server;
     from._server = null;
     from._handle = null;

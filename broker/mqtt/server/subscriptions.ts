@@ -36,7 +36,7 @@ interface Refusal {
   reason: string;
 }
 
-/** A connection's changes that are not acknowledged yet. */
+/** A connection's subscription changes that are not acknowledged yet. */
 interface Pending {
   /** Whether each changed filter will be subscribed. */
   filters: Map<string, boolean>;
@@ -78,7 +78,8 @@ export class Subscriptions {
     this.#report(connection, refusals);
     // Pause, because the journal queues a persistent session's retained messages and clients expect SUBACK first.
     const resume = sender.isPersistent ? sender.pause() : undefined;
-    // A topic first retained while SUBACK waits is only delivered live. One that is replaced meanwhile is still sent as retained.
+    // The topics already retained when the subscription took effect. Only these are sent as retained after SUBACK; a topic first
+    // retained later is delivered live.
     const existing = new Set<string>();
     const settle = (): Promise<unknown> => {
       for (const filter of withRetained.keys()) {
@@ -145,7 +146,10 @@ export class Subscriptions {
     });
   }
 
-  /** Earlier publishes must be retained first, or the subscriber would miss them or receive them without the retain flag. */
+  /**
+   * Applies `change` after pending journal writes, or the subscriber would miss earlier retained messages or get them without the
+   * flag.
+   */
   #inJournalOrder(connection: Connection, change: () => void): Promise<void> {
     return new Promise((resolve) => {
       this.#options.store.after(() => {
@@ -184,7 +188,7 @@ export class Subscriptions {
     return this.#pendingOf(sender).filters.get(filter) ?? sender.session.subscriptions.has(filter);
   }
 
-  /** Returns whether this adds or removes a filter. */
+  /** Records a pending subscribe or unsubscribe. Returns whether it changes the session's set of filters. */
   #plan(sender: SessionSender, filter: string, isSubscribed: boolean): boolean {
     if (this.#willHave(sender, filter) === isSubscribed) return false;
     const pending = this.#pendingOf(sender);
@@ -210,7 +214,7 @@ export class Subscriptions {
     };
   }
 
-  /** One line per cause, since a SUBSCRIBE may hold tens of thousands of filters. */
+  /** Logs refused filters, one line per error code, since a SUBSCRIBE may hold tens of thousands of them. */
   #report({ identity, client, address }: Connection, refusals: readonly Refusal[]): void {
     const { counters, log } = this.#options;
     counters.refused += refusals.length;

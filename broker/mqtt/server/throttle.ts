@@ -4,10 +4,10 @@ import { clientIdOf } from '../../session-migration/index.ts';
 import type { Connection } from './connection.ts';
 
 const PINGRESP = Uint8Array.of(0xd0, 0);
-/** A third of Aedes's timeout is half the keep-alive. */
+/** Send a PINGRESP after this fraction of the keep-alive timeout without output, which is half the client's keep-alive. */
 const SILENCE_PART = 1 / 3;
 
-/** Reads a connection only within its share of the intake. The caller closes the share. */
+/** Applies backpressure: reads a connection only within its fair share of gateway capacity. The caller closes `connection.share`. */
 export function throttle(connection: Connection, intake: FairIntake): void {
   const share = intake.open(new ThrottledConnection(connection, intake.clock));
   connection.share = share;

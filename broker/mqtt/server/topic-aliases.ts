@@ -16,7 +16,7 @@ export function propertiesAtOf(packet: Buffer): number {
 /** The topic aliases that a client has set on one connection (MQTT 5, section 3.3.2.3.4). */
 export class InboundAliases {
   readonly #max: number;
-  /** Topics with their length prefix. */
+  /** The topic of each alias, including its length prefix. */
   #topics: Map<number, Buffer> | undefined;
 
   constructor(max: number) {

@@ -8,7 +8,7 @@ import { malformed, type Violation } from './violation.ts';
 const LEVEL_31 = 3;
 const LEVEL_311 = 4;
 const LEVEL_5 = 5;
-/** Mosquitto's bridges set it in a 3.1 or 3.1.1 protocol level, to ask for No Local and Retain As Published. */
+/** Mosquitto's bridges set this bit in a 3.1 or 3.1.1 protocol level, to ask for No Local and Retain As Published. */
 const BRIDGE_BIT = 0x80;
 const MQTT5_PREFIX = Buffer.from('\0\x04MQTT\x05');
 

@@ -52,7 +52,7 @@ const REFUSAL_LINGER_MS = 1_000;
 const DISCONNECT_LINGER_MS = 30_000;
 /** After this many packets, a connection waits for the next turn of the event loop. Node would read up to 2 MiB in one. */
 const PACKETS_PER_TURN = 1_000;
-/** After a TCP read shorter than its buffer, Node moves on to the next socket anyway. */
+/** A shorter TCP read needs no explicit yield: it did not fill Node's buffer, so Node moves on to the next socket anyway. */
 const SHORT_READ_BYTES = 32 * 1_024;
 
 /**
@@ -278,7 +278,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     if (written.length < end) return;
     const code = written[bodyAt + 1] as number;
     this.outbox.write(written);
-    // Last, because the fast path may respond at once to packets that were held.
+    // Accept only after writing the CONNACK, because the fast path may respond at once to packets that arrived behind CONNECT.
     if (written[0] === 0x20 && code === 0) this.#accept();
   }
 
@@ -306,7 +306,7 @@ class StrictDuplex extends Duplex implements StrictStream {
     this.#onViolation(error, { clientId: connect?.clientId, username });
     if (isMqtt5 && error.code !== 'CONNECT_TIMEOUT') {
       const cmd = this.isAccepted ? 'disconnect' : 'connack';
-      // The Maximum Packet Size of an invalid CONNECT is unknown.
+      // Omit the reason string after an invalid CONNECT, because the client's Maximum Packet Size is then unknown.
       this.closeWith(
         encodeReply({ cmd, reasonCode, sessionPresent: false }, connect && error.message, connect?.packetBytesMax),
       );

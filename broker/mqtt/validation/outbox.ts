@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
 
-/** Enough for a few acknowledgements. */
+/** The initial output buffer size: enough for a few acknowledgements. */
 const SMALL_BYTES = 512;
 /** A buffer that reaches this size is flushed before the turn ends. */
 const LARGE_BYTES = 64 * 1_024;

@@ -13,7 +13,7 @@ const MESSAGE = [
   PROPERTY.correlationData,
 ];
 
-/** Table 2-4. Each may appear once; user properties may appear anywhere, any number of times. */
+/** The properties allowed in each packet (MQTT 5, table 2-4), once each. User properties may appear anywhere, any number of times. */
 const ALLOWED = {
   CONNECT: [
     PROPERTY.sessionExpiryInterval,

@@ -34,7 +34,7 @@ const REASON_CHARS_MAX = 512;
 export function encodeReply(packet: Reply, reason: string | undefined, bytesMax = Number.POSITIVE_INFINITY): Buffer {
   const options = { protocolVersion: 5 };
   if (reason !== undefined) {
-    // Clients may treat control characters as malformed (section 1.5.4).
+    // Replace control characters, which clients may treat as a malformed packet (MQTT 5, section 1.5.4).
     const reasonString = reason.slice(0, REASON_CHARS_MAX).replace(/\p{Cc}/gu, ' ');
     const explained = generate({ ...packet, properties: { ...packet.properties, reasonString } }, options);
     if (explained.length <= bytesMax) return explained;

@@ -13,7 +13,7 @@ export interface PacketLimits {
 export interface ScanResult {
   /** Runs of whole, valid packets. They are views of the input, except for reassembled packets. */
   runs: Uint8Array[];
-  /** Less than the whole chunk only right after CONNECT; feed the rest once it is accepted. */
+  /** Bytes consumed. Less than the whole chunk only right after CONNECT; feed the rest once that is accepted. */
   consumed: number;
   /** Once set, feed() consumes nothing more. */
   violation: Violation | undefined;

@@ -195,7 +195,7 @@ function encodeFrame(frame: SnapshotFrame): Buffer {
 
 const CARRIES_PAYLOAD: ReadonlySet<string> = new Set(['retained', 'will', 'message']);
 
-/** The CRC does not cover `headerBytes`, but no other length ends the JSON at its closing brace. */
+/** Undefined if damaged. The CRC does not cover `headerBytes`, so check that it ends the JSON at its closing brace. */
 function decodeFrame(body: Buffer, headerBytes: number): SnapshotFrame | undefined {
   const frame =
     body[headerBytes - 1] === 0x7d ? tryParseJson<SnapshotFrame>(body.toString('utf8', 0, headerBytes)) : undefined;

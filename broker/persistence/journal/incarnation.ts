@@ -26,7 +26,7 @@ export async function renewIncarnation(directory: string, random: Random): Promi
     await writeMirrored(path, `${incarnation}\n`, { isPlain: true });
   } catch (error) {
     if (codeOf(error) !== 'DISK_FULL') throw error;
-    // Without the file, the next start renews it again.
+    // On a full disk, delete the old file instead, so that the next start generates a new id again.
     await removeMirrored(path);
     await syncDirectory(directory);
   }

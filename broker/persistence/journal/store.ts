@@ -26,7 +26,7 @@ import { checkpointLoss, journalLoss, loadCheckpoint } from './recovery.ts';
 export interface StoreOptions {
   /** Called with the checkpoint's state. */
   beforeReplay?: (state: BrokerState) => void;
-  /** Called before recovery makes the state final. If it rejects, the evidence of a loss stays on disk. */
+  /** Called after journal replay, before the recovered state is saved. If it rejects, the evidence of a loss stays on disk. */
   afterReplay?: (state: BrokerState, hasLostState: boolean) => Promise<void>;
   /** Called once the last change is applied. */
   onClose?: () => Promise<void>;
@@ -35,7 +35,7 @@ export interface StoreOptions {
   directory: string;
   log: DurableLog;
   bounds: StateLimits;
-  /** A checkpoint is written at least every eighth of this size. */
+  /** The journal's size limit. A checkpoint is written at least every eighth of it. */
   journalBytesMax: number;
   clock: Clock;
   /** Timestamps retained messages and client id claims. */
@@ -125,7 +125,7 @@ export class BrokerStore {
     const { bytesMax = Number.POSITIVE_INFINITY } = bounds;
     const hasNewLimit = state.retained.bytesMax !== bytesMax;
     state.retained.bytesMax = bytesMax;
-    // With the old checkpoint, the next start would skip the records written from now on.
+    // Write a new checkpoint if the old one is no longer valid, or the next start could skip the records written from now on.
     if (state.classifySessions() || hasLostState || isDamaged || hasNewLimit) await store.#requireCheckpoint();
     await store.#restoreHlc();
     const nowMs = options.clock.monotonicMs();
@@ -304,7 +304,7 @@ export class BrokerStore {
       this.#replayFrom = replayFrom;
       this.#bytesSinceCheckpoint -= covered;
       await this.trim(feedPosition);
-      // Trimming may have made room.
+      // Retry the checkpoint's mirror copy, because trimming the journal may have made room.
       if (!isMirrored) {
         await mirrorCheckpoint(directory).catch((error: unknown) =>
           logger.warn({ reason: messageOf(error) }, 'could not copy the checkpoint'),
@@ -335,7 +335,7 @@ export class BrokerStore {
     this.hlc.onPutBack((putBack) => void this.#moveStamps(putBack));
   }
 
-  /** The `putBack` record separates old timestamps from new ones in the journal. */
+  /** Shifts retained timestamps after a backward clock step, by a `putBack` record that separates old ones from new in the journal. */
   async #moveStamps(putBack: HlcPutBack): Promise<void> {
     const { logger } = this.#options;
     const byMs = Math.round(putBack.fromMs - putBack.toMs);
@@ -435,7 +435,7 @@ function restartPositions(state: BrokerState, { log, logger }: StoreOptions): vo
   state.feed.marks = state.feed.marks.filter(({ position }) => position < log.nextPosition);
   for (const session of state.sessions.values()) {
     session.appliedPosition = -1;
-    // Delivery ids derive from positions, which will now be reused.
+    // Rename the existing delivery ids, because they derive from journal positions, which will now be reused.
     for (const delivery of session.queue.deliveries()) delivery.id = `old:${delivery.id}`;
   }
   for (const will of state.wills.values()) will.appliedPosition = -1;

@@ -9,7 +9,7 @@ interface Place {
 
 /** The `order` of migrated deliveries, which precede local ones. */
 export const ADOPTED = -1;
-/** See identityOf. Retained messages sent for a subscription have no sequence and do not match. */
+/** Parses a deduplication id (see identityOf). Retained messages sent for a subscription have no sequence and do not match. */
 const IDENTITY = /^(?:=|([^/]+\/[^/]+)\/)(\d+)(?:(~)|$)/;
 
 /**
@@ -34,7 +34,7 @@ export function adoptInto(queue: Deque<Delivery>, incoming: readonly Delivery[])
   const isNew = new Set(late);
   for (let at = 1; at < arrived.length; at++) {
     const delivery = arrived[at] as Delivery;
-    // Each late delivery has a predecessor, so it can inherit its order.
+    // A migrated delivery inserted among local ones takes the `order` of the one before it, which always exists.
     if (isNew.has(delivery)) delivery.order = (arrived[at - 1] as Delivery).order;
   }
   queue.replace(arrivedAt, queue.size, arrived);
@@ -67,7 +67,10 @@ function itemsOf(queue: Deque<Delivery>, start: number, end: number): Delivery[]
   return Array.from({ length: end - start }, (_, index) => queue.at(start + index) as Delivery);
 }
 
-/** For each source in `incoming`, the lowest sequence that arrived directly. That is its first, because sources arrive in order. */
+/**
+ * For each publishing broker in `incoming`, the lowest sequence queued here without migration: the first found, as they arrive in
+ * order.
+ */
 function leastArrived(queue: Deque<Delivery>, from: number, incoming: readonly Delivery[]): Map<string, number> {
   const missing = new Set(incoming.flatMap((delivery) => placeOf(delivery)?.source ?? []));
   const least = new Map<string, number>();

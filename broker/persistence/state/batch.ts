@@ -17,7 +17,7 @@ import type { LinkOrigin } from './records.ts';
  */
 export interface BatchRecord {
   kind: 'batch';
-  /** Wall time when the batch was sealed. */
+  /** Wall time when the batch was closed for writing. */
   stampMs: number;
   /** At most BATCH_MESSAGES_MAX. Payloads are not copied, so they must not change while the record is in use. */
   messages: BatchMessage[];
@@ -37,7 +37,7 @@ export interface BatchMessage {
   shares?: ShareTarget[];
   /** Deliver only to `shares`. */
   isForShareOnly?: true;
-  /** Gateways get it from its origin's feed. */
+  /** Set if gateways fetch the message from the origin broker's journal (its feed). */
   isFed?: true;
   /**
    * The sequence at the origin (see sequenceOf), for deduplication when a session migrates. Without it, QoS 1 may be delivered

@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { type FeedCursor, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { NO_SHARD } from './receipts.ts';
 
-/** The next offset of each shard at a journal position. Offsets between marks are found by counting. */
+/** An index entry: each shard's next message offset at a journal position. Offsets between entries are found by counting. */
 export interface FeedMark {
   position: number;
   offsets: number[];
@@ -27,9 +27,9 @@ const BRIDGED_TOPICS_MAX = 100_000;
 
 export const zeroPerShard = (): number[] => new Array<number>(SHARD_COUNT).fill(0);
 
-/** The feed's part of the broker state: offsets, a sparse index of them, and the cursors of each consuming site. */
+/** The state of the feed by which gateways fetch messages: offsets, a sparse index of them, and each consuming site's cursors. */
 export class FeedState {
-  /** Undefined until a consumer asks, and after journal data was lost. */
+  /** Identifies the current numbering of offsets. Undefined until a consumer asks for it, and after journal data was lost. */
   epoch: string | undefined;
   received = zeroPerShard();
   marks: FeedMark[] = [{ position: 0, offsets: zeroPerShard() }];
@@ -42,7 +42,7 @@ export class FeedState {
     if (shard !== NO_SHARD) this.received[shard]!++;
   }
 
-  /** Called for every record, after its messages were counted. */
+  /** Adds an index entry at intervals of MARK_INTERVAL_BYTES. Call for every record, after its messages were counted. */
   passed(position: number, bytes: number): void {
     this.#bytesSinceMark += bytes;
     if (this.#bytesSinceMark < MARK_INTERVAL_BYTES) return;

@@ -22,7 +22,7 @@ export class IngestedCursor {
   shard = NO_SHARD;
   receivedMs = 0;
   isClockSynced = false;
-  /** 0 for none. */
+  /** The broker's clock era (the period between two clock steps) at the receive time; 0 for none. */
   eraTag = 0;
   accountStart = 0;
   accountEnd = 0;
@@ -37,7 +37,7 @@ export class IngestedCursor {
   #isSingle = false;
   #shardsAt = 0;
   #contextAt = 0;
-  /** The index of the packet from which the next context applies. */
+  /** The index of the packet from which the next ReceiptContext (receive time and account) applies. */
   #contextIndex = -1;
   #contextProperties: Buffer | undefined;
   #varintEnd = 0;

@@ -86,7 +86,7 @@ export class Intake {
       const { sequence, shares, isForShareOnly } = rest;
       const place = { position, index, source, sequence };
       const message: Message = { ...place, topic, payload, qos, retain: false, isView: true, marks, properties };
-      // Ordinary subscribers already have a stale retained message or a newer one; share members do not.
+      // Route a superseded retained message only to shared subscriptions: ordinary subscribers already have it or a newer one.
       if (isLatest && isForShareOnly !== true) this.#options.distribution.route(message, applied, rest.isFed === true);
       this.#options.distribution.share(message, shares, applied);
     }

@@ -73,9 +73,9 @@ export interface Delivery {
   messageId: number | undefined;
   /** `released`: PUBREC was received, so only PUBREL remains to be sent. */
   phase: 'queued' | 'sent' | 'released';
-  /** Its share filter. If the client leaves, the delivery is reassigned. */
+  /** The `$share/…` filter that it was queued for. If the client leaves, the delivery goes to another member. */
   share: string | undefined;
-  /** Set on a migrated delivery; see identityOf. */
+  /** The deduplication id of a delivery that migrated from another broker; see identityOf. */
   identity: string | undefined;
 }
 
@@ -104,7 +104,7 @@ export function ownBytes(bytes: Buffer): Buffer {
   return copy;
 }
 
-/** Even for a plain delivery; the next odd number for its shard-prefixed copy. */
+/** An even number for a plain delivery, and the next odd number for its shard-prefixed copy. */
 export function deliveryIdOf(
   { position, index = 0 }: Pick<Message, 'position' | 'index'>,
   sharded: boolean,
@@ -112,7 +112,7 @@ export function deliveryIdOf(
   return sequenceOf({ position, index }) * 2 + (sharded ? 1 : 0);
 }
 
-/** Distinct from deliveryIdOf, because a session may get a message both directly and through a share. */
+/** The id of a shared-subscription delivery. Distinct from deliveryIdOf, because a session may get a message both ways. */
 export function shareIdOf(sequence: number, share: string): DeliveryId {
   return `${sequence}~${share}`;
 }

@@ -21,7 +21,7 @@ export interface MovedDelivery {
   phase: 'queued' | 'sent' | 'released';
   share?: string | undefined;
   properties?: MessageProperties | undefined;
-  /** See MessageMarks. */
+  /** `retained`: published with the retain flag. `filter`: the new subscription that a retained message is sent for. */
   retained?: true | undefined;
   filter?: string | undefined;
 }

@@ -68,7 +68,7 @@ export class OutboundQueue {
     return this.#taken;
   }
 
-  /** In send order, excluding bare packet ids. */
+  /** In-flight deliveries in send order, excluding those tracked only by packet id. */
   get inflight(): ReadonlySet<Delivery> {
     return this.#inflight;
   }
@@ -147,7 +147,7 @@ export class OutboundQueue {
     this.#bare.add(packetId);
   }
 
-  /** False if the packet id is not a bare one in flight. */
+  /** Removes an in-flight packet id added by addBareId. False if there is none. */
   removeBareId(packetId: number): boolean {
     return this.#bare.delete(packetId);
   }

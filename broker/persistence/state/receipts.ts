@@ -21,7 +21,7 @@ export const MQTT5_MARK = 0x80;
 export interface ReceiptContext {
   receivedMs: number;
   isClockSynced: boolean;
-  /** See ClockEra. */
+  /** The broker's clock era (the period between two clock steps) at the receive time; see ClockEra. */
   eraTag?: number | undefined;
   account: string;
   /** MQTT 5 properties in their wire encoding, as base64. */
@@ -87,7 +87,7 @@ export class ReceiptsWriter {
     this.#from = this.#to;
   }
 
-  /** Returns a view that is valid until `clear`. */
+  /** Finishes the record and returns it, as a view that is valid until `clear`. */
   seal(stampMs: number): Buffer {
     this.detach();
     const { end, count } = this;
@@ -141,7 +141,7 @@ interface JournalledPacket {
   properties?: MessageProperties | undefined;
 }
 
-/** Reads a PUBLISH packet of a record that was sealed at `stampMs`. */
+/** Reads a PUBLISH packet from a record that was written at `stampMs`. */
 export function readPacket(reader: ByteReader, stampMs: number): JournalledPacket {
   const first = reader.byte();
   const qos = ((first & PUBLISH_QOS_MASK) >> 1) as Qos;

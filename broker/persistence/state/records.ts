@@ -44,7 +44,7 @@ export interface PublishRecord {
   shares?: ShareTarget[];
   /** For a bridged message: the brokers that it has passed. clientId is then the bridge's session. */
   path?: string[];
-  /** Present on ingested topics. */
+  /** The shard, receive time and account, if gateways ingest the topic. */
   receipt?: Receipt;
 }
 
@@ -232,11 +232,11 @@ const KINDS = Object.keys({
 } satisfies Record<Exclude<BrokerRecord['kind'], 'batch'>, true>);
 const LEADING_KIND = /^\{"kind":"(\w+)"/;
 
-/** The journal's FormatCheck. */
+/** Describes why this release cannot read a journal record; undefined if it can. */
 export function unknownRecordFormat(record: Buffer): string | undefined {
   if (record[0] !== VERSION) return unknownVersion(record[0], [VERSION, ...BATCH_VERSIONS]);
   if (record.length < PREFIX_BYTES) return 'no header';
   const header = record.subarray(PREFIX_BYTES, PREFIX_BYTES + record.readUInt32LE(1));
-  // The kind usually comes first, which saves parsing the whole journal.
+  // Match the kind by regex first: it usually leads the JSON, and this saves parsing the whole journal.
   return unknownKind(LEADING_KIND.exec(header.toString('latin1', 0, 32))?.[1] ?? jsonFields(header)['kind'], KINDS);
 }

@@ -46,9 +46,12 @@ export interface RetainedLimits {
 
 type Content = Pick<Retained, 'topic' | 'properties'> & { payload: Uint8Array };
 
-/** A minimum charge covers the bookkeeping, and lets `offline` replace `online` in a full store. */
+/** The minimum size counted per message. It covers the bookkeeping, and lets `offline` replace `online` in a full store. */
 const MESSAGE_BYTES_MIN = 1_024;
-/** Each topic level is a node of the index, so a topic of slashes costs far more than its length. */
+/**
+ * Bytes counted per topic level beyond LEVELS_FREE. Each level is an index node, so a topic of slashes costs far more than its
+ * length.
+ */
 const LEVEL_BYTES = 256;
 const LEVELS_FREE = 8;
 /** Extra room for health reports and lock-outs, which an operator needs most when a device has filled the store. */
@@ -73,7 +76,7 @@ export class RetainedStore {
   /** One tree per shard, because gateways query by shard, and a last one for all other topics. */
   readonly #live = Array.from({ length: SHARD_COUNT + 1 }, () => new FilterTree<Retained>());
   readonly #tombstones = new Deque<Retained>();
-  /** Recovery sets it to the limit under which the journal was written, so that a replay repeats the same decisions. */
+  /** The byte limit. Recovery sets it to the one under which the journal was written, so that a replay makes the same decisions. */
   bytesMax: number;
   #bytes = 0;
   #liveCount = 0;
@@ -132,7 +135,7 @@ export class RetainedStore {
   /** Whether the limits leave room for an entry. There is always room to delete or shrink a message. */
   hasRoomFor(entry: Content): boolean {
     const { topic } = entry;
-    // A client that fills the store must not block its own revocation.
+    // Exempt reserved topics such as account records, so that a client that fills the store cannot block its own revocation.
     if (topic.startsWith('lattice/v1/')) return true;
     const presentBytes = this.#bytesAt(topic);
     const growth = chargedBytes(entry) - presentBytes;
@@ -189,7 +192,7 @@ export class RetainedStore {
       return false;
     }
     this.#bytes += chargedBytes(entry) - this.#bytesAt(entry.topic);
-    // A view would keep its whole record, or Node's 8 KiB pool, in memory.
+    // Copy a payload that is a view of a larger buffer, which would keep its whole record, or Node's 8 KiB pool, in memory.
     if (entry.payload.buffer.byteLength > 2 * entry.payload.length)
       entry.payload = Buffer.from(new Uint8Array(entry.payload).buffer);
     // Keep tombstones in insertion order, so that a restart can find the oldest.

@@ -3,13 +3,13 @@ import { MovedReader } from './moved.ts';
 import type { BrokerRecord } from './records.ts';
 import type { Session, SessionMove } from './session.ts';
 
-/** Deduplication ids per migrating session. Beyond the limit, messages may be delivered twice. */
+/** Limit on deduplication ids per migrating session. Beyond it, messages may be delivered twice. */
 const KNOWN_MAX = 262_144;
 const NOTHING: Buffer = Buffer.alloc(0);
 
 /**
- * Marks the session's messages as known and removes those already delivered at the source broker. The caller adds the
- * subscriptions. May be called several times for one migration.
+ * Starts a migration: builds the session's deduplication set, and removes queued messages that the source broker already
+ * delivered. The caller adds the subscriptions. May be called several times for one migration.
  */
 export function beginMove(session: Session, position: number, record: BrokerRecord & { kind: 'moveBegin' }): void {
   session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set() };
@@ -42,7 +42,7 @@ export function removeExported({ queue, move }: Session, ids: readonly DeliveryI
   }
 }
 
-/** Records the delivery's id; false for a duplicate. */
+/** Adds the delivery to the migration's deduplication set; false if it was already there. */
 export function isNewToMove(move: SessionMove, delivery: Delivery): boolean {
   const identity = identityOf(delivery);
   if (move.known.has(identity)) return false;

@@ -23,7 +23,7 @@ export class Session {
   readonly subscriptions = new SessionSubscriptions();
   /** The owning account; undefined until a client has connected. */
   username: string | undefined;
-  /** Whether it is a gateway's main session, named after its account. Format 1 did not record that. */
+  /** Whether this is a gateway's main session, named after its account. Undefined in storage format 1, which did not record it. */
   isGateway: boolean | undefined;
   /**
    * Monotonic time when the client went offline; undefined while connected or connecting. Not persisted, because without an RTC
@@ -65,7 +65,10 @@ export class Session {
     return this.permissions?.mayRead(topic) ?? true;
   }
 
-  /** The filter by which a subscription is routed; see UNFED. */
+  /**
+   * The filter under which a subscription is indexed. A gateway's shard filter is narrowed to messages that it cannot fetch from
+   * the feed.
+   */
   indexedFilter(filter: string): string {
     const sharded = this.isGateway ? parseShardTopic(filter) : undefined;
     return sharded?.topic === `${MESH_ROOT}/#` ? shardTopic(sharded.shard, UNFED) : filter;

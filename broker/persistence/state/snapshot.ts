@@ -89,7 +89,7 @@ export function* snapshotFrames(state: BrokerState): Generator<SnapshotFrame> {
 }
 
 function* framesOf(state: BrokerState): Generator<SnapshotFrame> {
-  // Copied at the head's position, because whether a replayed message fits depends on all the others.
+  // Copy the retained messages synchronously, because whether a replayed one fits the limits depends on all the others.
   const entries = [...state.retained.entries()];
   const { bytesMax } = state.retained;
   yield {

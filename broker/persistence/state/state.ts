@@ -205,7 +205,7 @@ export class BrokerState {
     this.restoreSession(session);
   }
 
-  /** Recognizes the gateways among sessions of format 1 by their names and subscriptions. Returns whether it found any. */
+  /** Marks gateways' sessions from storage format 1, recognized by name and subscriptions. Returns whether it found any. */
   classifySessions(): boolean {
     let isChanged = false;
     for (const session of this.sessions.values()) {
@@ -241,7 +241,7 @@ export class BrokerState {
     }
   }
 
-  /** Sends no retained messages, which the client already has. A newer local subscription wins. */
+  /** Adds a migrated subscription, unless a newer local one exists. Sends no retained messages, which the client already has. */
   #subscribeMoved(session: Session, subscription: StoredSubscription): void {
     if (session.subscriptions.has(subscription.topic)) return;
     session.subscriptions.set(subscription.topic, subscription);

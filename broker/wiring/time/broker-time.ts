@@ -13,14 +13,14 @@ import {
 } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 
-/** A broker timestamps readings, so it must notice a step of mesh time within seconds. */
+/** Poll the time servers often: a broker timestamps readings, so it must notice a step of mesh time within seconds. */
 const POLLING = { intervalMsMax: 3_000, silentIntervalMsMax: 4_000, asksPerRound: 2 };
 
 export interface BrokerTimeDeps {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** See SystemClockWatch. */
+  /** Returns the time since the machine booted; see SystemClockWatch. */
   uptimeMs?: () => number;
 }
 
@@ -29,7 +29,10 @@ export interface BrokerTimeDeps {
  * that the site key derives for the broker's id.
  */
 export class BrokerTime {
-  /** Gateways do not report why they stepped, so the broker infers it from its system clock. */
+  /**
+   * Records clock steps and doubts about the time. Gateways do not report why mesh time stepped, so the system clock is used to
+   * infer it.
+   */
   readonly trust: StepLog;
   readonly #udp: UdpTime;
   readonly #system: SystemClockWatch;
