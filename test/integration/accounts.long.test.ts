@@ -66,7 +66,7 @@ async function expectUser(login: Login, isValid: boolean) {
 async function expectDevice({ username, password }: Login, isValid: boolean) {
   await expectMqtt({ username, password }, isValid);
   for (const { http } of mesh.endpoints.gateways) {
-    // 400: authenticated, but there is no such release.
+    // A valid password gets 400, since there is no such release. An invalid one gets 401.
     const download = () =>
       get(`${http}/artifacts/releases/none/1.0.0`, { username, password: releasePassword(password) });
     await soon(async () => expect((await download()).status).toBe(isValid ? 400 : 401));
@@ -91,7 +91,7 @@ it('removes a device from everything but the history', async () => {
     console: (await (await get(consoleUrl('/api/devices'))).json()).matched,
     history: (await (await get(queryUrl('SELECT power FROM reading'))).json()).results[0].series[0].values[0][1],
   });
-  // Retained: its availability, and Home Assistant's discovery and state messages.
+  // Expect three retained messages: the device's availability, and Home Assistant's discovery and state messages.
   await soon(async () =>
     expect(await traces()).toEqual({ retained: 3, gateways: [200, 200], console: 1, history: 42 }),
   );
@@ -202,7 +202,7 @@ it('authenticates and revokes while no gateway responds', async () => {
 });
 
 it('reports throttling as such', async () => {
-  // Repeated if starting the command outlasts the throttle window.
+  // Retry the whole sequence, in case starting the command takes longer than the throttle window.
   let guess = 0;
   await soon(async () => {
     for (let count = 0; count < 10; count++)

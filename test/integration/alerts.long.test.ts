@@ -47,7 +47,7 @@ describe('alerts in a mesh', () => {
     const { http } = gateways.find(({ id }) => id !== owner)!;
     const active = async (): Promise<AlertsView['active']> => (await get<AlertsView>(http, '/alerts')).active;
 
-    // The only warm reading: the alert must fire from its replicated state.
+    // Publish only one reading above the threshold, so that after the failover the alert must fire from its replicated state.
     await report(-10);
     await expect.poll(active).toHaveLength(1);
     const [pending] = await active();

@@ -67,7 +67,7 @@ function correction(wrongMs: number): void {
     await storedAt(wrongMs);
     const live = await watchLiveState(first, 'plain-1');
 
-    // Correcting only the leader's clock must not move the site. This is skipped for 1970, where the other clocks have no vote.
+    // Correcting only the leader's clock must not change mesh time. Skipped for 1970, where the other clocks have no vote.
     if (wrongMs === BEHIND_MS) {
       const { id: leader } = await timeMaster(first);
       clocks[Number(leader.replace('gateway-', '')) - 1]!.set(0);

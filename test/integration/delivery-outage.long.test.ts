@@ -52,7 +52,7 @@ it("counts the readings dropped at the journal's limit, and fails until the gap 
   await mesh.up('--no-demo', '--brokers', '1', '--gateways', '1');
   const devices = new CountingDevices(mesh, 'overflow');
   await whileDown(mesh, [], async () => {
-    // A clean stop commits the start-up probe, which would otherwise be dropped and counted with the readings.
+    // Stop the gateway cleanly, so that it commits the startup probe message, which would otherwise count as a dropped reading.
     process.kill(mesh.endpoints.gateways[0]?.pid as number, 'SIGTERM');
     await settled(async () => expect(await processOf(mesh, 'gateway-1')).toBe(0));
     while (devices.sent.length < 60_000) await devices.publish(1_000);

@@ -88,7 +88,7 @@ it('stores a retained reading once over two restarts, also through a bridge, and
   await untilBridged();
   for (const name of ['broker-1', 'gateway-1']) await kill(mesh, name);
   await untilBridged();
-  // These queue behind any redelivery.
+  // Publish new readings, which queue behind any redelivered message and so prove that it has been handled.
   await remote.say('remote/bridged/state', '{"v":2}');
   await devices.publish(20);
   expected.add({ stored: 21 });
@@ -118,7 +118,7 @@ it('reports the readings of a lost store folder until they are acknowledged', as
   await settled(async () => expect(await statusOf(mesh)).toMatchObject({ code: 0, storeLacks: storePoints }));
 });
 
-/** In one burst, so that several arrive in the same millisecond. */
+/** Publishes the payloads in one burst, so that several arrive in the same millisecond. */
 async function publish(device: string, payloads: readonly (string | object)[]): Promise<void> {
   const client = await connectToBroker(mesh.endpoints, mesh.broker(0));
   const texts = payloads.map((payload) => (typeof payload === 'string' ? payload : JSON.stringify(payload)));

@@ -6,7 +6,7 @@ import { eventually } from '../support/eventually.ts';
 import type { TestMesh } from '../support/mesh.ts';
 import { statusOf } from '../support/mesh-faults.ts';
 
-/** Polls slowly, since each check starts a process or reads many points. */
+/** Retries `check` until it passes. Polls slowly, since each check starts a process or reads many points. */
 export function settled<T>(check: () => Promise<T>): Promise<T> {
   return eventually(check, 60_000, 500);
 }

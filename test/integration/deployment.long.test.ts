@@ -22,7 +22,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   let password: string;
   let devicePassword: string;
   let publisher: NamespaceProcess;
-  /** Acknowledged by the wiped node, and possibly on no other disk. */
+  /** Readings that only the wiped node acknowledged, and that may be on no other disk. */
   let atRisk = new Set<number>();
   let hasFailed = false;
 
@@ -129,7 +129,8 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   });
 
   it('listens on the ports that the guide lists', async () => {
-    // Five digits: the broker's socket for queries to the local time service. 5353: mDNS, while a node is unreachable.
+    // Ignore five-digit ports (the broker's time service client). Always add mDNS, which is open only while a node is
+    // unreachable.
     const sockets = [...(await c.namespace.run('ss', '-Hlntu')).matchAll(/^(\w+) .* 0\.0\.0\.0:(\d{4}) /gm)];
     const open = new Set([...sockets.map(([, protocol, port]) => `${port}/${protocol}`), '5353/udp']);
     expect(open).toEqual(new Set(GUIDE.match(/\d{4}\/(tcp|udp)/g)));
@@ -145,7 +146,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   it('replaces the first node after it is wiped', SLOW, async () => {
     const earlier = acknowledged(a, b, c);
     await soon(async () => expect(missingFrom(await stored(b, '&own=true'), earlier)).toEqual([]));
-    // A lost journal keeps the counts that the surviving gateways saw last.
+    // Wait until the other gateways have the journal's counts, because a lost journal keeps the counts that they saw last.
     await flowing(a);
     const countAtA = acknowledged(a).length;
     for (const { address } of [b, c]) {
@@ -203,7 +204,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     const [site, plain] = await Promise.all([captures.site.stop(), captures.sensor.stop()]);
     expect(site.length).toBeGreaterThan(plain.length);
     for (const secret of ['tank-1', password]) expect(plain.includes(secret), secret).toBe(true);
-    // The parts' own passwords would show as an MQTT CONNECT or an HTTP header.
+    // Also look for plaintext MQTT and HTTP, since the internal accounts' passwords would be in a CONNECT or a header.
     const secrets = ['tank-1', 'kitchen', password, devicePassword, '\0\x04MQTT', 'HTTP/1.1'];
     expect(secrets.filter((secret) => site.includes(secret))).toEqual([]);
   });

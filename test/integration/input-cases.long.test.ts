@@ -89,7 +89,7 @@ it('decodes every case across a crash and a failover', { timeout: 400_000 }, asy
     expect((await command(second, 'node', 'list')).nodes).toMatchObject([ready, ready, ready]);
   });
   await drained();
-  // The new stores may not have copied them yet.
+  // Read the earlier points before the kill, since the new nodes' stores may not have copied them yet.
   const earlier = await pointsAt(first);
   await kill(first);
 

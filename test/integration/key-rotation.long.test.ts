@@ -35,7 +35,7 @@ async function json(mesh: TestMesh, line: string) {
 const siteKeyOf = (mesh: TestMesh): string => readSecrets(mesh.dataDir)?.siteKey ?? '';
 const brokerUrl = (mesh: TestMesh): string => `mqtt://127.0.0.1:${mesh.broker(0).port}`;
 
-/** The CONNACK code. */
+/** Logs in over MQTT and resolves with the CONNACK return code. */
 function connack(mesh: TestMesh, { username, password }: Account): Promise<number> {
   return connectAsync(brokerUrl(mesh), { username, password, reconnectPeriod: 0 }, false).then(
     (client) => client.endAsync().then(() => 0),
@@ -163,7 +163,7 @@ it('rotates a `serve` site from a login context: an offline node catches up, and
   expect(rotation).toMatchObject({ pending: ['node-3'], previous: [{ isInGrace: false }] });
   await offline.up();
   await eventually(async () => expect(await laptop.json('key status')).toMatchObject({ pending: [] }), 60_000);
-  // The stolen node may start before it learns of its removal.
+  // The stolen node may start before it learns of its removal, so accept either outcome and wait for it to exit.
   await stolen.up().catch(() => {});
   await eventually(() => expect(isRunning(stolen.pid)).toBe(false), 60_000);
   expect(await readState(stolen.dataDir)).toMatchObject({

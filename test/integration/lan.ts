@@ -17,7 +17,7 @@ export function describeOnLan(name: string, body: () => void, peers: readonly Pe
   else describe.skip(`${name} (needs root and ip netns)`, body);
 }
 
-/** Polls slowly, because each attempt starts a program. */
+/** Retries `check` until it passes. Polls slowly, because each attempt starts a program. */
 export const soon = <T>(check: () => Promise<T>): Promise<T> => eventually(check, 180_000, 1_000);
 
 /** A server and a device on one network, each in its own namespace. */

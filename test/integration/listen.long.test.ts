@@ -17,7 +17,7 @@ describeOnLan('lattice up --listen', () => {
       .trim()
       .split('\n')
       .map((row) => row.split(/\s+/));
-    // Brokers query the time service from UDP sockets on ephemeral ports.
+    // Ignore loopback, and the ephemeral UDP ports from which brokers query the time service.
     return rows
       .map(([protocol, , , , local]) => `${protocol} ${local}`)
       .filter((row) => !/ 127\.0\.0\.1:|^udp .*:\d{5}$/.test(row))

@@ -114,7 +114,7 @@ describeWithPeers('moving from Mosquitto', ['mosquitto'], () => {
     const { skipped, warnings } = await json('user', 'import', file('passwd'), '--acl', file('acl'), '--skip-existing');
     expect(skipped).toEqual(['reader']);
     expect(warnings.join()).toContain('allowAnonymous: true');
-    // With an unlimited queue, Mosquitto 2.0.11 closes the connection after a forbidden publish.
+    // Limit Mosquitto's queue: with an unlimited one, version 2.0.11 closes the connection after a forbidden publish.
     const mosquitto = await Mosquitto.start([
       'max_queued_messages 1000',
       `password_file ${file('passwd')}`,

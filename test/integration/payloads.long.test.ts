@@ -19,7 +19,7 @@ type Message = readonly [topic: string, payload: string | object];
 type Row = Record<string, unknown>;
 
 const CASES: Case[] = JSON.parse(readFileSync(new URL('payloads.json', import.meta.url), 'utf8'));
-/** Two gateways, since a decoded device's shard and its topic's may have different owners. */
+/** Use two gateways, since a decoded device and its topic may hash to shards with different owners. */
 const LAYOUT = ['--no-demo', '--brokers', '1', '--gateways', '2'];
 const ROOMS = ['a', 'b', 'c', 'd', 'e', 'f'];
 const expected = new ExpectedCounts();

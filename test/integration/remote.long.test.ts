@@ -68,14 +68,14 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
     'runs $line',
     async ({ line, output, exit }) => {
       if (line.startsWith('device call')) {
-        // It prints nothing before it is killed.
+        // Start the simulator without awaiting it, since it prints nothing before it is killed.
         laptop.start('sim fleet.yaml --no-check', /^$/).catch(() => {});
         await expect.poll(() => laptop.output(`device show ${PUMP}`)).toContain('online');
       }
-      // `rollout halt` returns while the leader is still withdrawing the release.
+      // Wait for the halt to finish: `rollout halt` returns while the leader is still withdrawing the release.
       if (line.startsWith('rollout resume'))
         await expect.poll(async () => (await laptop.run('rollout status')).stdout).toContain('HALTED');
-      // The remaining nodes restart their parts after `node remove`.
+      // Wait for the remaining nodes, which restart their components after `node remove`.
       if (line.startsWith('audit revoke')) await vi.waitFor(() => laptop.output('store check'), WAIT);
       if (exit === 'stream') {
         let tick = 0;

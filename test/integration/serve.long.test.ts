@@ -15,7 +15,7 @@ import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { isRunning, lattice, TestMesh } from '../support/mesh.ts';
 
-/** Enough to reach the shards of both gateways. */
+/** Enough devices that both gateways own some of them. */
 const DEVICES = 20;
 
 /** The ports that a process's established TCP connections lead to. */
@@ -63,7 +63,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
       500,
     );
 
-  /** A removed journal keeps the counts that the surviving gateway saw last, and what was queued then counts as dropped. */
+  /** Waits until the gateway sees nothing queued. When a node is removed, whatever was last seen queued at it counts as dropped. */
   const settledAt = (node: TestMesh, gateway: string) =>
     eventually(async () => {
       const survivor = (await fullStatus(node.dataDir)).gateways.filter(({ id }) => id === gateway);
@@ -118,7 +118,7 @@ describe('lattice serve, from an `up` folder to two nodes and back to one', () =
 
   it('joins a node without disconnecting devices', async () => {
     const { store, username, password } = first.endpoints;
-    // No gateway's buffer has this point.
+    // Write a point straight to the store. No gateway's buffer has it, so the new node can get it only from this store.
     const headers = { authorization: basicAuthHeader(username, password) };
     await fetch(`${store.url}/write?db=lattice&precision=s`, {
       method: 'POST',

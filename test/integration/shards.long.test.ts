@@ -62,7 +62,7 @@ describe('shards that move', () => {
 async function ownerDies(): Promise<void> {
   const owned = (await view(0)).shards.filter(({ owner }) => owner === 'gateway-3');
   expect(owned.length).toBeGreaterThan(5);
-  // A gateway may have been falsely declared dead during the CPU-heavy startup.
+  // Count earlier takeovers first: a gateway may have been falsely declared dead during the CPU-heavy startup.
   const before = takenOver((await statuses()).filter(({ id }) => id !== 'gateway-3'));
   // Pause the supervisor, so that it does not restart the gateway yet.
   await freeze(mesh.pid);

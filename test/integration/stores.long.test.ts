@@ -57,7 +57,7 @@ it('one loses its disk: questions are answered in full, and it is repaired from 
   process.kill(pid, 'SIGKILL');
   await eventually(async () => expect(await countOf('history', 1)).toBe(0));
   await eventually(async () => {
-    // Refused while a scheduled run is in progress, which repairs the store just as well.
+    // Ignore the exit code: the command is refused while a scheduled run is in progress, which repairs the store just as well.
     await lattice('jobs', 'run', 'repair', '--data', mesh.dataDir);
     expect(await countOf('history', 1)).toBe(before);
   });

@@ -20,7 +20,7 @@ const laptop = new Laptop();
 const logins: Record<string, Login> = {};
 let mesh: TestMesh;
 let links: FaultProxy[] = [];
-/** A second store, which takes writes, is down or rejects them. */
+/** The HTTP status with which a fake second store answers writes: 204 accepts, 400 rejects, and 503 means down. */
 let copyStatus: 204 | 400 | 503 = 204;
 const copy = createServer((request, response) => {
   const error = copyStatus === 400 ? 'partial write: field type conflict' : 'overloaded';
@@ -179,16 +179,16 @@ describe('lattice trace, run by a reader after lattice login', () => {
   it('waits for a shard without an owner, and ends once its gateway has restarted', async () => {
     const owner = await ownerOf('kitchen');
     const events = await startTrace('kitchen');
-    // Two gateways have no quorum to move the shard.
+    // With one of two gateways down there is no quorum to move its shard, so the message waits at the broker.
     await whileDown(mesh, [`gateway-${owner + 1}`], async () => {
       await publish(owner, logins['kitchen']!, STATE, ['{"temperature":23}']);
       await expect.poll(() => events('waiting').flatMap(pathOf), WAIT).toContain('gateway NO_SHARD_OWNER');
     });
     await expect.poll(() => events('message'), WAIT).toHaveLength(1);
     const message = events('message')[0]!;
-    // The gateway may reconnect to either broker.
+    // Ignore the link hop, since the gateway may reconnect to either broker.
     const path = pathOf(message).filter((hop) => hop !== 'link passed');
-    // The gateway follows the message only if the trace reaches it before it fetches the shard.
+    // Accept both outcomes: the gateway traces the message only if the trace request reaches it before it fetches the shard.
     expect([
       ['unknown', 'broker passed', 'gateway unknown'],
       ['stored', 'broker passed', ...STORED],

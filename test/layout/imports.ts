@@ -3,7 +3,7 @@ import { join, posix } from 'node:path';
 
 export const ROOT = join(import.meta.dirname, '../..');
 
-/** Both paths are relative to the repository root. */
+/** An import from one file to another. Both paths are relative to the repository root. */
 export interface Import {
   from: string;
   to: string;
@@ -28,7 +28,7 @@ export function siblingsOf({ from, to }: Import): { parent: string; importer: st
   return { parent: a.slice(0, depth).join('/'), importer: a[depth]!, imported: b[depth]! };
 }
 
-/** The imports that leave a folder and lead back into it through the folders and files beside it, at any depth. */
+/** The imports that form a cycle between sibling folders or files, at any depth. */
 export function cyclicImports(imports: readonly Import[]): Import[] {
   const edges = imports.map((original) => {
     const { parent, importer, imported } = siblingsOf(original);

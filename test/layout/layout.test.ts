@@ -16,7 +16,7 @@ describe('the source tree', () => {
     expect(cyclicImports(imports)).toEqual([]);
   });
 
-  // Biome silently skips a rule whose folder was moved.
+  // Needed because Biome silently skips a rule whose folder was moved.
   it('has a file for every path that a lint rule names', () => {
     const globs = biome.overrides.flatMap(({ includes }) => includes).flatMap(expandBraces);
     const matches = (glob: string) => globSync(glob.replace(/^!/, ''), { cwd: ROOT, exclude: ['node_modules'] });

@@ -122,7 +122,7 @@ it('keeps a rotation whose journal segment is emptied, and reports the loss', as
   const before = copied();
   revoked.tank = valid.tank;
   valid.tank = await json(node, 'device rotate tank');
-  // The command waits only for the journal. The broker writes its copy in the background.
+  // Wait for the broker's copy of the accounts, which it writes in the background. The command waits only for the journal.
   await expect.poll(copied).not.toEqual(before);
   await kill(node);
   truncateSync(at(`broker-1/journal/${segments().at(-1)}`));

@@ -67,7 +67,7 @@ describe.skipIf(!isMounted)(
       expect(await mqttLogin(served, tank)).toBe(0);
       expect(await httpLogins(served, served.endpoints)).toEqual([200, 200, 200, 200]);
       expect(await storedLevels(served)).toEqual(acknowledged);
-      // Recovery can free a few blocks, and the last block of the journal has room.
+      // Refill the disk until a publish fails: recovery can free a few blocks, and the journal's last block still has room.
       await soon(async () => {
         fill();
         expect(await publish(' '.repeat(50_000))).toBe(false);

@@ -15,7 +15,7 @@ export async function json(node: TestMesh, line: string): Promise<Login> {
   return JSON.parse(stdout);
 }
 
-/** `onMessage` also gets the messages that arrive with the CONNACK. */
+/** Connects to the node over MQTT. `onMessage` also gets the messages that arrive with the CONNACK. */
 export function connect(
   node: TestMesh,
   { username, password }: Login,
@@ -37,7 +37,7 @@ export function connect(
   });
 }
 
-/** The CONNACK code. */
+/** Logs in over MQTT and resolves with the CONNACK return code. */
 export function mqttLogin(node: TestMesh, login: Login): Promise<unknown> {
   return connect(node, login).then(
     (client) => client.endAsync().then(() => 0),
@@ -45,7 +45,7 @@ export function mqttLogin(node: TestMesh, login: Login): Promise<unknown> {
   );
 }
 
-/** The status codes of the broker, gateway, store and console. */
+/** The HTTP status codes that this login gets from the broker, gateway, store and console. */
 export function httpLogins({ endpoints }: TestMesh, { username, password }: Login): Promise<number[]> {
   const urls = [
     `${endpoints.brokers[0]?.http}/metrics`,

@@ -20,7 +20,7 @@ import {
 import { describeWithPeers } from '../../support/peers.ts';
 
 const DAY_S = 86_400;
-/** More days than one comparison covers. */
+/** The length of the test data: more days than repair compares in one pass. */
 const DAYS = 9;
 const START_S = Math.floor(Date.now() / 1_000 / DAY_S) * DAY_S - DAYS * DAY_S;
 const END_MS = (START_S + DAYS * DAY_S) * 1_000;
@@ -88,12 +88,12 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       const isGone = (at: number): boolean => at === 17 || (at >= 1_000 && at < 1_003);
       await ask(to.url, { q: 'CREATE DATABASE lattice' });
       await sendLines(to.url, 'lattice', lines.filter((_, at) => !isGone(at)).join('\n'));
-      // A value that was overwritten while the other store was down.
+      // Overwrite one value in the source store only, as if the other store had been down.
       const line = lines[2_000] as string;
       const again = `${line.slice(0, line.indexOf(' t='))} t=99.5${line.slice(line.lastIndexOf(' '))}`;
       await sendLines(from.url, 'lattice', again);
       const counts = await run();
-      // Each device has four readings per hour.
+      // Each of the five hours that differ is copied whole for its device, which is four readings.
       expect(counts).toMatchObject({ differed: 5, copied: 20 });
       expect(await everything(to)).toBe(await everything(from));
     });

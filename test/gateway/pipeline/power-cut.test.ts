@@ -89,7 +89,7 @@ async function siteOf(fs: PowerCutFs, dataDir: string, before?: Survivors) {
 async function expectRecovery(fs: PowerCutFs, dataDir: string, before: Survivors, duplicates = 0): Promise<void> {
   const { origin, store, copy, start } = await siteOf(fs, dataDir, before);
   copy.isUp = true;
-  // New records take the positions of a lost tail before the feed can. The first may be a redelivery.
+  // Disconnect the feed, so that new MQTT records reuse the log positions lost in the power cut. The first may be a redelivery.
   origin.hasLeft = true;
   const gateway = await start();
   await gateway.takeFromSession();
@@ -136,7 +136,7 @@ it('loses and skips no reading, whenever the power is cut', async () => {
     return run(1_000);
   };
 
-  // Synced by the timer, by a session message, by a checkpoint, by a retry after a failure, and by the shutdown.
+  // Cover each trigger of a buffer sync: the timer, an MQTT session message, a checkpoint, a retry after a failure, and shutdown.
   await publish(reading(1), reading(2), { v: 0 });
   await publish(reading(3));
   await run(4_000);
@@ -189,7 +189,7 @@ it('reuses no position while the checkpoint on disk is ahead of the buffer', asy
   const [disk, survivors] = [fs.cutAfter(fs.journal.length, 'lost', random), first.survivors()];
   await lost.stop();
 
-  // The next run cannot replace that checkpoint, which marks position 0 as stored.
+  // Make checkpoint writes fail, so that the next run keeps the old checkpoint, which marks position 0 as stored.
   const write = vi.spyOn(Reserve.prototype, 'use').mockRejectedValue(new Error('EIO'));
   const second = await siteOf(disk, dataDir, survivors);
   second.origin.hasLeft = true;

@@ -33,7 +33,7 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
   let restored: TestMesh;
 
   beforeAll(async () => {
-    // Without deduplication, so that resent readings are there twice.
+    // Turn VictoriaMetrics' deduplication off, so that resent readings are stored twice.
     [etcd, victoria] = await Promise.all([startEtcdCluster(), startCrashableVictoria('-dedup.minScrapeInterval=0s')]);
     [first, second, third, restored] = [await newNode(), await newNode(), await newNode(), await newNode()];
     nodes = [first, second, third, restored];
@@ -62,7 +62,7 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
   it('has every reading after an etcd member and the store are killed', async () => {
     await etcd[0]?.kill();
     await readings.publish(second, 20);
-    // Acknowledged by the store, and not yet flushed.
+    // Wait until the store has acknowledged the readings. It has not flushed them to disk yet.
     await eventually(async () => expect(await victoria.values('reading_level')).toContain(29));
     await readings.publish(first, 10);
     await Promise.all([victoria.crash(), readings.publish(third, 20)]);

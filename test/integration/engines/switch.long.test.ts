@@ -37,9 +37,9 @@ describeWithPeers(
       await node.up('--encryption-key-file', keyFile);
       await readings.publish(node, 10);
       await readings.balanced(node);
-      // Refused while the scheduled run of each minute is in progress.
+      // Retry, because the command is refused while the job's scheduled run (once a minute) is in progress.
       await eventually(() => command(node, 'jobs run rollups'));
-      // All that is left of expired readings.
+      // Import one raw reading, and an hourly rollup, which is all that remains of expired readings.
       const file = join(keys.dataDir, 'old.txt');
       const line = `reading,device=tank-0,site=home level_sum=84,level_count=2i ${longAgoMs}000000`;
       const raw = `reading,device=shed,site=home wind=3.5,door_text="open",tq="sync" ${readings.startMs}000000`;
@@ -66,7 +66,7 @@ describeWithPeers(
       );
       await readings.publish(node, 5);
       await readings.balanced(node);
-      // The gateway has resent what its buffer still held. A longer history would be gone from there.
+      // Delete the oldest readings, which the gateway resent from its buffer, to simulate a history longer than the buffer holds.
       await select(`DELETE FROM reading WHERE time < ${readings.startMs + 10_000}ms`);
       expect(await command(node, 'status', 1)).toMatch(/is missing 120 readings.*store migrate/);
       expect(JSON.parse(await command(node, 'store migrate --json')).complete).toBe(true);

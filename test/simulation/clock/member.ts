@@ -89,7 +89,7 @@ export class SimMember implements Program<Wire> {
     this.#machine.setTimer(Math.max(0.1, Math.min(this.node.nextDueMs - nowMs, 250)), TICK);
   }
 
-  /** Mirrors SystemClockWatch. */
+  /** Reports a jump of the system clock to the node, as the production SystemClockWatch does. */
   #watchSystemClock(nowMs: number): void {
     const wallMs = this.#machine.wallMs();
     const byMs = wallMs - nowMs - this.#wallAheadMs;

@@ -72,7 +72,7 @@ export function scenarioOf(name: ScenarioName, random: Random): ClockScenario {
     case 'wifi':
       return { ...BASE, name, delay: WIFI, spreadGoalMs: 2.5 };
     case 'liars': {
-      // Any two of seven except the first leader: the protocol cannot tolerate a lying leader.
+      // Any two of the seven gateways report wrong times, except the first leader: the protocol cannot tolerate a faulty leader.
       const first = 2 + random.below(6);
       const second = 2 + ((first - 2 + 1 + random.below(5)) % 6);
       const liars = [

@@ -22,7 +22,7 @@ const ELECTION_MS = 300;
 const REFERENCE_EVERY_MS = 16_000;
 const STEP_MS_MIN = 1_000;
 const LANDING_ERROR_MS_MAX = 2_000;
-/** Twice the rounding error of a date held in a double. */
+/** Tolerance for comparing times: twice the rounding error of a date held in a double. */
 const ROUNDING_MS = 0.002;
 
 export interface ClockRunOptions extends Partial<RunOptions> {
@@ -151,7 +151,7 @@ class SimulatedSite {
       this.#leaderLife = life;
       this.term += 1;
     }
-    // Repeat the role every time, since a restarted gateway has forgotten it.
+    // Tell every gateway its role at each check, since a restarted gateway has forgotten it.
     for (const process of this.#world.processes) {
       if (process.isUp && !process.isPaused) this.#tellRole(process.id);
     }
@@ -214,7 +214,7 @@ class SimulatedSite {
       const member = this.#members.get(id) as SimMember;
       const { ms, uncertaintyMs } = member.at();
       if (!Number.isFinite(uncertaintyMs)) continue;
-      // Until the correction has reached every gateway, the clocks step and differ.
+      // Skip the checks until the system clock correction has reached every gateway, since the clocks step and differ meanwhile.
       if (this.#systemSteps?.isCorrecting) continue;
       this.#systemSteps?.check(id, ms - (WALL_START_MS + this.#world.nowMs));
       this.#checkSteady(id, member, ms);
@@ -254,7 +254,7 @@ class SimulatedSite {
     const passedMs = atMs - before.atMs;
     const wentMs = ms - before.ms;
     if (steps !== before.steps) {
-      // Only faults, which set system clocks and restart the site, leave a clock too far off to slew.
+      // A large step is allowed only in runs with faults, which set system clocks and can leave a clock too far off to slew.
       const isLarge = Math.abs(wentMs - passedMs) > STEP_MS_MIN;
       if (this.#scenario.faults !== 'calm' && isLarge && this.#isKnownTime(ms)) return;
       throw new Violation(`g${id} was set again, by ${Math.round(wentMs - passedMs)} ms, ${steps} times in all`);

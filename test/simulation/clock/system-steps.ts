@@ -8,7 +8,7 @@ const YEAR_MS = 365 * 24 * HOUR_MS;
 /** Three hours behind, in 1970, and a year ahead. */
 const WRONG_MS = [-3 * HOUR_MS, -55 * YEAR_MS, YEAR_MS];
 const CORRECTIONS_END_MS = 60_000;
-/** A site must follow within 15 s, minus a broker's polling interval. */
+/** Time for mesh time to follow corrected system clocks: the site's limit of 15 s, minus a broker's polling interval. */
 const FOLLOWS_WITHIN_MS = 11_000;
 const ERROR_MS_MAX = 2_000;
 

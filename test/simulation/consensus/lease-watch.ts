@@ -4,7 +4,7 @@ import { Violation } from '../violation.ts';
 
 /** Id prefix of the requests that a leader makes itself. */
 export const LEADER_CLIENT = 'leader-';
-/** Twice the maximum injected clock drift. */
+/** Tolerance for lease durations, as a fraction: twice the maximum injected clock drift. */
 const DRIFT_MAX = 0.001;
 
 /** Checks that no leader revokes a lease sooner than its TTL after the last grant or renewal in the log. */

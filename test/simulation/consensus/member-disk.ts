@@ -52,7 +52,7 @@ export class MemberDisk {
   readonly #lastIndexes: number[] = [];
   #firstRecord: number;
   #snapshot: Snapshot | undefined;
-  /** The newest hard state submitted for writing. */
+  /** The newest Raft hard state (term, vote and commit index) submitted for writing. */
   #hardState: HardState;
   #unwritten: Snapshot | undefined;
   #waiting: PersistBatch[] = [];
@@ -93,7 +93,7 @@ export class MemberDisk {
     if (!this.#isWriting) this.#writeNext();
   }
 
-  /** May overlap a batch write, and retries until it succeeds. */
+  /** Writes a checkpoint, and retries until it succeeds. It may overlap a batch write. */
   checkpoint(snapshot: Snapshot): void {
     const { index } = snapshot.metadata;
     const retry = (code: Failure): void => {
@@ -170,7 +170,7 @@ export class MemberDisk {
     this.#writeNext();
   }
 
-  /** Never replaces a snapshot with an older one. */
+  /** Saves a snapshot, unless the disk already has one that is at least as new. */
   #save(snapshot: Snapshot, done: () => void, failed?: Request['failed']): void {
     if (snapshot.metadata.index <= (this.#snapshot?.metadata.index ?? 0)) {
       done();

@@ -39,7 +39,7 @@ export interface MemberOptions
   observer: Observer;
   /** Whether followers extend their election timeout for a slow leader, as in gateway/cluster/consensus/node. */
   hasPace: boolean;
-  /** See MemberTransportOptions. */
+  /** Fraction of messages dropped as if the transport's queue were full. */
   unreachableRate: number;
   openDisk?: (options: MemberDiskOptions) => MemberDisk;
   /** Called on every start of a member. */
@@ -116,7 +116,7 @@ export class RunningMember implements Program<Wire> {
     return this.#replica;
   }
 
-  /** Valid only once the member has joined the group. */
+  /** The replica's status. Valid only once the member has joined the group. */
   status(): ReplicaStatus {
     return (this.#replica as Replica).status;
   }

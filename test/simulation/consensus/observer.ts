@@ -51,7 +51,7 @@ export class Observer {
   /** Called when a process becomes leader. */
   onLeads: (process: number) => void = () => {};
 
-  /** `nowMs` is true time. */
+  /** `nowMs` returns the simulation's true time, not a member's drifting clock. */
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
@@ -89,7 +89,8 @@ export class Observer {
       }
       const committed = this.#committed[first.index];
       const had = termAt(log, first.index);
-      // Delayed messages from an earlier term's leader may overwrite the entry, until a later leader restores it.
+      // Overwriting a committed entry is allowed in earlier terms: an old leader's delayed messages may do so, until a later
+      // leader restores it.
       const isKnown = committed !== undefined && committed.knownInTerm <= currentTerm(watched, hardState);
       if (isKnown && had === committed.term && first.term !== had) {
         throw new Violation(`gw${process} overwrites entry ${first.index} of term ${had}, which is committed`);
@@ -175,7 +176,7 @@ export class Observer {
     }
   }
 
-  /** `index` is the member's applied index. */
+  /** Records and checks the membership that a member sees at its applied index, `index`. */
   membersAre(process: number, index: number, members: readonly Member[]): void {
     for (const { name, address } of members) {
       if (address !== addressOf(name)) {

@@ -30,7 +30,7 @@ export interface Scenario {
   script: readonly PlannedChange[];
   /** All faults have ended by this time. */
   faultsEndMs: number;
-  /** See Haunting. */
+  /** Whether to inject faults into each leader right after its election; see haunting.ts. */
   isHaunted: boolean;
   /** Maximum number of elections allowed in the run. */
   electionsMax: number;

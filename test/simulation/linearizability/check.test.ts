@@ -95,7 +95,8 @@ describe('checkHistory', () => {
   });
 
   it('uses up an operation of unknown outcome only where another way needs it less', () => {
-    // Either lost operation can produce the first 1. The search must use the cas, since the write is needed at the end.
+    // Either operation of unknown outcome can explain the first read of 1. The search must use the cas, as the last read needs
+    // the write.
     const lostCas = operation({ op: 'cas', expected: 2, value: 1 }, undefined, 1);
     const operations = [write(2, 0, 0), lostWrite(1, 1), lostCas, read(1, 3, 3), write(3, 4, 4), read(1, 5, 5)];
     expect(checkHistory(registerModel, operations)).toBe('linearizable');

@@ -36,7 +36,7 @@ interface Place<State> {
   /** The calls that led here, and whether they were forced, with no alternative worth trying. */
   by: number[];
   isForced: boolean;
-  /** Shortest first, and tried after all completed operations. A chain is extended, never followed by another chain. */
+  /** Sequences of unknown-outcome operations, shortest first, tried after all completed operations. One never follows another. */
   chains: Chain<State>[] | undefined;
   chain: number;
   unknown: number;

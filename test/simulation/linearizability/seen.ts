@@ -43,7 +43,7 @@ export class Seen {
 
   /** Records the current configuration with this state. Returns false if an equal or better one was already seen. */
   add(state: number): boolean {
-    // V8 stores 31-bit integers unboxed.
+    // Mask the hash, so that V8 stores the key as a small integer without allocating.
     const key = (this.#hash ^ mixed(~state)) & 0x3fff_ffff;
     const bucket = this.#buckets.get(key);
     if (bucket?.some((other) => other.state === state && this.#isNoBetterThan(other))) return false;

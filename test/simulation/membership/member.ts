@@ -82,7 +82,7 @@ export class SimMember implements Program<Wire> {
     this.#machine.send(to, { path, message });
   }
 
-  /** An early timer simply re-arms itself, which is cheaper than resetting it on every change. */
+  /** Arms the timer only if it must fire earlier. A timer that fires too early re-arms itself, which is cheaper than resetting it. */
   #arm(): void {
     const dueMs = this.swim.nextDueMs;
     if (dueMs === Number.POSITIVE_INFINITY || (this.#timer !== undefined && this.#timer.dueMs <= dueMs)) return;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type MembershipScenario, SCENARIOS, type ScenarioName, scenarioOf, simulateMembership } from './index.ts';
 
-/** Limited by test time. `npm run simulate:membership` runs more. */
+/** Seeds per scenario, limited by test time. `npm run simulate:membership` runs more. */
 const SEEDS: Partial<Record<ScenarioName, number>> = { small: 20, refused: 20, faults: 6 };
 const SHORTER: Partial<Record<ScenarioName, Partial<MembershipScenario>>> = {
   lossy: { gateways: 30, endMs: 6_000 },

@@ -140,7 +140,7 @@ class SimulatedSite {
     this.#members.set(process, member);
     this.#unwellMs[process] = this.#world.nowMs;
     const names = Array.from({ length: this.#scenario.gateways }, (_, nth) => nameOf(nth + 1));
-    // A member cannot send while it is being constructed.
+    // Deliver the member list in a later event, because a member cannot send while it is being constructed.
     this.#world.after(0, () => {
       if (this.#members.get(process) === member) member.do({ type: 'members', names });
     });

@@ -75,12 +75,12 @@ export class StateMember implements Program<Wire> {
   readonly #hlc: HlcClock;
   #records: number;
   #firstRecord: number;
-  /** Ticket of the delta being written. */
+  /** The pending disk request that writes a delta. */
   #persisting: number | undefined;
-  /** Ticket of the checkpoint with the replica id. Nothing is written until it completes. */
+  /** The pending disk request that checkpoints the replica id. Nothing else is written until it completes. */
   #naming: number | undefined;
   #checkpointing: number | undefined;
-  /** Ticket of the truncation of a torn record. Records appended after a torn one would be unreadable. */
+  /** The pending disk request that truncates a torn record. Records appended after a torn one would be unreadable. */
   #cutting: number | undefined;
   /** The replica id is not in any checkpoint yet. */
   #hasNewName = false;
@@ -241,7 +241,7 @@ export class StateMember implements Program<Wire> {
       case 'renamed':
         this.#surroundings.onRenamed(this.#machine.id, effect.from);
         this.#hasNewName = true;
-        // The replica may have rewritten its entries, and peers reject writes from an unknown replica id.
+        // Announce the new replica id: the replica may have rewritten its entries, and peers reject writes from an unknown id.
         this.#introduce();
         break;
       case 'diverged':

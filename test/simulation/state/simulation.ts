@@ -90,7 +90,8 @@ class SimulatedMesh {
     const count = this.#sites.length + 1 + random.below(3);
     for (let nth = 0; nth < count; nth++) {
       world.add((machine, disk) => {
-        // The previous boot may not have persisted its catch-up.
+        // Treat a restored process as behind again at each boot, since its previous boot may not have persisted what it caught up
+        // on.
         if (this.#restored.has(machine.id)) this.#oldDisk.add(machine.id);
         const member = new StateMember(machine, disk, {
           site: (process) => this.#siteOf(process),
@@ -256,7 +257,7 @@ class SimulatedMesh {
     const { node, state } = this.#members.get(process) as StateMember;
     const others = [...this.#members.values()].filter((other) => other.state !== state);
     const known = state.counterOf(state.replica);
-    // Another site's representative may know less than its peers.
+    // Compare with every replica, since the gateway that represents another site may know less than its peers.
     const hasRemembered = others.every(
       (other) => other.state.canSyncByDelta(state.vector()) && other.state.counterOf(state.replica) <= known,
     );

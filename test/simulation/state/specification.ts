@@ -77,7 +77,7 @@ export class Specification {
     const known = state.vector();
     const docs = new Set<string>();
     for (const { place, writes } of this.#writes.values()) {
-      // Some writes were lost with their writer before they were replicated.
+      // Count only the writes that this state knows: some were lost with their writer before they were replicated.
       const count = standing(
         place.leaf,
         writes.filter((write) => covers(known, write)),

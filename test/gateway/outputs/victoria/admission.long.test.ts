@@ -64,7 +64,7 @@ describeWithPeers('what VictoriaMetrics would drop or alter', ['victoria-metrics
       textsOmitted: 2,
     });
     await expect.poll(() => victoria.values('reading_v')).toEqual([1, 2, 3, 4, 5, 6, 7, 2 ** 53]);
-    // on, off, v, seq and the code of `est`. No text is stored as a number.
+    // The values of the fields `on`, `off`, `v` and `seq`, and the numeric code of time quality `est`. No other text is stored.
     await expect.poll(() => victoria.values('{device="mixed"}')).toEqual([0, 1, 1, 2, 3]);
     expect(store.volatility?.warnings()).toEqual([]);
   });

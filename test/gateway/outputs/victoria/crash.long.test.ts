@@ -22,7 +22,7 @@ describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_p
     let sent = 0;
     const isComplete = (): Promise<void> =>
       expect.poll(() => victoria.values('reading_n'), WAIT).toEqual(Array.from({ length: sent }, (_, n) => n));
-    /** Resolves once the store has acknowledged the round, seconds before it flushes. */
+    /** Publishes a round of readings. Resolves once VictoriaMetrics has acknowledged them, seconds before it flushes them to disk. */
     const publishRound = async (): Promise<void> => {
       for (let device = 0; device < DEVICES; device++) {
         const lines = Array.from({ length: ROUND / DEVICES }, (_, at) => {

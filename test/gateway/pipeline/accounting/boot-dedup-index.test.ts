@@ -31,7 +31,7 @@ describe('BootDedupIndex', () => {
       if (seq % 4 !== 0) dedupIndex.take(seq);
       else {
         dedupIndex.declareDropped(seq, seq);
-        // A standby echoes the state that it received earlier.
+        // Exchange state both ways, as with a standby gateway that echoes what it received earlier.
         dedupIndex.merge(other.fates('b'));
         other.merge(dedupIndex.fates('b'));
       }
@@ -53,7 +53,7 @@ describe('BootDedupIndex', () => {
       if (it.kind === 'take') dedupIndex.take(it.seq as number);
       else if (it.kind === 'overflow') dedupIndex.drop(it.seq as number);
       else if (it.kind === 'drop') dedupIndex.declareDropped(it.from as number, it.to as number);
-      // A gateway settles only readings that it has taken.
+      // Mark a reading as stored or rejected only if this gateway has ingested it, as a real gateway does.
       else if (dedupIndex.has(it.seq as number)) dedupIndex.settle(it.seq as number, it.kind as 'stored' | 'rejected');
     };
     fc.assert(
@@ -83,7 +83,7 @@ describe('the accounting of a boot whose shard moves', () => {
   it('closes once both have stored what they took, whoever took what, and counts each number once', () => {
     const course = fc.record({
       n: fc.integer({ min: 1, max: 60 }),
-      /** How many readings the first gateway took, stored before it died, and reported as stored. */
+      /** How many readings the first gateway ingested, how many it stored before it died, and how many it reported as stored. */
       taken: fc.nat(60),
       stored: fc.nat(60),
       told: fc.nat(60),
@@ -102,14 +102,14 @@ describe('the accounting of a boot whose shard moves', () => {
           one.settle(seq, 'stored');
           if (seq === told) other.merge(one.fates('b'));
         }
-        // The first dies. The second takes over the kept readings not reported as stored, and all later ones.
+        // The first gateway dies. The second ingests its standby copies that were not reported as stored, and all later readings.
         for (let seq = keptFrom; seq <= given.n; seq++) if (!other.isSettled(seq)) other.take(seq);
         const open = other.count();
         expect(open.taken).toBe(open.stored + open.buffered);
         expect(open.missing).toBe(open.sent - open.taken);
         for (let seq = 1; seq <= given.n; seq++)
           if (other.has(seq) && !other.isSettled(seq)) other.settle(seq, 'stored');
-        // The first restarts and stores the rest of its buffer.
+        // The first gateway restarts and stores the rest of its buffer.
         for (let seq = stored + 1; seq <= taken; seq++) one.settle(seq, 'stored');
         other.merge(one.fates('b'));
         other.merge(one.fates('b'));

@@ -71,7 +71,7 @@ it('says nothing of a life of which more waits in the buffer than it can name: i
   const dedupIndex = new DedupIndex();
   const life = { site: 'home', device: 'd1', boot: 'b1' };
   const shard = shardOf(life.site, life.device);
-  // Every other number is missing, and nothing is stored.
+  // Ingest only the odd sequence numbers, and store none of them yet.
   for (let seq = 1; seq <= 400; seq += 2) dedupIndex.take({ ...life, seq });
   const other = new DedupIndex();
   other.merge(shard, dedupIndex.fates(shard));

@@ -39,7 +39,7 @@ describe('records of the buffer', () => {
   it("keep the shard of a decoded device's message", () => {
     fc.assert(
       fc.property(reading, fc.nat(63), (of, shard) => {
-        // A reading names its shard only if it is not the device's own.
+        // Skip the device's own shard: a record holds a shard number only if it differs from that one.
         fc.pre(shard !== shardOf(of.site, of.device));
         const record: Readable = { type: 'reading', reading: { ...of, tsMs: 1, isPlain: true, shard } };
         expect(decodeRecord(encodeRecord(record))).toEqual(record);

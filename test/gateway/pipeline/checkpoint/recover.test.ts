@@ -38,7 +38,7 @@ async function append(fromSeq: number, toSeq: number): Promise<void> {
   await Promise.all(appends);
 }
 
-/** Saves the progress of a gateway that has taken and stored this many readings. */
+/** Saves the checkpoint of a gateway that has ingested `taken` readings and stored `stored` of them. */
 async function save(taken: number, stored: number): Promise<void> {
   const ranges = (from: number, to: number): [number, number][] => (from > to ? [] : [[from, to]]);
   const boot = {
@@ -111,7 +111,7 @@ describe('recover', () => {
     writeFileSync(progressFile, JSON.stringify(first));
     const { account, takenPosition } = await accountAfterRecovery();
     expect(takenPosition).toBe(100);
-    // Of 73 taken, 20 were buffered and 1 was lost. Then 40 more arrived.
+    // The checkpoint has 73 ingested readings, of which 20 were buffered and 1 was lost. Then 40 more arrived.
     expect(account).toMatchObject({
       sent: 114,
       stored: 50,

@@ -5,7 +5,7 @@ import { type MeshStatus, statusText, withStore } from '../../../../cli/commands
 import { eventually } from '../../../support/eventually.ts';
 import { SHARD, type TestPipeline, testSite } from './support.ts';
 
-/* A reading is stored and committed, and its retry is the first message that the next owner of the shard reads. */
+/* Tests a device's retry of a stored and committed reading, when the retry is the first message that the shard's next owner reads. */
 const T0 = Date.now() - 60_000;
 const numbered = (...seqs: number[]): object[] => seqs.map((seq) => ({ boot: 'b', seq, ts: T0 + seq, v: 1 }));
 
@@ -71,7 +71,7 @@ it('reports a retry after a crash between two checkpoints, and commits the uncer
   await writeFile(path, checkpoint);
   site.origin.publish(numbered(2, 3));
   await expectOneRetry(site, await site.start({ dataDir: first.dataDir }));
-  // All four numbered messages were received before the gateway that read them started.
+  // The four numbered messages count as `uncertain`, because each was received before the gateway that read it started.
   await eventually(() => expect(site.origin.cursor).toMatchObject({ offset: 5, counts: { uncertain: 4 } }));
 });
 

@@ -33,7 +33,7 @@ it('shows the newest values of a device also when the clock was ahead and has be
   clock.setWallMs(NOW_MS);
   await take(3, 22);
   expect(registry.get('home', 'd1')).toMatchObject({ metrics: { temperature: 22 }, lastSeenMs: NOW_MS });
-  // A reading that a standby kept is older still.
+  // A reading taken over from a standby's copy is older still, and must not replace the latest value either.
   await take(2, 21, NOW_MS - 5_000);
   expect(registry.get('home', 'd1')).toMatchObject({ metrics: { temperature: 22 }, lastSeenMs: NOW_MS });
 });

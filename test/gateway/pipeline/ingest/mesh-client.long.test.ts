@@ -26,7 +26,7 @@ async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second:
     shards: ALL_SHARDS,
     filters: [],
     take: async (topic, payload) => {
-      // The shards also carry broker health.
+      // Record only shadow updates, since the shard subscriptions also deliver broker health messages.
       if (topic.endsWith('/shadow/update')) taken.push(payload.toString());
     },
   });

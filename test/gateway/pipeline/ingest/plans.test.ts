@@ -106,7 +106,7 @@ function gateway({ isTracing = false } = {}) {
   return { decode, calls, decoder, dedupIndex };
 }
 
-/** `#` is a number, `?` a boolean, `<word>` a header value. */
+/** Topics and payload templates that get a cached plan. In a template, `#` is a number, `?` a boolean, `<word>` a header value. */
 const PLANNED: [topic: string, form: string][] = [
   [STATE, '{"temperature":#,"humidity":#,"pressure":<large>}'],
   ['mesh/v1/home/d2/state', '{"ts":<ts>,"seq":<seq>,"boot":"<boot>","tq":"sync","temperature":#,"open":?}'],
@@ -220,7 +220,7 @@ describe('plans', () => {
     const [planned, general] = [gateway(), gateway({ isTracing: true })];
     for (let round = 0; round < 120; round++) {
       const forms: typeof PLANNED = [pick(PLANNED), pick(PLANNED), pick(PLANNED), pick(TRICKY), pick(CORPUS)];
-      // The same payload on another topic tests when a template may be shared.
+      // Reuse a payload shape on another topic, to test when topics may share a cached plan template.
       const [[topic], [, form]] = [pick([...PLANNED, ...TRICKY]), pick(forms)];
       forms.push([topic.replace(/\b[dtz](?=\d)/, `$&${below(9)}`), form]);
       if (round % 3 === 0) forms.push([`zigbee2mqtt/z${5 + below(2)}`, '{"pressure":<large>}']);
@@ -242,12 +242,13 @@ describe('plans', () => {
   it.each(PLANNED)('decode all but the first message of %s', (topic, form) => {
     const { message } = generator(1, 0);
     const { decode, calls } = gateway();
-    // A bare number of 16 digits may be an identifier.
+    // Leave out bare numbers of 16 digits, which the decoder may treat as identifiers.
     const messages = Array.from({ length: 20 }, () => message([topic, form])).filter(
       ({ payload }) => !/^[\d.]{16}/.test(payload),
     );
     expect(decode(messages).readings).toHaveLength(messages.length);
-    // A Zigbee device's first message registers it with its hub, and messages that change state produce no plan.
+    // A Zigbee device needs the general decoder twice: its first message registers it with its hub, so it produces no cached
+    // plan.
     expect(calls.general).toBe(topic.startsWith('zigbee2mqtt/') ? 2 : 1);
   });
 
@@ -297,7 +298,7 @@ describe('plans', () => {
     expect([pressuresAt(NOW_MS + 1), calls.general]).toEqual([[2_000, 200, 2_000, 200], 0]);
     decode([{ ...declaring({ a: 'hPa', b: 'kPa' }), receivedMs: NOW_MS + 10 }]);
     expect(pressuresAt(NOW_MS + 20)).toEqual([200, 2_000, 200, 2_000]);
-    // Messages reread after a failover.
+    // Older messages that are reread after a failover must use the units declared at their receive time.
     expect(pressuresAt(NOW_MS + 1)).toEqual([2_000, 200, 2_000, 200]);
     expect(pressuresAt(NOW_MS + 30)).toEqual([200, 2_000, 200, 2_000]);
   });

@@ -256,7 +256,7 @@ describe('a replicator with one store', () => {
     const openSecond = shut();
     openFirst();
     await eventually(() => expect(store.begun).toBeGreaterThan(2));
-    // This live reading would go first if the backlog had been skipped.
+    // Add a live reading, which would be written first if the replicator had skipped the backlog.
     await fill(log, 201, 201);
     for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
     openSecond();
@@ -387,7 +387,7 @@ describe('a replicator with several stores', () => {
     expect(onMissed.mock.calls).toEqual([[lost, missed]]);
     lost.failures = 0;
     await eventually(() => expect(replicator.status()[0]?.behind).toBe(0));
-    // Earlier write attempts may have succeeded too.
+    // The store may have more than these readings, since earlier write attempts may have succeeded too.
     expect(lost.written).toEqual(expect.arrayContaining(seqs(missed + 1, 50)));
     await replicator.stop();
   });

@@ -31,7 +31,7 @@ afterEach(async () => {
   store.stop();
 });
 
-/** A map reconciler whose leadership and failure detection the test controls. */
+/** A shard map reconciler whose leadership and failure detection the test controls. */
 function openReconciler(name: string, over: Coordinator = group) {
   const suspicions = new TestSuspicions();
   let tell: (token: number | undefined) => void = () => {};
@@ -79,7 +79,7 @@ describe('the keeper of the map of shards', () => {
       expect(map).toMatchObject({ epoch: 2, members: ['g1', 'g2', 'g3'], term: 4 }),
     );
     expect(second.shards.map(({ owner }) => owner)).toEqual(first.shards.map(({ owner }) => owner));
-    // A stale leader, with a different member list.
+    // A stale leader with a different member list must not change the shard map.
     a.lead(3);
     a.reconciler.setMembers(['g1']);
     await a.reconciler.stop();

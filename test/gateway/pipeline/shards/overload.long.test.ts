@@ -80,7 +80,7 @@ it('a gateway with too much to do gives weight away until it can cope', async ()
     clock.advance(BALANCE_MS);
     map = await settled();
   }
-  // Each 10% weight reduction takes three checks.
+  // Each 10% reduction of the slow gateway's weight takes three load checks.
   expect(looks).toBeGreaterThanOrEqual(3);
   expect(looks).toBeLessThan(30);
   expect(Object.keys(map.weights)).toEqual([WEAK.name]);
@@ -104,9 +104,9 @@ it('a gateway measures how late its event loop is, and how much comes in', async
     messages = 500;
     clock.advance(10_000);
     expect(meter.report()).toMatchObject({ readingsPerS: 50, bufferBytes: 7, bufferBytesMax: 70 });
-    // On a busy machine the measurement itself may begin late.
+    // Retry, because on a busy machine the lag measurement itself may begin late.
     await eventually(async () => {
-      // The meter needs one sample before the block.
+      // Wait for the meter to take one sample before blocking the event loop.
       await new Promise((resolve) => setTimeout(resolve, 120));
       blockFor(250);
       await new Promise((resolve) => setTimeout(resolve, 50));

@@ -6,7 +6,7 @@ import type { Scenario } from '../scenario.ts';
 import { clientsFrom, cutOffAgain, PLAIN, someOf } from './aim.ts';
 import { type PlantedBug, replace, replaceGetter } from './plant.ts';
 
-/** The first clients are the readers. */
+/** A workload in which three of the six store clients only read. */
 const READERS_AND_WRITERS: Partial<Scenario> = { readers: 3, storeClients: 6, thinkMs: 5, faultsEndMs: 3_000 };
 
 export const READ_BUGS: readonly PlantedBug[] = [

@@ -10,9 +10,9 @@ export type StoreInput =
 export interface StoreOutput {
   /** For a write, the store's new revision, or 0 if nothing changed. For a get, the key's modRevision, or 0 if it is absent. */
   revision: number;
-  /** Only for a get. */
+  /** The value read. Set only for a get. */
   value?: string;
-  /** Only for a get. */
+  /** The key's version. Set only for a get. */
   version?: number;
 }
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { nextMap, type SiteView } from '../../../../../gateway/pipeline/shards/core/index.ts';
 
 const VIEW = { members: ['a', 'b'], dead: new Set<string>(), setWeights: new Map(), factors: new Map() };
-/** A view in which gateways use the map of this epoch. */
+/** A view of the site in which gateway a reports that it uses the shard map of this epoch. */
 const viewAt = (epoch: number): SiteView => ({ ...VIEW, reports: new Map([['a', { epoch, ready: [] }]]) });
 
 it('a map is newer than any that a gateway goes by, though the group that had agreed on those is gone', () => {
