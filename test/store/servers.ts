@@ -125,7 +125,7 @@ export async function startInfluxd(): Promise<TestServer & { kill(): Promise<voi
     });
     const q = `CREATE USER ${USERNAME} WITH PASSWORD '${PASSWORD}' WITH ALL PRIVILEGES`;
     const response = await fetch(`${url}/query`, { method: 'POST', body: new URLSearchParams({ q }) });
-    // The headers can arrive before the statement has run.
+    // Read the whole body, because the headers can arrive before the statement has run.
     const result = await response.text();
     if (result.includes('"error"')) throw new Error(`influxd did not create the user: ${result}`);
   } catch (error) {

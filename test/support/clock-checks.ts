@@ -12,7 +12,7 @@ import { eventually } from './eventually.ts';
 import { lattice, type TestMesh } from './mesh.ts';
 import { WebhookReceiver } from './webhook.ts';
 
-/** Far less than any error that the tests give a clock, and more than a slow machine takes. */
+/** Tolerance for time checks: far less than any clock error that the tests inject, and more than a slow machine's delays. */
 const NEAR_MS = 600_000;
 const RETAINED_TOPIC = 'greenhouse/vent';
 
@@ -43,7 +43,7 @@ export function timeMaster(node: TestMesh): Promise<{ id: string; round: number 
   });
 }
 
-/** Every gateway shows the true time plus offsetMs, after more rounds than a step takes. */
+/** Asserts that every gateway still shows the true time plus offsetMs after more sync rounds than a clock step would take. */
 export async function expectTimeStays(node: TestMesh, offsetMs: number): Promise<void> {
   const { round } = await timeMaster(node);
   await soon(async () => expect(Math.abs((await timeMaster(node)).round - round)).toBeGreaterThan(4));
@@ -54,8 +54,8 @@ export async function expectTimeStays(node: TestMesh, offsetMs: number): Promise
 }
 
 /**
- * Call it while the clock is wrong and `device` reports a rising metric `id`. Call `corrected` after the correction, and `stopped` after the
- * device's last reading.
+ * Checks that live state and alerts survive a clock correction. Call it while the clock is wrong and `device` reports a rising
+ * metric `id`. Call `corrected` after the correction, and `stopped` after the device's last reading.
  */
 export async function watchLiveState(node: TestMesh, device: string) {
   const endpoints = loadEndpoints(node.dataDir);

@@ -41,7 +41,7 @@ const file = process.env[FILE];
 if (file !== undefined) follow(file);
 
 function follow(path: string): void {
-  // Worker threads cannot see their process's command line.
+  // Pass the command line to worker threads through the environment, since they cannot see their process's arguments.
   if (isMainThread) process.env[COMMAND] = process.argv.join(' ');
   const ofProcess = process.env[COMMAND] ?? '';
   let cut: Cut | undefined;

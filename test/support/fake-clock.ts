@@ -43,7 +43,7 @@ export class FakeClock {
     renameSync(`${this.#file}.new`, this.#file);
   }
 
-  /** Call it after the processes have ended. */
+  /** Removes the clock's offset file. Call it after the processes that use it have ended. */
   destroy(): void {
     rmSync(this.#folder, { recursive: true, force: true });
   }

@@ -9,7 +9,7 @@ export interface Impairment {
   delayMs: number;
   /** Extra delay per segment, uniform in [0, jitterMs). Order is preserved, as in TCP. */
   jitterMs: number;
-  /** Shared by all connections. */
+  /** The bandwidth limit, shared by all connections. */
   bytesPerSecondMax: number;
   /** Silently drops bytes and FINs. A stream that has lost a byte never resumes, because TCP cannot deliver past a hole. */
   isSilent: boolean;

@@ -129,7 +129,7 @@ describe('FaultProxy', () => {
     const [whole, wholeTarget] = await pair();
     proxy.stall();
     holed.socket.write('lost');
-    // The proxy has read those bytes by the time it has passed on a later connection.
+    // Open another connection as a barrier: once the proxy has forwarded it, it has also read the lost bytes.
     await pair();
     proxy.mend();
     holed.socket.write('after');

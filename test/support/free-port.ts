@@ -31,7 +31,7 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-/** Ranges are handed out in turn: one that belongs to a mesh that is stopped, or not yet started, also looks free. */
+/** Cursor over the port blocks. They are handed out in turn, since the block of a stopped or unstarted mesh also looks free. */
 let rangesTried = Math.floor(Math.random() * RANGES.end);
 
 /** The base of a block of 64 ports for a mesh, which uses about the first 24. */

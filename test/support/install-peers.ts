@@ -20,7 +20,7 @@ export default function installPeers({ name }: TestProject): void {
   aptGet('update');
   if (install()) return;
   process.stdout.write('apt-get could not install them.\n');
-  // Keeps the remaining projects from retrying.
+  // Disable installation, so that the remaining Vitest projects do not retry it.
   process.env['LATTICE_TEST_INSTALL'] = '0';
 }
 

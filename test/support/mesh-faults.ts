@@ -7,7 +7,7 @@ import { processOf } from './process-of.ts';
 
 export { assertShardsBalanced, readmitGateway, statusOf } from '../../cli/commands/chaos/operations.ts';
 
-/** SIGKILL, once the process runs; the supervisor restarts it. */
+/** Kills a mesh process with SIGKILL, once it is running. The supervisor then restarts it. */
 export async function kill(mesh: TestMesh, name: string, { loseFolder = false } = {}): Promise<void> {
   const pid = await eventually(
     async () => (await processOf(mesh, name)) || Promise.reject(new Error(`${name} is not running`)),

@@ -10,7 +10,7 @@ import { type Endpoints, endpointsSchema } from '../../core/local-mesh/index.ts'
 import { freePortBase } from './free-port.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** For tests that hook into a dependency, which the bundle contains. */
+/** The unbundled entry point, for tests that hook into a dependency, which the bundle would inline. */
 export const SOURCE_ENTRY = join(ROOT, 'lattice.ts');
 /** What the launcher would run: the bundle if it is up to date, which starts in half the time, and otherwise the source. */
 export const ENTRY = entryOf(ROOT);

@@ -33,7 +33,7 @@ export class PlainBroker {
     const aedes = await Aedes.createBroker();
     aedes.on('publish', (packet, client) => {
       const topic = parseMeshTopic(packet.topic);
-      // A will is published without a client.
+      // Record wills, which have no client either, but not the readings that the broker itself publishes.
       if (topic === undefined || (client === null && topic.kind === 'state')) return;
       this.received.push({
         device: topic.device,

@@ -11,7 +11,7 @@ export default class PlainSummary implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
     const { passed = [], failed = [], skipped = [] } = Object.groupBy(tests, (test) => test.result().state);
-    // A file that could not be loaded, or whose setup failed, has no failed test.
+    // Also count files that could not be loaded or whose setup failed, since they have no failed test.
     const broken = modules.filter(
       (module) => module.state() === 'failed' && !failed.some((test) => test.module === module),
     );

@@ -147,7 +147,7 @@ export class PowerCutFs implements LogFs {
         for (const change of changes.get(step.file) ?? []) applyChange(files, change);
         changes.delete(step.file);
       } else if (step.kind === 'failedSync') {
-        // As Linux does: the pages count as clean, so no later sync writes them.
+        // A failed sync drops the pending writes, as on Linux: their pages count as clean, so no later sync writes them.
         changes.delete(step.file);
       } else if (step.kind === 'syncDirectory') {
         const { directory } = step;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 
-/** The same on every run, so that a failure follows from a change. `LATTICE_TEST_SEED` tries other cases. */
+/** The seed of all random tests. It is fixed, so that a new failure comes from a code change. `LATTICE_TEST_SEED` overrides it. */
 export const SEED: number = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 if (!Number.isSafeInteger(SEED)) throw new Error('LATTICE_TEST_SEED must be a whole number.');
 

@@ -16,7 +16,7 @@ export class SteppedClock extends VirtualClock {
     onTestFinished(() => clearInterval(timer));
   }
 
-  /** Timestamps stay comparable with those of code on the system clock. */
+  /** Returns real wall time, so that timestamps stay comparable with those of code on the system clock. */
   override wallMs(): number {
     return systemClock.wallMs();
   }

@@ -1,6 +1,6 @@
 import type { Reporter, TestModule } from 'vitest/node';
 
-/** A run of one folder needs no summary. */
+/** Print the summary only for runs of at least this many files, since a run of one folder needs none. */
 const FILES_MIN = 50;
 const SLOWEST = 15;
 const MS_PER_S = 1_000;

@@ -13,7 +13,7 @@ import { eventually } from './eventually.ts';
 import { ENTRY, type TestMesh } from './mesh.ts';
 
 const INTERVAL_MS = 200;
-/** Fake clocks are set in whole seconds, and a broker learns mesh time over a loaded loopback. */
+/** Allowed timestamp error: fake clocks are set in whole seconds, and a broker learns mesh time over a busy loopback. */
 const TOLERANCE_MS = 2_000;
 
 export interface StoredPoint {

@@ -7,7 +7,7 @@ import type { AlertNotification } from '../../core/protocol/index.ts';
 /** A webhook on loopback that records every request. */
 export class WebhookReceiver {
   readonly requests: { path: string; headers: IncomingHttpHeaders; body: string }[] = [];
-  /** Replace it to fail or hang. */
+  /** Answers each request. Tests replace it to make the webhook fail or hang. */
   respond = (response: ServerResponse): void => void response.end();
   readonly #server = createServer(async (request, response) => {
     this.requests.push({ path: request.url ?? '', headers: request.headers, body: await text(request) });

@@ -58,7 +58,7 @@ export class MemberDisk {
   #waiting: PersistBatch[] = [];
   #writing: PersistBatch[] = [];
   #isWriting = false;
-  /** See Replay. */
+  /** Set if a crash came between writing a leader's snapshot and its log reset record. The next record must carry the reset. */
   #pendingReset: number | undefined;
 
   /** Throws RAFT_STORAGE_DAMAGED. */

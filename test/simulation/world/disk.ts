@@ -86,7 +86,7 @@ export class SimDisk<Stored> {
     this.#syncing = [];
     const failed = this.#refusalOf(done);
     this.#hasFailed = failed === 'EIO';
-    // Later requests fail too, even if a paused process learns of the error late.
+    // After an EIO, fail the waiting requests too, even if a paused process learns of the error late.
     if (this.#hasFailed) done.push(...this.#waiting.splice(0));
     const upTo = done.at(-1)!.ticket;
     if (failed !== undefined) return { upTo, failed };
@@ -136,7 +136,7 @@ export class SimDisk<Stored> {
     return true;
   }
 
-  /** Truncation needs no space, so it succeeds on a full disk. */
+  /** The error with which these requests fail, if any. Truncation needs no space, so it succeeds on a full disk. */
   #refusalOf(requests: readonly Request<Stored>[]): DiskOutcome['failed'] {
     if (this.errors.current > 0) return 'EIO';
     const needsRoom = requests.some(({ kind }) => kind !== 'truncate');

@@ -116,7 +116,7 @@ export class SimProcess<Message, Stored> implements Machine<Message, Stored> {
       const waitMs = this.clock.trueMs(dueMs - this.monotonicMs()) + CLOCK_STEP_MS;
       entry = this.#world.schedule(this.#world.nowMs() + waitMs, this.id, () => {
         if (this.#life !== life) return;
-        // The clock's rate may have changed meanwhile.
+        // Re-arm the timer if it is not due yet, since the clock's rate may have changed meanwhile.
         if (this.monotonicMs() < dueMs) arm();
         else this.deliver(event);
       });

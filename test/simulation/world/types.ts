@@ -13,9 +13,9 @@ export type ProcessEvent<Message> =
   | { type: 'message'; from: ProcessId; message: Message }
   /** `timer` is the id passed to setTimer. */
   | { type: 'timer'; timer: number }
-  /** All disk requests up to this ticket are durable, except those that failed. */
+  /** All disk requests up to the request number `upTo` are durable, except those that failed. */
   | { type: 'diskDone'; upTo: number }
-  /** All pending requests up to this ticket failed. After EIO, the disk's contents after a crash are unknown. */
+  /** All pending disk requests up to the number `upTo` failed. After EIO, the disk's contents after a crash are unknown. */
   | { type: 'diskFailed'; upTo: number; code: 'ENOSPC' | 'EIO' };
 
 /** One run of a process, from start to crash. */
@@ -49,11 +49,11 @@ export interface Machine<Message, Stored> {
   /** Schedules a timer event after delayMs on this machine's monotonic clock. */
   setTimer(delayMs: number, timer: number): Timer;
   send(to: ProcessId, message: Message): void;
-  /** Appends a record and returns the request's ticket. Requests run in order, and waiting ones share one fsync. */
+  /** Appends a record and returns the disk request's number. Requests run in order, and waiting ones share one fsync. */
   append(record: Stored, bytes: number): number;
-  /** Atomically replaces the checkpoint, then drops the records before `firstRecord`. Returns the ticket. */
+  /** Atomically replaces the checkpoint, then drops the records before `firstRecord`. Returns the disk request's number. */
   saveCheckpoint(value: Stored, bytes: number, firstRecord: number): number;
-  /** Drops the records from `endRecord` on, such as a torn tail. Returns the ticket. */
+  /** Drops the records from `endRecord` on, such as a torn tail. Returns the disk request's number. */
   truncate(endRecord: number): number;
   /** Exits the process, as after a fatal error. The World restarts it later. */
   exit(reason: string): void;

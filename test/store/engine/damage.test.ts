@@ -10,7 +10,7 @@ import { tempFolder } from '../servers.ts';
 import { contentsOf, openHere } from './engine-support.ts';
 
 const START_S = 1_760_000_000;
-/** Each device fills two chunks. */
+/** Points per device, enough to fill two chunks. */
 const EACH = 512;
 const POINTS = 2 * EACH;
 const HOUR_NS = 3_600_000_000_000n;
@@ -133,7 +133,7 @@ describe.each([false, true])('encrypted: %s', (isEncrypted) => {
     const log = join(folder.path, 'log', `${'0'.repeat(20)}.log`);
     const intact = readFileSync(log);
     const lastFrame = intact.lastIndexOf(intact.subarray(12, 16));
-    // Marker, CRC, length, position, payload.
+    // Flip a bit in each part of the last log frame: its marker, CRC, length, position and payload.
     for (const offset of [1, 5, 8, 11, 12, 60]) {
       await restart(() => flipBit(log, 8 * (lastFrame + offset) + 2));
       expect([points(), losses()], `byte ${offset}`).toEqual([POINTS + 1, []]);

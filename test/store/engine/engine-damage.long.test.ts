@@ -49,7 +49,7 @@ function numbersIn(model: Model): Set<number> {
     for (const [time, fields] of points) {
       const at = Number(time - 1_760_000_000_000_000_000n);
       const isSame = fields['v'] === at / 10 && fields['seq'] === at && fields['state'] === `s${at % 5}`;
-      // expect() is too slow for thousands of points after each damage.
+      // Compare by hand, because expect() is too slow for thousands of points after each damage.
       if (!isSame || key !== `reading,device=d${at % 7}`) expect.fail(`${key} has ${inspect(fields)} at ${time}`);
       numbers.add(at);
     }

@@ -9,7 +9,7 @@ import { contentsOf, type Model, openHere } from './engine-support.ts';
  * Checks the engine against a map of points under random operations: writes, rewrites, late points, deletions, drops, flushes,
  * merges, restarts and crashes.
  */
-/** The length of an engine era. Points span a day on each side of an era boundary. */
+/** The length of an era, the storage engine's fixed time partition. The test's points span a day on each side of an era boundary. */
 const ERA_NS = 4_838_400_000_000_000n;
 const STEP_NS = 3_600_000_000_000n;
 

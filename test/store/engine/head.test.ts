@@ -31,7 +31,7 @@ it('gives each series its points in order of time, with the last value of each f
           const before = model[series]?.get(timeNs);
           model[series]?.set(timeNs, [timeNs, count ?? before?.[1] ?? null, text ?? before?.[2] ?? null]);
         }
-        // Take all runs before reading any, because they share arrays.
+        // Fetch every series' rows before reading any, to check that they stay valid although they share arrays.
         const runs = model.map((_, series) => table.run(series));
         expect(runs.map(pointsOf)).toEqual(model.map((points) => [...points.values()].sort((a, b) => a[0] - b[0])));
       }

@@ -40,7 +40,7 @@ function post(path: string, body: string, token = TOKEN, url = server.url): Prom
 describe('headers', () => {
   test.each(['', 'text', ';', 'text/plain;;', 'application/json'])('Content-Type %j is ignored', async (type) => {
     const headers = { 'content-type': type };
-    // Compressed, so that the fast path leaves it to the HTTP server.
+    // Compress the body, so that the write fast path leaves the request to the HTTP server.
     const written = await sendLines(server.url, 'db', gzipSync('typed v=1 1'), {
       ...headers,
       'content-encoding': 'GZIP',

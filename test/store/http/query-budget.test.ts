@@ -14,9 +14,9 @@ import { ask, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../
 const MIB = 1024 * 1024;
 const CSV = { accept: 'application/csv' };
 const db = 'lattice';
-/** 120 MB, which no socket buffers hold. */
+/** A query with a 120 MB result, which does not fit into the socket buffers. */
 const ENDLESS = `SELECT ${Array(20).fill('s').join()} FROM texts`;
-/** Runs into queryPointsMax after megabytes of rows. */
+/** A query that hits queryPointsMax only after it has returned megabytes of rows. */
 const FAILS_LATE = `SELECT v, v, v, v FROM /^m/`;
 
 const folder = tempFolder();

@@ -124,7 +124,7 @@ it('keeps what was written', async () => {
 });
 
 it('counts a wrong password once', async () => {
-  // Ten attempts are allowed. Counting on both paths would turn these seven into fourteen.
+  // Ten login attempts are allowed. If both the fast path and the HTTP server counted them, these seven would be fourteen.
   const wrong = (await startEmbedded({ database: 'db' })) as TestServer;
   const usual = server;
   server = wrong;

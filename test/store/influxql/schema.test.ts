@@ -72,7 +72,7 @@ test('an existing database whose name CREATE DATABASE refuses still opens and wo
     expect((await sendLines(store.detail.url, 'a/b', 'm v=1 1')).status).toBe(204);
     await store.stop();
     store = await start('other');
-    // Gateways send CREATE DATABASE when they start.
+    // CREATE DATABASE must keep an existing database's data, since gateways send it whenever they start.
     expect(await rowsOf('CREATE DATABASE "a/b"; SELECT v FROM m', store.detail.url, 'a/b')).toEqual([[1, 1]]);
   } finally {
     await store.stop();

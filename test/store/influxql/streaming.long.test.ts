@@ -11,7 +11,7 @@ const DEVICES = [...new Set(POINTS.map(({ device }) => device))].sort();
 const TIMES = POINTS.map(({ time }) => time);
 const BY_DEVICE = Map.groupBy(POINTS, ({ device }) => device);
 const timesOf = (device: string): number[] => BY_DEVICE.get(device)?.map(({ time }) => time) ?? [];
-/** Too small to hold any of the long results at once. */
+/** Store limits that are too small to hold any of the long results at once. */
 const limits = { queryMemoryBytesMax: 20 * 1024 * 1024, queryRowsMax: 30_000, gatherBytesMax: 1_000_000 };
 
 interface Series {

@@ -8,7 +8,7 @@ import { RollupChecker } from '../../../store/rollups/checker.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
 
-/* The condition on `always` makes a statement read row by row, which is the reference. */
+/* Tests GROUP BY time() in time zones. The reference is the same query with a condition on `always`, which forces row-by-row reads. */
 const DAY_MS = 86_400_000;
 /** Each zone below changes its offset on one of these days. */
 const CHANGES = ['2026-03-29', '2026-04-04', '2026-09-06', '2026-10-03', '2026-10-25'].map(Date.parse);

@@ -13,7 +13,7 @@ const TRANSFORMS = [
   ...['derivative', 'non_negative_derivative', 'difference', 'non_negative_difference', 'cumulative_sum', 'elapsed'],
 ];
 const MATH = ['abs', 'floor', 'ceil', 'round', 'sqrt', 'sin', 'cos', 'tan', 'atan'];
-/** Not applied to integers, because influxd cannot return an infinity. */
+/** These functions are not applied to integer fields, because influxd cannot return an infinity. */
 const LOGARITHMS = ['exp', 'ln', 'log2', 'log10'];
 
 class StatementWriter {
@@ -98,7 +98,7 @@ class StatementWriter {
         ? ['usage AS x, n AS y', 'usage * 2 AS x, n', 'n AS x, host', 'n / 4 AS x', 'difference(n) AS x']
         : []),
     ]);
-    // fill() over several groups is a known difference; see exceptions.ts.
+    // Use fill() only without tag groups: over several groups it deliberately differs from influxd; see exceptions.ts.
     const fill = mayFill && interval !== '' && tags === '' ? this.#fill() : '';
     return { text: this.#join(`SELECT ${fields} FROM cpu`, where, by, fill), tags };
   }
@@ -249,7 +249,7 @@ class StatementWriter {
   #tail(): string {
     const parts: string[] = [];
     if (this.#chance(0.25)) parts.push(`ORDER BY time ${this.#pick(['ASC', 'DESC', 'DESC'])}`);
-    // Per the documentation, an offset without its limit gives inconsistent results.
+    // Add an offset only after its limit: per InfluxDB's documentation, an offset alone gives inconsistent results.
     const offset = (word: string): string => (this.#chance(0.3) ? ` ${word} ${this.#random.below(4)}` : '');
     if (this.#chance(0.3)) parts.push(`LIMIT ${5 + this.#random.below(10)}${offset('OFFSET')}`);
     if (this.#chance(0.1)) parts.push(`SLIMIT ${1 + this.#random.below(3)}${offset('SOFFSET')}`);

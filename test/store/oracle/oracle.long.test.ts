@@ -14,7 +14,7 @@ import { groupLines, hasDoubleBackslashInName, hasTextBehindQuote, readLines, wr
 const SEED = process.env['LATTICE_TEST_SEED'] ?? '1';
 const STATEMENT_COUNT = Number(process.env['LATTICE_ORACLE_STATEMENTS'] ?? 1_000);
 const LINE_COUNT = Number(process.env['LATTICE_ORACLE_LINES'] ?? 5_000);
-/** A wildcard expands to every name in a database, so the cost grows faster than the line count. */
+/** Keep databases small: a wildcard expands to every name in one, so the cost grows faster than the line count. */
 const LINES_PER_DATABASE = 100;
 const TIMEOUT_MS = 120_000 + 60 * STATEMENT_COUNT + 20 * LINE_COUNT;
 
@@ -125,7 +125,7 @@ describeWithPeers(`influxd as the oracle, LATTICE_TEST_SEED=${SEED}`, ['influxd'
   });
 });
 
-/** Timestamps from the last minute were assigned by the server. */
+/** Timestamps within this time of now are taken as assigned by the server, and are masked before comparing. */
 const RECENT_NS = 60_000_000_000;
 
 async function contentsOf(url: string, db: string): Promise<string> {

@@ -19,12 +19,15 @@ const MEASUREMENTS = [
   ...['_name =~ /pu/', "nope != 'a'", "value = 'a'", 'value > 1', 'host = 1', 'host = region'],
 ].map((where) => `SHOW MEASUREMENTS WHERE ${where}`);
 
-/** influxd 1.6 ignores conditions on `value`, which 1.8 applies; ../influxql/schema.test.ts has those. */
+/** Conditions on `value` are left out: influxd 1.6 ignores them, unlike 1.8. ../influxql/schema.test.ts covers them. */
 const TAG_VALUES = ["region != 'x'", "host = 'a' OR region = 'y'", 'host !~ /a/'].map(
   (where) => `SHOW TAG VALUES WITH KEY IN (host, region) WHERE ${where}`,
 );
 
-/** influxd narrows SHOW SERIES to shards and not to points; ../influxql/schema.test.ts has that, and the warnings. */
+/**
+ * Time ranges that match only some series are left out, since influxd filters SHOW SERIES by shard, not by point.
+ * ../influxql/schema.test.ts covers them, and the warnings.
+ */
 const CONDITIONS = [
   ...['MEASUREMENTS', 'SERIES', 'TAG KEYS', 'TAG VALUES WITH KEY = host'].flatMap((what) =>
     [
@@ -37,7 +40,7 @@ const CONDITIONS = [
   ),
   'SHOW SERIES WHERE time > 1000w',
   'SHOW SERIES WHERE time > 0 LIMIT 2 OFFSET 1',
-  // As Grafana sends them.
+  // These two statements are written as Grafana sends them.
   'SHOW TAG VALUES FROM "cpu" WITH KEY = "host" WHERE ("region"::tag =~ /^x$/) AND time >= 0ms and time <= 90000ms',
   'SHOW MEASUREMENTS WITH MEASUREMENT =~ /(?i)c/ WHERE "host" = \'a\' LIMIT 100',
 ];
@@ -46,7 +49,7 @@ const CONDITIONS = [
 const DIFFERENT = [
   // influxd estimates 0 for a database that does not exist.
   /(SERIES|MEASUREMENT) +CARDINALITY ON nope/,
-  // influxd counts nothing with a condition on time, and with != fewer values than its SHOW TAG VALUES lists.
+  // influxd counts nothing under a time condition, and under != it counts fewer values than its SHOW TAG VALUES lists.
   /TAG VALUES .* WHERE (time|region !=)/,
 ];
 
@@ -120,7 +123,7 @@ describeWithPeers('a store and a group answer schema statements as influxd does'
       const [expected = [], ...actual] = await Promise.all(
         urls.map(async (url) => {
           const answers: string[] = [];
-          // One at a time: askAll repeats the statements of a batch that fails.
+          // Send the statements one at a time, because askAll repeats the statements of a batch that fails.
           for (const one of statements) answers.push(`${one}: ${JSON.stringify(await askAll(url, 'db', [one]))}`);
           return answers;
         }),

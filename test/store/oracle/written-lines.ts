@@ -20,7 +20,7 @@ export async function writeLines(url: string, db: string, lines: readonly string
   return { status, refused: [...message.matchAll(/unable to parse '(.*)': /g)].map(([, line]) => line) };
 }
 
-/** Timestamps from the last ten minutes were assigned by the server. */
+/** Timestamps within this time of now are taken as assigned by the server, and are masked before comparing. */
 const RECENT_NS = 600_000_000_000;
 
 interface Series {

@@ -12,7 +12,7 @@ import { tempFolder } from '../servers.ts';
 /* After any sequence of writes, rewrites, deletions and rollups, queries must return what the raw readings give. */
 const MINUTE_MS = 60_000;
 const HOURS = 5;
-/** The start of an hour, near an era boundary of the engine. */
+/** The start of an hour, two hours before the boundary between two of the storage engine's time partitions (eras). */
 const START_MS = 4_838_400_000 * 360 - 2 * 60 * MINUTE_MS;
 const PARTS = ['sum', 'count', 'min', 'max', 'last'];
 
@@ -52,7 +52,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant('newDefault' as const) }) },
 );
 
-/** Included in every run, so that rollups are covered for any seed. */
+/** These steps are included in every run, so that rollups are covered for any seed. */
 const ALL = { fromMinute: 0, minutes: HOURS * 60 };
 const ALL_ROLLED_UP: Step[] = [
   { do: 'measure', ...ALL, everyMs: 30_000, device: 1, value: 3 },

@@ -12,7 +12,7 @@ export function scheduleFaults<Message, Stored>(world: World<Message, Stored>, f
   }
 }
 
-/** Such as `pause process=3 forMs=250`. */
+/** Formats a fault for the trace, such as `pause process=3 forMs=250`. */
 export function describeFault({ kind, atMs: _, ...rest }: Fault): string {
   return [kind, ...Object.entries(rest).map(([name, value]) => `${name}=${value}`)].join(' ');
 }

@@ -5,7 +5,7 @@ export type FaultPattern =
   | FaultKind
   /** Cuts all of one process's links. */
   | 'isolation'
-  /** Clogs a random subset one by one, and unclogs it in another order (FoundationDB's "swizzle-clogging"). */
+  /** Delays the traffic of random processes one by one, then releases it in another order (FoundationDB's "swizzle-clogging"). */
   | 'swizzle'
   /** A site-wide power cut. */
   | 'blackout'

@@ -16,7 +16,7 @@ export interface ScheduleOptions {
 /** Ranges for the mean gap between faults and for their length, from far below the election timeout to far above it. */
 const GAP_MS = { min: 30, max: 3_000 };
 const LENGTH_MS = { min: 5, max: 4_000 };
-/** With the baseline of 50 ppm, drift stays within the 500 ppm that leases allow for. */
+/** The largest injected drift. With the baseline of 50 ppm, it stays within the 500 ppm that leases allow for. */
 const DRIFT_PPM_MAX = 450;
 
 /** Derives a schedule from the random stream alone. Fault density varies a hundredfold between seeds. */

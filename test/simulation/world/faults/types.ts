@@ -9,7 +9,7 @@ export type Fault = {
 } /** The process ends and is started again. With `powerCut` its machine goes down too, and loses what was not synced. */ & (
   | { kind: 'crash'; process: ProcessId; powerCut: boolean; forMs: number }
   | { kind: 'pause'; process: ProcessId; forMs: number }
-  /** In this direction only. */
+  /** Drops the messages from `from` to `to`, but not those in the other direction. */
   | { kind: 'cut'; from: ProcessId; to: ProcessId; forMs: number }
   /** Separates `side` from all other processes. */
   | { kind: 'partition'; side: ProcessId[]; forMs: number }

@@ -37,7 +37,7 @@ it('recomputes rollups whose loss was accepted, and does not answer queries from
       .verified()
       .some(([fromMs, toMs]) => fromMs <= old[0]![1] && old[0]![1] < toMs);
   expect(isVerified()).toBe(true);
-  // Minute rollups have five fields for each reading, so their file is the largest.
+  // Damage the largest chunk file, which holds the minute rollups: they have five fields for each reading.
   spoilFirstChunk(chunkFiles(store.dataDir)[0]!);
   await store.open();
   const [loss] = store.engine.damage.losses();
@@ -165,7 +165,7 @@ describe('a wrong clock', () => {
   it('is believed once the store has run with it for as long as it jumped', async () => {
     store.errorMs = 12 * DAY;
     await runFor(11 * 24);
-    // Running time alone has made the first day too old.
+    // Despite the wrong clock, the first day's readings have expired, because the store's running time alone makes them too old.
     expect(store.readings).toBe(within(19));
     await runFor(2 * 24);
     expect(store.readings).toBe(within(5));

@@ -94,7 +94,7 @@ export class SiteStore {
 
 export const keyOf = (device: string): string => `reading,device=${device},site=home`;
 
-/** Values are multiples of 0.25, so their sums are exact in any order. */
+/** Generates one device's readings. Values are multiples of 0.25, so their sums are exact in any order. */
 export function course(device: string, fromMs: number, toMs: number, everyMs: number): Reading[] {
   return Array.from({ length: Math.ceil((toMs - fromMs) / everyMs) }, (_, at) => [
     device,
