@@ -44,7 +44,7 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
     throw new LatticeError('REFUSED_FOR_SAFETY', `${key.file} is inside the folder that it encrypts; move it out.`);
   }
   const { parts, logs, files } = contentsOf(dataDir);
-  // A store rewrites its catalogue and chunks itself. A backup of one has no other file that shows its key.
+  // Only check the key of a store's catalogue, the one file that shows it in a backup. The store encrypts its files itself.
   for (const path of parts.map((part) => join(part, 'catalogue.db'))) if (existsSync(path)) isPlain(path, key);
   const plainFiles = files.filter((path) => isPlain(path, key));
   const plainLogs: string[] = [];
@@ -76,7 +76,7 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
 
 const isTemporary = (path: string): boolean => path.endsWith('.tmp');
 
-/** Falls back to the systemd credential, since a service cannot read a root-only key file. */
+/** Reads the named key file, or else the systemd credential, since a service cannot read a root-only key file. */
 function chosenKey(named: string | undefined): EncryptionKey | undefined {
   const credential = credentialFile();
   if (named === undefined) return credential === undefined ? undefined : readKeyFile(credential);
@@ -88,7 +88,7 @@ function chosenKey(named: string | undefined): EncryptionKey | undefined {
   }
 }
 
-/** Throws if the file has another key or a later format. */
+/** Whether the file is unencrypted. Throws if it is encrypted with another key, or has a newer format. */
 function isPlain(path: string, key: EncryptionKey): boolean {
   const start = Buffer.alloc(ENCRYPTED_HEADER_BYTES);
   const file = openSync(path, 'r');
@@ -98,7 +98,7 @@ function isPlain(path: string, key: EncryptionKey): boolean {
     closeSync(file);
   }
   if (!isEncrypted(start)) return true;
-  // An artifact can itself be an encrypted file, with any key.
+  // Skip the key check for artifacts, because an uploaded artifact may itself be encrypted, with any key.
   if (basename(dirname(path)) === 'artifacts') return false;
   try {
     checkEncryptedHeader(start, key, path);

@@ -23,14 +23,14 @@ const MESH_FILES: Record<string, RegExp> = {
   node: /^(.+\.key|server\.pem|(node|tokens|accounts)\.json)$/,
   'audit-pending': /\.json$/,
 };
-/** What a mirror or an interrupted write adds to a file's name. */
+/** Matches the suffix that a mirror or an interrupted write adds to a file's name. */
 const LEFTOVER = /(\.[0-9a-f-]{36})?(\.mirror)?((\.\d+-\d+)?\.tmp)?$/;
 
 export interface FolderContents {
   /** The folder itself, and the folders of a mesh's processes. */
   parts: string[];
   logs: string[];
-  /** Files that are written whole. */
+  /** Files that are written in one piece, unlike logs. */
   files: string[];
 }
 

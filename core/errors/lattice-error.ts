@@ -3,7 +3,7 @@ import { ERROR_CODES, type ErrorCode } from './codes.ts';
 /** An error with a code from ERROR_CODES, which also supplies the default remedy. */
 export class LatticeError extends Error {
   readonly code: ErrorCode;
-  /** Overrides the code's usual exit code, where a released command has another. */
+  /** Overrides the error code's usual exit code, for commands that were released with a different one. */
   declare readonly exitCode?: number;
   readonly #remedy: string | undefined;
 
@@ -40,7 +40,7 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** fetch's own message is just "fetch failed"; the reason is in its cause. */
+/** The reason why `fetch` failed, taken from the error's cause, since its own message is just "fetch failed". */
 export function fetchFaultOf(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   return cause === undefined ? messageOf(error) : messageOf(cause) || (errnoOf(cause) ?? messageOf(error));

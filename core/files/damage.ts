@@ -6,8 +6,8 @@ import type { ErrorCode } from '../errors/index.ts';
 import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
 /*
- * Recovery replaces a damaged file, so the next start would find nothing wrong. A notice in the part's folder keeps the loss visible
- * until an operator acknowledges it, which deletes the notices.
+ * A data loss, saved as a notice in the process's folder until an operator acknowledges it. Recovery replaces the damaged file,
+ * so without the notice the next start would find nothing wrong.
  */
 
 export interface Damage {
@@ -18,7 +18,7 @@ export interface Damage {
 }
 
 const FILE = 'damage.json';
-/** Later notices are dropped; the part is already reported as damaged. */
+/** Notices beyond this number are dropped; the process is already reported as damaged. */
 const NOTICES_MAX = 20;
 const noticeSchema = z.object({ code: z.string(), file: z.string(), lost: z.string() });
 const fileSchema = z.object({ notices: z.array(noticeSchema).min(1) });
@@ -37,7 +37,7 @@ export function recordDamage(dataDir: string, damage: Damage): Promise<void> {
   return save(folder);
 }
 
-/** A part's unacknowledged losses, as status problems. */
+/** Lists the unacknowledged data losses in a process's folder, as status problems. */
 export function damageProblems(dataDir: string): { code: string; reason: string }[] {
   const folder = resolve(dataDir);
   if (unsaved.has(folder)) void save(folder);
@@ -47,7 +47,7 @@ export function damageProblems(dataDir: string): { code: string; reason: string 
   }));
 }
 
-/** Deletes the notices of a part, which may be running. */
+/** Deletes the damage notices in a process's folder, even while it is running. */
 export function acknowledgeDamage(dataDir: string): void {
   unsaved.delete(resolve(dataDir));
   rmSync(join(dataDir, FILE), { force: true });
@@ -61,7 +61,7 @@ function save(folder: string): Promise<void> {
       await writeProtectedFile(join(folder, FILE), JSON.stringify({ notices: noticesOf(folder) }));
       if (unsaved.get(folder) === pending) unsaved.delete(folder);
     } catch {
-      // Reported from memory, and retried with each report.
+      // The notices stay in memory, and saving is retried with each status report.
     }
   });
   return saving;

@@ -17,7 +17,7 @@ export const ENCRYPTED_HEADER_BYTES = 40;
 const BLOCK_BYTES = 64 * 1024;
 
 type Bytes = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
-/** Called only if the file turns out to be encrypted. */
+/** Supplies the key; called only if the file turns out to be encrypted. */
 export type KeySource = () => EncryptionKey | undefined;
 
 export function isEncrypted(start: Buffer): boolean {

@@ -8,8 +8,8 @@ import { EncryptionKey, requireKey } from './encryption-key.ts';
 import { decodeMirror, isDamagedVersion, MIRROR_SUFFIX } from './mirror.ts';
 
 /*
- * A key note in a folder names the key for everything below it. Any code can thus find the key from a path, and callers need not
- * pass it on.
+ * The "key note": a file that names the encryption key for everything below its folder. Any code can thus find the key from a
+ * path, and callers need not pass it on.
  */
 export const KEY_NOTE = 'lattice-encryption.json';
 export const KEY_CREDENTIAL = 'lattice-encryption-key';
@@ -23,7 +23,7 @@ export interface KeyNote {
   keyFile?: string;
 }
 
-/** By key id. Worker threads inherit them, so a process reads its key file only once. */
+/** Loaded keys by key id. Worker threads inherit them, so a process reads its key file only once. */
 const secrets = (getEnvironmentData(KEY_NOTE) ?? new Map()) as Map<string, { secret: Uint8Array; file: string }>;
 setEnvironmentData(KEY_NOTE, secrets);
 const keys = new Map<string, EncryptionKey>();
@@ -76,10 +76,10 @@ export function keyFor(path: string): EncryptionKey | undefined {
   }
 }
 
-/** The nearest note at or above the path. Throws ENCRYPTION_KEY_MISSING if it is unreadable, FORMAT_UNSUPPORTED. */
+/** Finds the nearest KEY_NOTE file at or above the path. Throws ENCRYPTION_KEY_MISSING if it is unreadable, FORMAT_UNSUPPORTED. */
 export function findKeyNote(path: string): KeyNote | undefined {
   for (let folder = resolve(path); ; folder = dirname(folder)) {
-    // Anyone can put a file into a shared folder such as /tmp.
+    // Ignore a key note in a shared (sticky) folder such as /tmp, where anyone could have put it.
     const path = join(folder, KEY_NOTE);
     const hasNote = existsSync(path) || (existsSync(path + MIRROR_SUFFIX) && mirrorOf(path) !== undefined);
     if (hasNote && (statSync(folder).mode & STICKY_BIT) === 0) return readKeyNote(folder);
@@ -106,7 +106,7 @@ function readKeyNote(folder: string): KeyNote {
   return { folder, keyId, ...(typeof keyFile === 'string' && { keyFile }) };
 }
 
-/** Cannot use readMirrored(), which needs the note to find a key. */
+/** Reads the key note's mirror directly, because readMirrored() itself needs the note to find a key. */
 function mirrorOf(path: string): Buffer | undefined {
   try {
     return decodeMirror(readFileSync(path + MIRROR_SUFFIX));
@@ -115,7 +115,7 @@ function mirrorOf(path: string): Buffer | undefined {
   }
 }
 
-/** useEncryption() adds its mirror. */
+/** Writes the KEY_NOTE file without a mirror; useEncryption() adds that afterwards. */
 export async function writeKeyNote({ folder, keyId, keyFile }: KeyNote): Promise<void> {
   if ((statSync(folder).mode & STICKY_BIT) !== 0) {
     throw new LatticeError('REFUSED_FOR_SAFETY', `${folder} is a shared folder; encrypt a folder of its own.`);

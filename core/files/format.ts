@@ -52,7 +52,7 @@ export function unknownMagicVersion(magic: number, known: number): string | unde
 
 /** For JSON records whose kind is given by the presence of a key. */
 export function unknownJsonKind(record: Buffer, keys: readonly string[]): string | undefined {
-  // Nearly every record starts with that key, which saves parsing a whole log.
+  // Fast path: nearly every record starts with a known key, which avoids parsing the whole log as JSON.
   const start = record.toString('latin1', 0, 16);
   if (keys.some((key) => start.startsWith(`{"${key}":`))) return undefined;
   const found = Object.keys(jsonFields(record));

@@ -39,7 +39,7 @@ export interface SmallChange {
 export interface EditRules {
   /** For a user-edited file: whether a change that looks like damage is an edit. */
   isEdit?: ((change: SmallChange) => boolean) | undefined;
-  /** Users write the whole file, so a syntax error that changes its length is theirs to fix. */
+  /** The file is written by hand, so a syntax error that changes its length is the user's edit rather than damage. */
   isHandWritten?: boolean | undefined;
 }
 

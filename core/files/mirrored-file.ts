@@ -12,7 +12,7 @@ import { isRefusedData, readProtectedFileSync, writeProtectedFile } from './prot
  * looks like damage; either is right, since the write had not returned. Writes and loads of one path must not overlap.
  */
 export interface MirrorOptions extends EditRules {
-  /** Not encrypted in an encrypted folder. */
+  /** Leaves the file unencrypted, even in an encrypted folder. */
   isPlain?: boolean;
   /** Users are told to delete the file, so a missing one is not restored. */
   isDeletable?: boolean;
@@ -115,7 +115,7 @@ async function writeMirror(path: string, content: Buffer, options: MirrorOptions
   try {
     await writerOf(options)(path + MIRROR_SUFFIX, encodeMirror(content));
   } catch {
-    // An outdated mirror could bring back a revoked secret.
+    // Remove the mirror if it cannot be updated, because an outdated one could bring back a revoked secret.
     await removeIfThere(path + MIRROR_SUFFIX);
     await syncDirectory(dirname(path));
   }
@@ -123,7 +123,7 @@ async function writeMirror(path: string, content: Buffer, options: MirrorOptions
 
 const writerOf = ({ isPlain }: MirrorOptions) => (isPlain ? writeFileAtomic : writeProtectedFile);
 
-/** A command that root runs must not leave files that the service's user cannot read. */
+/** False if root runs in another user's folder, where it must not leave files that the service's user cannot read. */
 function isOwnFolder(folder: string): boolean {
   return process.getuid?.() !== 0 || statSync(folder).uid === 0;
 }

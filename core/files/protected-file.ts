@@ -35,7 +35,7 @@ export function streamProtectedFile(path: string): AsyncIterable<Uint8Array> {
   return decryptStream(createReadStream(path, { highWaterMark: 1024 * 1024 }), () => keyFor(path), path);
 }
 
-/** The data may be intact, but this process cannot read it. Never handle such an error as damage. */
+/** Whether the error is about an unknown format or a key. The data may be intact, so never handle it as damage. */
 export function isRefusedData(error: unknown): boolean {
   return ['FORMAT_UNSUPPORTED', 'ENCRYPTION_KEY_MISSING', 'ENCRYPTION_KEY_WRONG'].includes(codeOf(error));
 }

@@ -4,7 +4,7 @@ import type { Input, Operation, Output, PathParams } from './operation.ts';
 import { gatewayRequest } from './request.ts';
 import { readResponse } from './responses.ts';
 
-/** Longer than a change across sites may take. */
+/** The default request timeout; longer than a multi-site transaction may take. */
 const TIMEOUT_MS = 30_000;
 
 export interface Account {
@@ -31,7 +31,7 @@ export async function callGateways<Op extends Operation>(account: Account, op: O
   throw new LatticeError('UNREACHABLE', `${op.name} is not available at this gateway.`);
 }
 
-/** The same, but resolves with undefined if the gateway responds with NOT_FOUND. */
+/** Like callGateways, but resolves with undefined if the gateway responds with NOT_FOUND. */
 export async function findAtGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}) {
   const { data } = await tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, async (gateway) => {
     const body = await readResponse(await send(account, gateway, op, call));
@@ -43,7 +43,7 @@ export async function findAtGateways<Op extends Operation>(account: Account, op:
   return data as Output<Op, 'response'> | undefined;
 }
 
-/** The same for a response that is read as a stream. */
+/** Like callGateways, but resolves with the raw response, to be read as a stream. */
 export function openAtGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}): Promise<Response> {
   return tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, async (gateway) => {
     const response = await send(account, gateway, op, call);

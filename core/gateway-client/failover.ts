@@ -7,7 +7,7 @@ const preferred = new WeakMap<object, number>();
 /** Whether `fetch` failed before it had a connection. An established one can also end in EHOSTUNREACH or ETIMEDOUT. */
 export function neverSent(error: unknown): boolean {
   const cause = (error as Error | undefined)?.cause;
-  // Node.js tries each address of a host.
+  // Node.js tries each address of a host, and reports all failures in an AggregateError.
   const causes: NodeJS.ErrnoException[] = cause instanceof AggregateError ? cause.errors : [cause];
   return causes.every((each) => NOT_CONNECTED.has(errnoOf(each)) || each?.syscall === 'connect');
 }

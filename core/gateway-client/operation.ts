@@ -8,25 +8,28 @@ interface Details {
    * `admin` is an operator, at a gateway whose `admin` settings accept the caller.
    */
   access?: 'public' | 'device' | 'reader' | 'operator' | 'admin';
-  /** The console may forward it for a user. Never set it where site keys, backups, user accounts or membership are involved. */
+  /**
+   * The console may forward this operation for a user. Never set it where site keys, backups, user accounts or membership are
+   * involved.
+   */
   console?: true;
-  /** The audit event. The CLI enters it under the user's key, and the gateway does for the console. */
+  /** The event to record in the audit log. The CLI records it with the user's key; for the console, the gateway does. */
   audit?: string;
-  /** The handler enters the event instead, for every caller. */
+  /** The handler records the audit event itself, for every caller. */
   isSelfAudited?: true;
-  /** Repeating it does no harm, so a client may retry it after a lost response. Every GET is. */
+  /** Whether a client may safely retry after a lost response. Always true for GET. */
   isIdempotent?: boolean;
   params?: z.ZodType;
   query?: z.ZodType;
-  /** Only described; the handler reads them. */
+  /** For documentation only; the handler reads the headers itself. */
   headers?: z.ZodType;
   body?: z.ZodType;
-  /** In bytes. Default: 64 KiB. */
+  /** The largest request body, in bytes. Default: 64 KiB. */
   bodyLimit?: number;
   response?: z.ZodType;
   /** The media type of a response that is not JSON. */
   responseType?: string;
-  /** On success. Default: 200. */
+  /** The HTTP status on success. Default: 200. */
   status?: number;
   /** How long a client waits for one gateway. Default: 30 s. */
   timeoutMs?: number;

@@ -12,7 +12,7 @@ export interface ParsedLine {
   names: string[];
   types: FieldType[];
   values: FieldValue[];
-  /** In the request's unit. */
+  /** The timestamp, in the request's precision. */
   stamp: bigint | undefined;
 }
 

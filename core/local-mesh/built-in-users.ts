@@ -1,7 +1,7 @@
 import { type Endpoints, loadEndpoints, saveEndpoints } from './endpoints.ts';
 import { type MeshSecrets, readSecrets, saveSecrets } from './secrets.ts';
 
-/** The credentials that `up` prints and that commands log in with. */
+/** The credentials that `lattice up` prints and that commands log in with. */
 export function credentialsOf({ operator, reader }: MeshSecrets): Pick<Endpoints, 'username' | 'password' | 'reader'> {
   return {
     username: operator.username,

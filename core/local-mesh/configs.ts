@@ -20,10 +20,10 @@ export interface ProcessConfig {
   config: Record<string, unknown>;
 }
 
-/** More voters would slow every commit for little extra safety. */
+/** The most Raft voters; more would slow every commit for little extra safety. */
 const VOTERS_MAX = 7;
 
-/** Each process validates its own configuration. */
+/** Generates the configuration of each process in the mesh. Nothing is validated here; each process validates its own. */
 export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: string): ProcessConfig[] {
   const { site, host } = layout;
   const { listen, advertise, bindAddress, deviceHosts } = networkOf(layout);
@@ -111,7 +111,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
           password: derivedPassword(siteKey, 'store', id),
           ...(group === undefined ? {} : { group }),
         },
-        // The other replica catches up from the buffer, or by repair.
+        // In a store group, one replica's acknowledgement is enough; the other catches up from the buffer, or by repair.
         ...(group === undefined || external ? {} : { replication: { consistency: 'one' } }),
         agreement: etcd
           ? { listen: { host: LOOPBACK, port: peerPort }, ...etcd }

@@ -4,15 +4,15 @@ import type { SettingsFile } from './settings.ts';
 /** The external engines of a site; none by default. */
 export interface SiteEngines {
   store?: StoreConfig | undefined;
-  /** The gateways' `agreement`. */
+  /** The etcd settings, from the gateways' `agreement` section. */
   etcd?: (Record<string, unknown> & { endpoints?: string[] }) | undefined;
   /** One of the gateways' `copies` is an embedded store, so embedded stores run although the main store is external. */
   keepsEmbedded?: boolean | undefined;
 }
 
 /**
- * The settings' `gateway.store` and `gateway.agreement` if they name a driver, or else the saved flags with the settings on top.
- * An invalid section counts as absent: the gateway's own check reports it.
+ * Takes each engine from `gateway.store` and `gateway.agreement` in the settings if they name a driver; otherwise from the saved
+ * flags, overridden by the settings. An invalid section counts as absent: the gateway's own check reports it.
  */
 export function siteEngines({ sections, engines = {} }: Omit<SettingsFile, 'file'>): SiteEngines {
   const { store, agreement, copies } = sections['gateway'] ?? {};

@@ -20,7 +20,7 @@ export function keyStateOf({ siteKey, previousSiteKeys = [] }: SiteKeyRing): str
   return `${keyIdOf(siteKey)}-${createHash('sha256').update(JSON.stringify(previous)).digest('hex').slice(0, 8)}`;
 }
 
-/** No earlier key outlasts the new grace period. */
+/** Replaces the site key, and caps the grace period of all earlier keys at the new one. */
 export function rotatedKeys(keys: MeshKeys, nowMs: number, graceMs: number, siteKey = newSiteKey()): MeshKeys {
   const graceUntilMs = graceMs > 0 ? Math.round(nowMs + graceMs) : undefined;
   const replaced = { siteKey: keys.siteKey, replacedMs: Math.round(nowMs), graceUntilMs };

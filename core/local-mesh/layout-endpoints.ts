@@ -11,11 +11,11 @@ interface RunningMesh {
   secrets: MeshSecrets;
   dataDir: string;
   pidOf: (id: string) => number;
-  /** Each part's bind address, after applying settings.yaml. */
+  /** Each process's bind address, after applying settings.yaml. */
   listenHosts?: ReadonlyMap<string, string | undefined>;
 }
 
-/** The ready line of `up` and `serve`. A part on another node has the pid 0. */
+/** Builds the endpoints that `lattice up` and `lattice serve` print when ready. A process on another node has the pid 0. */
 export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, listenHosts }: RunningMesh): Endpoints {
   const { site, host, brokers, gateways, store, stores, engines } = layout;
   const { bindAddress, advertise, deviceHosts } = networkOf(layout);

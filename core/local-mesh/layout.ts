@@ -25,7 +25,7 @@ export interface MeshChoice {
 export interface MeshPart {
   id: string;
   port: number;
-  /** Set for a part on another node. */
+  /** Set if the broker, gateway or store runs on another node. */
   remoteHost?: string | undefined;
 }
 
@@ -95,7 +95,7 @@ export function planMesh(choice: MeshChoice): MeshLayout {
       port: ports.gateway + index,
       peerPort: ports.peer + index,
     })),
-    // The first keeps the name, and thus the folder, of a single store.
+    // The first store is named `store`, as in a mesh with only one, so that it keeps its folder.
     stores: [
       { id: 'store', port: ports.store },
       ...range(stores - 1).map((index) => ({ id: `store-${index + 2}`, port: ports.store + index + 1 })),
@@ -113,12 +113,12 @@ export function networkOf({ host, network }: MeshLayout): MeshNetwork {
   return network ?? { listen: host, bindAddress: host, deviceHosts: [host] };
 }
 
-/** The host:port at which this machine reaches a part. */
+/** The host:port at which this machine reaches a broker, gateway or store. */
 export function addressOf({ host }: MeshLayout, { remoteHost, port }: Omit<MeshPart, 'id'>): string {
   return hostPort(remoteHost ?? host, port);
 }
 
-/** Whether this machine's own programs use TLS to a part. */
+/** Whether this machine's own programs use TLS to reach that broker, gateway or store. */
 export function usesTls({ tls }: MeshLayout, { remoteHost }: Omit<MeshPart, 'id'>): boolean {
   return tls !== undefined && (tls.required || (remoteHost !== undefined && !isLoopback(remoteHost)));
 }

@@ -2,11 +2,11 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { loadMirrored, type MirrorOptions, type SmallChange, unknownVersion } from '../files/index.ts';
 
-/* Repairs the mirrored files in a mesh's or node's top folder. Each part repairs its own. */
+/* Repairs the mirrored files in a mesh's or node's top folder. Brokers, gateways and stores repair their own. */
 
 type Log = MirrorOptions['log'];
 
-/** Users edit passwords and the console's token. One changed bit is damage even there. */
+/** Accepts changes to passwords and the console's token as user edits, unless only one bit changed, which is damage. */
 export const SECRETS_MIRROR: MirrorOptions = {
   isEdit: ({ before, to, isOneBit }) => /"(password|consoleToken)": *"[^"]*$/.test(before) && to !== '' && !isOneBit,
 };

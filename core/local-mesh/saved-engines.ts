@@ -37,5 +37,5 @@ export function saveEngines(dataDir: string, engines: SavedEngines): Promise<voi
   return writeMirrored(join(dataDir, ENGINES_FILE), `${JSON.stringify({ version: 1, ...engines }, null, 2)}\n`);
 }
 
-/** Separates sites that share an etcd cluster, and a new or restored site from an old one's keys. */
+/** The etcd key prefix. It separates sites that share a cluster, and a new or restored site from an old one's keys. */
 export const etcdPrefixOf = (uniqueId: string): string => `lattice/site-${uniqueId.slice(0, 8)}/`;

@@ -20,7 +20,7 @@ export const siteDescriptionSchema = endpointsSchema
   });
 export type SiteDescription = z.infer<typeof siteDescriptionSchema>;
 
-/** The endpoints for a client that fetched the description from `url`. That machine's parts come first, since it is online. */
+/** The endpoints for a client that fetched the description from `url`. That machine's servers come first, since it is online. */
 export function remoteEndpoints(
   description: SiteDescription,
   url: string,

@@ -10,9 +10,12 @@ export interface InterfaceAddress {
   hasDefaultRoute: boolean;
 }
 
-/** Host-only bridges: many machines have the same address on them, and their guests reach the host's other addresses too. */
+/**
+ * Host-only container bridges, which are not advertised: many machines have the same address on them, and their guests reach the
+ * host's other addresses too.
+ */
 const CONTAINER_BRIDGE = /^(docker\d|br-[\da-f]{12}$|virbr\d|lx[cd]br\d|podman\d|cni)/;
-/** Usable only with a zone index, which differs on every machine. */
+/** IPv6 link-local addresses are skipped, because they need a zone index, which differs on every machine. */
 const IPV6_LINK_LOCAL = /^fe[89ab][\da-f]:/;
 
 /** The addresses of this machine's active interfaces, except loopback and IPv6 link-local ones. */

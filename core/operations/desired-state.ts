@@ -3,7 +3,7 @@ import { operation } from '../gateway-client/index.ts';
 import { requestSchema, SHADOW_BYTES_MAX, shadowDocumentSchema } from '../protocol/shadow/document.ts';
 import { meshName, ofDevice } from './devices.ts';
 
-/** Devices in one change, of all sites together. */
+/** The most devices in one configuration change, over all sites. */
 const DEVICES_MAX = 60;
 const setting = z.string().min(1).max(128);
 const settings = z

@@ -8,7 +8,7 @@ import { INPUTS } from './inputs.ts';
 import { SITE } from './site.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 
-// Commands import the file of their area instead, so that they do not build every schema.
+// All operations. Commands import only their own area's file, so that they do not build every schema.
 const AREAS = [GATEWAY, DEVICES, INPUTS, SHADOWS, FLEET, DELIVERY, ALERTS, ARTIFACTS, ROLLOUTS, SITE];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
 

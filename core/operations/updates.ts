@@ -7,7 +7,7 @@ const version = z.union([z.literal('newest'), z.coerce.number().int().min(1).max
 const slow = { isIdempotent: true, timeoutMs: 60_000 };
 const ofChunk = { ...slow, params: z.object({ chunk: artifacts.hashSchema }) };
 const ofRelease = { ...slow, params: z.object({ name, version }) };
-/** Room for the hashes of the largest release's chunks. */
+/** Raises the body limit to fit the chunk hashes of the largest release. */
 const withHashes = { ...slow, bodyLimit: 256 * 1024 };
 
 export const ARTIFACTS = {

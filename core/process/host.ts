@@ -32,7 +32,7 @@ export async function hostService(start: () => Promise<Service>): Promise<number
     service = await start();
   } catch (error) {
     await notifyParent({ type: 'failed', code: codeOf(error), detail: messageOf(error) });
-    // A listener for 'disconnect' keeps the channel, and with it the process, alive.
+    // Remove the 'disconnect' listener, which would keep the IPC channel, and with it the process, alive.
     aborter.abort();
     throw error;
   }

@@ -34,8 +34,8 @@ export const BROKER_SEMI_SPACE_MIB = 32;
 export const GATEWAY_SEMI_SPACE_MIB = 16;
 
 /**
- * By default glibc's malloc gives each pool thread its own arena, and raises its mmap threshold after the first large free, which
- * fragments the heap over time (mallopt(3), M_MMAP_THRESHOLD).
+ * Settings against heap fragmentation. By default glibc's malloc gives each pool thread its own arena, and raises its mmap
+ * threshold after the first large free (mallopt(3), M_MMAP_THRESHOLD).
  */
 const SMALL_MALLOC = {
   MALLOC_ARENA_MAX: '2',

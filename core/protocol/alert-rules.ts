@@ -121,7 +121,7 @@ export type ActiveAlert = z.infer<typeof activeAlertSchema>;
 /** One transition in the history. */
 export const alertEventSchema = z.object({
   rule: z.string(),
-  /** A device or a node; `site` for a group of them. */
+  /** A device or node name, or `site` for an event about several. */
   device: z.string(),
   state: z.enum(['firing', 'resolved']),
   atMs: z.number(),

@@ -33,7 +33,7 @@ export type BrokerList = z.infer<typeof brokerListSchema>;
 
 /** Recently parsed lists, by payload. */
 const known = new Map<string, BrokerList>();
-/** Each broker's list differs, because of `isSelf`. */
+/** The cache size. Several lists are kept, because each broker's differs in `isSelf`. */
 const KNOWN_MAX = 8;
 
 /** Undefined if invalid. Results are cached and shared, because a simulated fleet receives each list thousands of times. */

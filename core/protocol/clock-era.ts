@@ -7,15 +7,15 @@ import { z } from 'zod';
 export const clockEraSchema = z.object({
   /** Identifies one run of the broker's process. A step does not affect the eras of earlier runs. */
   run: z.string(),
-  /** 1 to ERA_TAGS, in rotation. Each message carries the tag of its era. */
+  /** Numbers the eras from 1 to ERA_TAGS, then wraps around. Each message carries the tag of its era. */
   tag: z.int(),
   /** When the era began, by the era's own clock. */
   fromMs: z.int(),
   /** The earliest timestamp that a device can have derived from its clock. */
   earliestMs: z.int(),
-  /** The step that began it, from the era with the previous tag. */
+  /** The size of the clock step that began this era. */
   stepMs: z.int().optional(),
-  /** What to add to its receive times, as of each later step. */
+  /** The correction for this era's receive times after each later clock step; the last one is current. */
   offsetsMs: z.array(z.int()),
   /** Whether a further step would add to `offsetsMs`. False once NTP has confirmed the clock, or the broker has restarted. */
   isOpen: z.boolean(),

@@ -42,7 +42,7 @@ export const clockStatusSchema = z.object({
   correctionMs: z.number().optional(),
   steps: z.number(),
   isSettled: z.boolean(),
-  /** The uncertainty exceeds `time.uncertaintyMsMax`. */
+  /** Whether the uncertainty exceeds `time.uncertaintyMsMax`. */
   isAlarmed: z.boolean(),
   uncertaintyMsMax: z.number(),
   /** Rounds in which no majority of the clocks agreed. */

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { deviceMetaSchema } from './device-meta.ts';
 
-/** The payload of `decoded`: a device's changes since the previous such message. */
+/** The payload of the `decoded` topic: a device's changes since the previous such message. */
 export const decodedSchema = z.object({
   readings: z.int().min(0).describe('Readings that were merged into `values`.'),
   ts: z.int().optional().describe("The device's timestamp of the last one, in Unix ms."),

@@ -2,7 +2,7 @@ import type { DeliveryGap } from './delivery.ts';
 
 const DEVICES_SHOWN = 5;
 
-/** A gap in one sentence, the same in `status` and the console. */
+/** Describes a delivery gap (lost or mistimed readings) in one sentence, for `lattice status` and the console. */
 export function gapText({ node, cause, count, devices }: DeliveryGap): string {
   const amount = count === null ? 'an unknown number of' : count.toLocaleString('en');
   const among = devices.length === 0 ? '' : `; devices include ${devices.slice(0, DEVICES_SHOWN).join(', ')}`;

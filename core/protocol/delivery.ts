@@ -4,7 +4,7 @@ const count = z.number();
 
 /** Readings, counted from the broker on: received = stored + queued + duplicates + rejected + dropped. */
 const deliveryCountsSchema = z.object({
-  /** A backfill message counts as one reading until a gateway has unpacked it. */
+  /** Readings that brokers received. A backfill message counts as one until a gateway has unpacked it. */
   received: count,
   stored: count,
   /** In a broker's journal or a gateway's buffer, and not yet confirmed as stored. */
@@ -35,7 +35,7 @@ const originSchema = z.object({
   incarnation: z.string(),
   state: z.enum(['up', 'unreachable', 'lost']),
   counts: deliveryCountsSchema,
-  /** The counts by shard, since a shard's owner is ahead of its committed cursor. */
+  /** The counts by shard, so that views can be merged per shard: a shard's owner is ahead of its committed cursor. */
   shards: z.array(shardSchema).optional(),
 });
 export type OriginDelivery = z.infer<typeof originSchema>;
@@ -53,7 +53,7 @@ export const deviceOutcomeSchema = z.object({
 });
 export type DeviceOutcome = z.infer<typeof deviceOutcomeSchema>;
 
-/** A loss. It needs a new acknowledgement whenever it grows. */
+/** A loss of readings. An operator must acknowledge it again whenever it grows. */
 export const deliveryGapSchema = z.object({
   /** The same on every gateway. */
   id: z.string(),
@@ -149,7 +149,8 @@ function merged<T>(items: readonly T[], keyOf: (item: T) => string, merge: (one:
 
 function mergeOrigins(one: OriginDelivery, other: OriginDelivery): OriginDelivery {
   const state = (['lost', 'up'] as const).find((each) => each === one.state || each === other.state) ?? 'unreachable';
-  // For a lost journal, each gateway counts everything that it has not seen consumed as dropped.
+  // Ranks the views by progress. For a lost journal, fewer drops rank higher: a gateway counts all that it has not seen consumed
+  // as dropped.
   const progress = ({ received, stored, duplicates, rejected, dropped }: DeliveryCounts): number =>
     received + stored + duplicates + rejected + (state === 'lost' ? -dropped / 2 : dropped / 2);
   const furthest = <T extends { counts: DeliveryCounts }>(a: T, b: T): T =>

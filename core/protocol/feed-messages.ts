@@ -1,13 +1,13 @@
 export interface FeedMessage {
   shard: number;
   offset: number;
-  /** Journal position * 4096 + index in the record: unique and ascending at one origin. */
+  /** Journal position * 4096 + index in the record: unique and ascending at the origin, the broker that received the message. */
   sequence: number;
   /** The origin's wall time on receipt, in whole ms. */
   receivedMs: number;
   /** False when the origin had not yet synchronized its clock. */
   isClockSynced: boolean;
-  /** The era of `receivedMs`; absent if the origin records none. */
+  /** The clock era (see clock-era.ts) of `receivedMs`; absent if the origin broker records none. */
   eraTag?: number | undefined;
   /** The publishing account; empty for the broker itself. */
   account: string;
@@ -24,9 +24,9 @@ export class FeedMessages {
   length = 0;
   /** Holds the topics and payloads, with other bytes between them. It is never reused, and must not be changed. */
   bytes: Buffer = Buffer.alloc(0);
-  /** May hold a name more than once. */
+  /** The publishing accounts; a name may occur more than once. */
   readonly accounts: string[] = [];
-  /** By message index. */
+  /** MQTT 5 properties, by message index. */
   readonly properties = new Map<number, Buffer>();
   readonly offset: Float64Array;
   readonly sequence: Float64Array;
@@ -38,7 +38,7 @@ export class FeedMessages {
   /** An index into `accounts`. */
   readonly account: Uint32Array;
   readonly shard: Uint8Array;
-  /** 0 for none. */
+  /** The clock era's tag; 0 for none. */
   readonly eraTag: Uint8Array;
   readonly isClockSynced: Uint8Array;
 

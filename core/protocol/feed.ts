@@ -27,7 +27,7 @@ const COUNTS_MAX = 64;
 
 const feedCursorSchema = z.object({
   shard,
-  /** Every message below this offset is settled. */
+  /** The consumer has finished processing every message below this offset. */
   offset: count,
   /** Cumulative outcomes of those messages, under names that the consumer chooses. */
   counts: z.record(name, count).refine((counts) => Object.keys(counts).length <= COUNTS_MAX, 'has too many names'),
@@ -38,7 +38,7 @@ const inputsQuerySchema = z.object({
   user: inquirySchema.shape.user,
   /** Only the topics that match this filter get their whole samples. */
   sampled: z.string().optional(),
-  /** Without `added`, removes the rule of that filter. */
+  /** Adds or replaces the input rule for the filter, or removes it if `added` is absent. */
   change: z.object({ filter: z.string(), added: z.unknown().optional() }).optional(),
 });
 export type InputsQuery = z.infer<typeof inputsQuerySchema>;
@@ -71,7 +71,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     /** The consumer does not wait for the response, so the cursors may wait for another write to share its sync. */
     mayDefer: z.boolean().optional(),
   }),
-  /** Rejections and traces use the feed's route to the brokers. */
+  /** Asks a broker for a device's rejections and traces; it is a feed request to reuse the feed's route to the brokers. */
   z.object({
     type: z.literal('inspect'),
     id: count,
@@ -116,13 +116,13 @@ export type FeedResult =
       messages: FeedMessages;
       hasMore: boolean;
       eras?: ClockEra[];
-      /** See core/inputs/added-rules.ts. */
+      /** The input rules added at run time, and when each was in force; see core/inputs/added-rules.ts. */
       rules?: { version: string; spans: unknown[] };
     }
   | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number }
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
-  /** A broker is inspected only by its own site. */
+  /** Refuses an `inspect` request, because only a broker's own site may inspect it. */
   | { type: 'otherSite' }
   /** `epoch`: request the state again. `unreachable` and `failed`: retry later. */
   | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string };

@@ -3,7 +3,7 @@ import type { FieldIssue, FieldRole, NormalReading } from './payload/types.ts';
 
 export type Range = readonly [min: number, max: number];
 
-/** Wide enough for any working sensor. A value outside is usually in another unit, or an error code. */
+/** Plausible value ranges, wide enough for any working sensor. A value outside is usually in another unit, or an error code. */
 const RANGES = new Map<unknown, Range>(
   (
     [
@@ -21,7 +21,7 @@ const RANGES = new Map<unknown, Range>(
   ).flatMap(([names, min, max]) => names.map((name) => [METRICS[name], [min, max]] as const)),
 );
 
-/** In the metric's own unit. A pressure with a stated unit has no range, since it may be a boiler's or a tyre's. */
+/** A metric's plausible range, in its own unit. A pressure with a stated unit has none, since it may be a boiler's or a tyre's. */
 export function physicalRange(name: string, isUnitStated: boolean): Range | undefined {
   const metric = metricOf(name);
   return isUnitStated && metric === METRICS.pressure ? undefined : RANGES.get(metric);
@@ -39,7 +39,7 @@ export function issuesWithRanges({ metrics, convertedFrom, issues }: NormalReadi
   return all;
 }
 
-/** Matched against the end of a name in snake case, without a channel number. */
+/** Names of diagnostic fields, matched against the end of a snake-case name without its channel number. */
 const DIAGNOSTIC =
   /(?:^|_)(?:(?:free_?)?heap|link_?quality|lqi|rssi|snr|signal_strength|uptime|battery(?:_(?:ok|low|level|voltage))?|vcc|f_cnt|mqtt_count|load(?:_avg|1|5)|(?:ram|fs|memory|disk)_(?:free|used|size)|(?:device|board|cpu|chip|internal)_(?:temperature|temp)|board_voltage|firmware|version)$|^wifi_/;
 const COUNTER =

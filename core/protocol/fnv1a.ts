@@ -4,7 +4,7 @@ export function fnv1a(text: string): number {
   for (let i = 0; i < text.length; i++) {
     hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   }
-  // The low bits of FNV mix poorly on short names that differ in the last character only.
+  // Mix once more, because FNV's low bits vary little between short names that differ only in the last character.
   hash ^= hash >>> 15;
   return Math.imul(hash, 0x2c1b3c6d) >>> 0;
 }

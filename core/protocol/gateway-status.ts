@@ -78,7 +78,7 @@ export const gatewayStatusSchema = z.object({
   store: z.string(),
   shards: z.array(z.int()),
   devices: count,
-  /** Covers the devices that this gateway owns. */
+  /** Delivery accounting for the devices that this gateway owns. */
   account: accountSchema,
   /** End-to-end accounting from the brokers; see `meshDelivery`. */
   delivery: deliveryStatusSchema.optional(),

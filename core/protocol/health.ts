@@ -116,7 +116,7 @@ export const brokerHealthSchema = z.object({
   retainedBytes: count.optional(),
   retainedBytesMax: count.optional(),
   retainedRefusedTotal: count.optional(),
-  /** Since startup. */
+  /** The four totals count messages since startup. */
   publishedTotal: count,
   deliveredTotal: count,
   refusedTotal: count,
@@ -152,9 +152,9 @@ const clockFields = {
   timeKind: clockStatusSchema.shape.kind.optional(),
   timeIsMaster: z.boolean().optional(),
   timeIsAlarmed: z.boolean().optional(),
-  /** Also absent while unknown. */
+  /** The clock's error bound; also absent while it is unknown. */
   timeUncertaintyMs: count.optional(),
-  /** The alarm threshold. */
+  /** The uncertainty above which the clock raises an alarm. */
   timeUncertaintyMsMax: count.optional(),
   timeBehindMs: z.number().optional(),
   timeFrequencyPpm: z.number().optional(),

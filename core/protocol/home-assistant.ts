@@ -23,7 +23,7 @@ export interface DiscoveredDevice {
   meta: DeviceMeta | undefined;
   /** A sample value of each metric, which determines the kind of sensor. */
   metrics: Record<string, MetricValue>;
-  /** For metrics outside the metric table. */
+  /** The units of metrics that are not in the metric table. */
   units?: Record<string, string> | undefined;
   labels?: Record<string, string> | undefined;
   /** Whether the device publishes `availability`. Announcing an unused topic would show the device as unavailable forever. */
@@ -41,7 +41,7 @@ export function discoveryMessages(
   // Component ids have no dash, so `kitchen` + `air_humidity` cannot collide with `kitchen_air` + `humidity`.
   const idOf = (name: string): string => `${id}${device.includes('_') ? '-' : '_'}${componentId(name)}`;
   const names = Object.keys(input.metrics).sort();
-  // The device-level topic names the raw readings; each sensor overrides it.
+  // The device-level state topic is that of the raw readings; each sensor overrides it with its own.
   const common = { ...aboutDevice(input, id), stat_t: meshTopic(site, device, 'state'), qos: 1 };
   if (form === 'openhab') {
     const deviceAvailability = hasAvailability ? { avty_t: meshTopic(site, device, 'availability') } : {};
@@ -65,7 +65,7 @@ export function entityStateTopic(site: string, device: string): string {
   return `homeassistant/lattice/${objectId(site, device)}/state`;
 }
 
-/** A topic that subscribers to the device's discovery messages match. */
+/** An example discovery topic for the device, to test whether anyone subscribes to its discovery messages. */
 export function discoveryTopicLike(site: string, device: string, form: DiscoveryForm): string {
   const id = objectId(site, device);
   return form === 'openhab' ? `homeassistant/sensor/${id}/value/config` : `homeassistant/device/${id}/config`;
@@ -111,7 +111,7 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
     };
   }
   if (typeof sample === 'string') {
-    // Unlike the other kinds, a text sensor takes an empty result as its state.
+    // Repeat the previous state if the value is absent, because a text sensor would take an empty result as its new state.
     const keep = '{% elif this is defined %}{{ this.state }}';
     return { p: 'sensor', ...common, val_tpl: template(name, `(${value} | string)[:${STATE_LENGTH_MAX}]`, keep) };
   }
@@ -136,7 +136,7 @@ function template(name: string, expression: string, otherwise = ''): string {
   return `{% if ${literal(name)} in value_json %}{{ ${expression} }}${otherwise}{% endif %}`;
 }
 
-/** A subscript, because `value_json.items` is a method of the dictionary. */
+/** Uses a subscript rather than a dot, because in Jinja a name such as `value_json.items` is a method of the dictionary. */
 function lookup(name: string): string {
   return `value_json[${literal(name)}]`;
 }

@@ -6,7 +6,7 @@ export const KEY_OFFER_TOPIC = '$SYS/lattice/key';
 const publicKey = z.string().regex(/^[0-9a-f]{64}$/);
 
 export const keyOfferSchema = z.object({
-  /** Only for a device that logged in with a password of a previous key. */
+  /** The device's new password; sent only if it logged in with one derived from a previous site key. */
   password: z.string().min(1).max(256).optional(),
   /** The public key that signs releases now. */
   releaseKey: publicKey,

@@ -9,7 +9,7 @@ export const linkGapSchema = z
     node: z.string().min(1).max(64),
     /** The destination broker, the link's peer for QoS 0 queue overflow, or `store` for a gateway. */
     to: z.string().min(1).max(64),
-    /** The limit: `journal-bound`, `age`, `volatile` (QoS 0), or BUFFER_BOUND from a gateway. */
+    /** The limit that was hit: `journal-bound`, `age`, `volatile` (QoS 0), or BUFFER_BOUND from a gateway. */
     cause: z.string().min(1).max(64),
     /** An upper bound: it counts journal records, which the destination may not all have needed. */
     count: z.int().min(1),

@@ -191,7 +191,7 @@ export function isMetricName(text: string): boolean {
   return METRIC_NAME.test(text);
 }
 
-/** Fixed, so that a new row in the table does not change how a device's strings and booleans are stored. */
+/** The numeric-only metrics. The list is fixed, so that extending METRICS does not change how strings and booleans are stored. */
 const NUMERIC =
   /^(?:(?:cpu_)?temperature|humidity|pressure|illuminance|co2|battery|voltage|current|power|fan_speed|load[15]|(?:memory|disk)_used|uptime|signal_strength)(?:_\d+)?$/;
 

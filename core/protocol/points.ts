@@ -44,7 +44,7 @@ export interface StampedReading {
   timeQuality: TimeQuality;
   /** The sub-millisecond digits of a reading without its own timestamp, 0 to 999,999, from the message's identity. */
   tieBreak?: number | undefined;
-  /** Counted by the feed's cursors alone, since it has no usable sequence number. */
+  /** The reading has no usable sequence number, so only the feed's cursors account for it. */
   isPlain?: true | undefined;
   /** The message's shard, if it differs from the device's. */
   shard?: number | undefined;

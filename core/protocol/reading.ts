@@ -46,7 +46,7 @@ export const READING_LIMITS = {
 const HEADER = new Set(['ts', 'seq', 'boot', 'tq']);
 /** Reserved by the store's schema. */
 const NOT_METRICS = new Set(['time', 'site', 'device']);
-/** A larger number is a timestamp or a mistake, and would be counted as a huge gap. */
+/** The largest sequence number. A larger one is a timestamp or a mistake, and would be counted as a huge gap. */
 const SEQ_MAX = 1_000_000_000_000;
 
 const BOOT = /^[A-Za-z0-9_-]{1,32}$/;

@@ -51,7 +51,7 @@ export const shardMapSchema = z.object({
   term: z.int().nonnegative(),
   /** The gateways that share the shards, sorted. */
   members: z.array(name),
-  /** Only for members whose weight is not 1. */
+  /** The weights of the members whose weight is not 1. */
   weights: z.record(z.string(), shardWeightSchema).default({}),
   /** Indexed by shard. Empty in maps from earlier versions, which listed only members. */
   shards: z
@@ -87,7 +87,7 @@ export const shardsViewSchema = z.object({
   epoch: z.int().nonnegative(),
   term: z.int().nonnegative(),
   members: z.array(z.string()),
-  /** Includes every member. */
+  /** The weights of all members, including those with the default. */
   weights: z.record(z.string(), shardWeightSchema),
   shards: z.array(
     z.object({

@@ -4,7 +4,7 @@ import { z } from 'zod';
 export const stateStatusSchema = z.object({
   /** This gateway's replica id: `site/gateway~incarnation`. */
   replica: z.string(),
-  /** False while it is applying a large delta from another gateway. */
+  /** False while this gateway is partway through applying a large delta from another. */
   isWhole: z.boolean(),
   docs: z.int(),
   entries: z.int(),

@@ -43,7 +43,7 @@ export const TOPIC_KINDS = [
   'time',
   /** The response to a device's time request: JSON, QoS 0. */
   'now',
-  /** Shared state from another site, whose name replaces the device: encrypted, QoS 0. See gateway/devices/live-state. */
+  /** CRDT state from another site, whose name takes the device's level: encrypted, QoS 0. See gateway/devices/live-state. */
   'sync',
   ...SHADOW_KINDS,
 ] as const;

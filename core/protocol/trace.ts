@@ -5,7 +5,7 @@ export const TRACE_LIMITS = {
   leaseMs: 15_000,
   tracesMax: 16,
   tracesPerUserMax: 8,
-  /** Per trace. A gateway's limit is higher, since it collects from several brokers. */
+  /** The most messages per trace. A gateway's limit is higher, since it collects from several brokers. */
   brokerMessagesMax: 100,
   gatewayMessagesMax: 200,
   textLengthMax: 300,
@@ -113,7 +113,7 @@ export const brokerFindingsSchema = z.object({
   logins: z.array(loginSchema),
   rejections: z.array(rejectionSchema),
   unattributed: z.array(rejectionSchema),
-  /** Absent without a trace, or when the broker is at its trace limit. */
+  /** The traced messages; absent without a trace, or when the broker is at its trace limit. */
   sightings: z.array(sightingSchema).optional(),
   isFull: z.boolean(),
   /** Ids of the sightings that a link filter withholds from the requesting gateway. */

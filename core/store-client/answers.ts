@@ -9,5 +9,5 @@ export const storeCountSchema = z.object({
 });
 export type StoreCount = z.infer<typeof storeCountSchema>;
 
-/** The recent probes of one device: their raw values, and how many buckets a chart of them has. */
+/** One device's recent `lattice doctor` probe readings: their raw values, and the number of buckets in a chart of them. */
 export const storeProbesSchema = z.object({ marks: z.array(z.number()), buckets: z.int() });

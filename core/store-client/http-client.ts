@@ -36,7 +36,7 @@ export interface RawAnswer extends Omit<Answer, 'body'> {
 /** From one store of a group to another: a warning about the data in the response, URL-encoded. */
 export const DAMAGE_HEADER = 'x-lattice-damage';
 
-/** Per store; further requests wait for a free socket. */
+/** The socket limit per store; further requests wait for a free socket. */
 const SOCKETS_MAX = 8;
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 

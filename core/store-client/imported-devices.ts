@@ -10,12 +10,12 @@ export interface ImportedDevice {
   values: Record<string, number>;
 }
 
-/** Keeps the URL of a query short. */
+/** Devices are queried in groups of this size, to keep the URL short. */
 const DEVICES_PER_QUERY = 50;
 
 /**
- * The store is the only record of imported devices, so alerts and live state never see them. `query` runs InfluxQL with times in
- * epoch ms; only the devices that `isWanted` accepts cost more than an index lookup.
+ * Finds imported devices in the store, their only record: alerts and live state never see them. `query` runs InfluxQL with times
+ * in epoch ms. Only the devices that `isWanted` accepts cost more than an index lookup.
  */
 export async function importedDevices(
   query: (statement: string) => Promise<Series[]>,
@@ -47,7 +47,7 @@ export async function importedDevices(
         const entry = found.get(device);
         for (const [index, value] of (values[0] ?? []).entries()) {
           const name = column.exec(columns[index] ?? '')?.[1] ?? '';
-          // Gateways write a time quality with each reading.
+          // A device with a time quality (`tq`) is not imported, because gateways write that field with each reading.
           if (name === 'tq' && value !== null) found.delete(device);
           if (entry !== undefined && isFieldName(name) && typeof value === 'number') entry.values[name] = value;
         }

@@ -59,7 +59,7 @@ export class InfluxQlReader implements EngineReader {
     return (await this.#numbers(`${statement} ${whereOf(range)}`)).map(([, value = 0]) => value);
   }
 
-  /** Every reading has the field `tq`, and numbered ones `seq`. */
+  /** Counts the field `tq`, which every reading has, and `seq`, which only numbered ones have. */
   async countReadings(): Promise<ReadingCount> {
     const [series] = await this.query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`);
     return { numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) };

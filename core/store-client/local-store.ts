@@ -13,10 +13,10 @@ export interface LocalResponse {
   body: string;
 }
 
-/** Writes that timed out still wait in the thread's queue, and count until it responds. */
+/** The limit on pending writes. One that timed out is still in the store thread's queue, and counts until the store responds. */
 const WRITES_MAX = 64;
 
-/** By host and port. */
+/** The stores in this process, by host and port. */
 const stores = new Map<string, LocalStore>();
 
 /** The store that listens at a URL, if it runs in this process. */

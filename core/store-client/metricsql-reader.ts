@@ -21,7 +21,7 @@ const DAY_MS = 24 * HOUR_MS;
 const UNIT_MS: Record<string, number> = { h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS, y: 365 * DAY_MS, '': 31 * DAY_MS };
 /** Up to this many samples are fetched to count them without duplicates, at about 20 bytes each. */
 const EXACT_COUNT_MAX = 1_000_000;
-/** -search.maxPointsPerTimeseries is 30,000 by default. */
+/** Stays below VictoriaMetrics' -search.maxPointsPerTimeseries, which is 30,000 by default. */
 const POINTS_PER_QUERY = 10_000;
 
 const sample = z.tuple([z.number(), z.string()]);
@@ -81,7 +81,7 @@ export class MetricsQlReader implements EngineReader {
   ): Promise<{ field: string; timeMs: number }[]> {
     const names = series.fields.map((field) => `${series.measurement}_${field}`);
     const found = await this.#export(this.#selector(names, series.tags), fromMs, toMs);
-    // A selector also matches series with further labels.
+    // Keep only the exact series, because a selector also matches series with additional labels.
     const own = found.filter(({ metric }) =>
       Object.keys(metric).every((label) => label === '__name__' || label === 'db' || Object.hasOwn(series.tags, label)),
     );
@@ -150,7 +150,7 @@ export class MetricsQlReader implements EngineReader {
     return found;
   }
 
-  /** The last filter matches everything. It changes every second, because a cached selector misses new series for 10 s. */
+  /** Builds a series selector with a dummy filter that changes every second, because a cached selector misses new series for 10 s. */
   #selector(names: readonly string[], labels: Record<string, string> = {}): string {
     const pattern = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
     const filters = Object.entries({ db: this.#database, ...labels }).map(

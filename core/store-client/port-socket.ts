@@ -64,7 +64,7 @@ export class PortSocket extends Duplex {
     this.#port.unref();
   }
 
-  /** The other end cannot vanish unnoticed, so there is nothing to time out or keep alive. */
+  /** These are no-ops: the other thread cannot vanish unnoticed, so timeouts and keep-alives are not needed. */
   setTimeout(): void {}
   setKeepAlive(): void {}
   setNoDelay(): void {}

@@ -1,6 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
 
-/** A wrong header must not stop replication for days. */
+/** Caps Retry-After, so that a wrong header cannot stop replication for days. */
 const RETRY_AFTER_MS_MAX = 15 * 60_000;
 
 /** STORE_UNREACHABLE from a server that said how long to wait. */

@@ -14,7 +14,7 @@ export const rollupRequestSchema = z.object({
 export type RollupRequest = z.output<typeof rollupRequestSchema>;
 
 const rollupOutcomeSchema = z.object({
-  /** Points written. */
+  /** The number of minute and hour rollup points written. */
   minutes: z.number(),
   hours: z.number(),
   /** Existing rollups that were kept because their bucket's raw readings are incomplete. */

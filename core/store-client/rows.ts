@@ -18,7 +18,7 @@ export interface RowWrite {
   /** The query parameters of `/write`. */
   parameters: Record<string, string>;
   declarations: RowDeclaration[];
-  /** Row after row: its head, then a finite value for each field. A text is an index into `strings`. */
+  /** The rows in sequence: ROW_HEAD numbers, then a finite value for each field. A string field holds an index into `strings`. */
   numbers: Float64Array<ArrayBuffer>;
   strings: string[];
 }

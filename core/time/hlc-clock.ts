@@ -22,11 +22,11 @@ export interface HlcPutBack {
   aboveMs: number;
 }
 
-/** Further peers are counted under OTHERS. */
+/** Rejected timestamps are counted for this many peers; any others are counted together under OTHERS. */
 const PEERS_MAX = 256;
 const OTHERS = 'others';
 const REPORT_INTERVAL_MS = 60_000;
-/** Peers can legitimately push the clock up to the limit, and local events slightly past it; that must not trigger a reset. */
+/** How far past its limit the clock may be before a reset. Peers can push it up to the limit, and local events slightly beyond. */
 const RESET_MARGIN_MS = 1_000;
 
 /**

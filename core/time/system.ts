@@ -4,7 +4,7 @@ const NS_PER_MS = 1_000_000;
 const MS_PER_S = 1_000;
 /** Node treats a longer timeout as 1 ms. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
-/** The first few samples are slow, until the code is warm. */
+/** How many samples machineOffsetMs takes; the first few are slow, until the JIT has warmed up. */
 const READINGS = 32;
 
 /**
@@ -27,7 +27,7 @@ function machineOffsetMs(): number {
 
 const OFFSET_MS = machineOffsetMs();
 
-/** Adjusts a delay to end on the nearest grid point. */
+/** Adjusts a delay to end on the nearest multiple of COARSE_GRID_MS. */
 export function onGridMs(delayMs: number, nowMs: number): number {
   if (delayMs <= 0 || delayMs % COARSE_GRID_MS !== 0) return delayMs;
   return Math.round((nowMs + delayMs) / COARSE_GRID_MS) * COARSE_GRID_MS - Math.floor(nowMs);

@@ -46,7 +46,7 @@ export interface TimeTrust {
   onStep(listener: (step: ClockStep) => void): () => void;
 }
 
-/** A TimeTrust fed by a clock's owner, which reports steps and supplies other doubts. */
+/** A TimeTrust that the clock's owner feeds: it reports steps, and supplies any other reason to doubt the time. */
 export class StepLog implements TimeTrust {
   readonly #monotonicMs: () => number;
   readonly #doubt: () => TimeDoubt | undefined;

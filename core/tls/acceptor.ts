@@ -45,7 +45,7 @@ export class TlsAcceptor {
   private constructor(options: TlsAcceptorOptions) {
     this.#options = options;
     this.isRequired = options.config.required;
-    // A mistake in the user's files stops the start. The site's own are loaded on first use.
+    // Load the user's certificate now, so that a mistake stops the start. The site's certificate is loaded on first use.
     if (options.config.certFile !== undefined) this.#reload();
   }
 
@@ -62,7 +62,7 @@ export class TlsAcceptor {
     }
     if (this.#choose === undefined) return void socket.destroy();
     this.#waiting.set(socket, onSecure);
-    // Node caches the address on first use, and cannot look it up once a failed handshake has closed the socket.
+    // Read the address now so that Node caches it; it cannot be looked up after a failed handshake has closed the socket.
     void socket.remoteAddress;
     socket.pause().unshift(hello);
     socket.read = readPiece;
@@ -108,8 +108,8 @@ export class TlsAcceptor {
 }
 
 /**
- * Node.js passes the bytes that were read before the handshake to OpenSSL through a 1 KiB buffer. If they fill it, as a hello with a
- * post-quantum key share does, it adds one of 16 KiB and keeps that for as long as the connection lasts.
+ * Reads the TLS hello in small pieces. Node.js passes bytes that were read before the handshake to OpenSSL through a 1 KiB
+ * buffer. If they fill it, as a hello with a post-quantum key share does, it adds one of 16 KiB for the life of the connection.
  */
 function readPiece(this: Socket, bytes?: number): unknown {
   return Socket.prototype.read.call(this, bytes ?? Math.min(HELLO_PIECE_BYTES, this.readableLength));

@@ -16,7 +16,7 @@ export interface CertificateRequest {
   /** The subject's DNS names and IP addresses. Default: a node's name, and none for others. */
   hosts?: readonly string[];
   publicKey: string;
-  /** A device's issue number, by which its certificate is revoked. */
+  /** The issue number (creation time) of a device's credentials, by which its certificate is revoked. */
   issue?: number;
   /** Default: it never expires. */
   notAfterMs?: number;
@@ -25,7 +25,7 @@ export interface CertificateRequest {
 const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
 const USAGES = { nodes: [serverAuth, clientAuth], servers: [serverAuth], devices: [clientAuth] };
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
-/** A machine without a real-time clock may boot with any date. The end is "no expiration" (RFC 5280, 4.1.2.5). */
+/** Valid from 1970, since a machine without a real-time clock may boot with any date, until "no expiration" (RFC 5280, 4.1.2.5). */
 const VALIDITY = { notBefore: new Date(0), notAfter: new Date('9999-12-31T23:59:59Z') };
 /** The OID of the subject attribute `serialNumber`. */
 const SERIAL_NUMBER = '2.5.4.5';

@@ -48,14 +48,14 @@ export function secureApp(
   config: TlsConfig | undefined,
   log: Pick<TlsAcceptorOptions, 'warn'>,
 ): void {
-  // Browsers abort handshakes all the time, and show the reason themselves.
+  // Do not log failed handshakes: browsers abort them all the time, and show the reason themselves.
   const warn: TlsAcceptorOptions['warn'] = (fields, message) => {
     if (fields.code !== 'TLS_FAILED') log.warn(fields, message);
   };
   const acceptor = TlsAcceptor.of(config, { handshakeTimeoutMs: TIMEOUT_MS, warn });
   if (acceptor === undefined) return;
   const closePending = acceptTls(app.server, acceptor);
-  // For `localhost`, Fastify opens a second server on the other loopback address, which would have no TLS.
+  // Bind `localhost` to 127.0.0.1 only; Fastify would open a second server on the other loopback address, without TLS.
   const listen = app.listen.bind(app);
   app.listen = ((options: FastifyListenOptions) =>
     listen({ ...options, ...(options.host === 'localhost' && { host: '127.0.0.1' }) })) as typeof app.listen;

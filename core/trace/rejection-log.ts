@@ -5,7 +5,7 @@ export type Occurrence = Omit<Rejection, 'firstMs' | 'count'>;
 const SUBJECTS_MAX = 1_000;
 const ENTRIES_PER_SUBJECT_MAX = 16;
 
-/** Returns a copy, since a slice would keep the whole of a long text in memory. */
+/** Truncates a long text by copying it, since a slice would keep the whole string in memory. */
 export function clip(text: string): string {
   const { textLengthMax } = TRACE_LIMITS;
   return text.length <= textLengthMax ? text : `${Buffer.from(text.slice(0, textLengthMax - 1)).toString()}…`;

@@ -6,7 +6,7 @@ import { FRAME_HEADER_BYTES, frameBytesAt } from './frame.ts';
 export function correctFrame(bytes: Buffer, offset: number, marker: number): boolean {
   if (offset + FRAME_HEADER_BYTES > bytes.length) return false;
   const isMarked = bytes.readUInt32LE(offset) === marker;
-  // The CRC does not cover the marker, and cannot be computed without the right length.
+  // Try each bit of the marker, or else of the length: the CRC does not cover the marker, and needs the right length.
   const field = isMarked ? offset + 8 : offset;
   const found = bytes.readInt32LE(field);
   for (let bit = 0; bit < 32; bit++) {

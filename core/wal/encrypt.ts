@@ -35,7 +35,7 @@ export async function encryptSegments(fs: LogFs, directory: string, key: Encrypt
     const path = join(directory, segmentName(base));
     const plain = Buffer.alloc(size);
     await withFile(fs, path, async (file) => {
-      // A read error must not become a permanent gap, nor may a bad first sector keep the log from opening.
+      // Tolerate read errors only if the header is bad, so that the log still opens; otherwise they would become permanent gaps.
       if (header === undefined) await readTolerantly(file, plain, 0);
       else await file.pread(plain, 0);
     });
@@ -43,7 +43,7 @@ export async function encryptSegments(fs: LogFs, directory: string, key: Encrypt
     marker ??= own;
     if (own === undefined) continue;
     const { pieces, records } = encryptFrames(plain, base, own, key);
-    // Without a header or a plain frame, it may be an encrypted segment that is damaged.
+    // Do not rewrite a segment without a header or a plain frame: it may be an encrypted one that is damaged.
     if (header === undefined && records.plain === 0) {
       const isKeyKnown = records.authentic > 0 || found.some((segment) => segment.header?.keyId !== undefined);
       if (records.encrypted > 0 && !isKeyKnown) throw wrongKey(key, path);
@@ -51,7 +51,7 @@ export async function encryptSegments(fs: LogFs, directory: string, key: Encrypt
   }
 }
 
-/** Each mirror first repairs its segment. The next opening mirrors the encrypted segment. */
+/** Removes the mirrors of plain segments, after repairing each segment from its mirror. The next opening creates new mirrors. */
 async function dropPlainMirrors(fs: LogFs, directory: string, key: EncryptionKey): Promise<void> {
   const names = await fs.readDirectory(directory);
   for (const { base } of await plainSegments(fs, directory, key)) {
@@ -63,7 +63,7 @@ async function dropPlainMirrors(fs: LogFs, directory: string, key: EncryptionKey
   }
 }
 
-/** Damage is replaced by filler, in which recovery finds the same gaps and the same torn tail. */
+/** Encrypts a segment's frames. Damaged bytes become filler, in which recovery finds the same gaps and the same torn tail. */
 function encryptFrames(
   plain: Buffer,
   base: number,

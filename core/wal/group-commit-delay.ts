@@ -1,4 +1,4 @@
-/** With faster syncs, waiting costs more than it saves. */
+/** The delay is disabled if syncs are faster than this, because waiting would cost more than it saves. */
 const SYNC_MS_MIN = 2;
 /** Callers append again within this fraction of a sync's duration; later appends are unrelated. */
 const RETURN_SHARE = 0.5;

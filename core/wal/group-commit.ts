@@ -38,7 +38,7 @@ export interface GroupCounters {
   groupsFailed: number;
 }
 
-/** Limits callers that do not await their appends. */
+/** Appends are rejected above this multiple of pendingBytesMax, which limits callers that do not await them. */
 const REFUSE_FACTOR = 4;
 
 /** Group commit (DeWitt et al. 1984): records that arrive during one sync share the next. Records are written in arrival order. */

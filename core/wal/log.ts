@@ -93,7 +93,7 @@ async function markOpen(fs: LogFs, directory: string, at: { end: number; machine
   try {
     await writeEndMark(fs, directory, { state: 'open', ...at });
   } catch {
-    // A stale clean-close mark would hide a later loss.
+    // Delete the old mark, because a stale clean-close mark would hide a later loss.
     await fs.unlink(join(directory, END_MARK_FILE)).catch(() => {});
   }
 }

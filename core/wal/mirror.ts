@@ -20,7 +20,7 @@ const SUFFIX = '.mirror';
 
 export const mirrorOf = (path: string): string => path + SUFFIX;
 
-/** A disk on which every change to a segment goes to its mirror too, and fails if either does. */
+/** Wraps a file system so that every change to a segment also goes to its mirror, and fails if either write does. */
 export function withMirrors(fs: LogFs): LogFs {
   const isSegment = (path: string): boolean => /\d{20}\.log$/.test(path);
   return {
@@ -89,7 +89,7 @@ export async function repairSegment(fs: LogFs, path: string, base: number): Prom
   if (contents[0] === undefined) await fs.unlink(path);
   if (contents[1] === undefined) await removeMirror(fs, path);
   if (own !== undefined && other !== undefined && (own.marker !== other.marker || own.version !== other.version)) {
-    // A release without mirrors has replaced the segment.
+    // The mirror is stale: an older release, which knows no mirrors, has replaced the segment.
     await removeMirror(fs, path);
     mirror = Buffer.alloc(0);
   }
@@ -104,7 +104,7 @@ export async function repairSegment(fs: LogFs, path: string, base: number): Prom
   }
   await copyRanges(fs, mirror, forSegment, path).catch((error: unknown) => {
     if (!isDiskFull(error) || forMirror.length > 0) throw error;
-    // The mirror has everything, and a rename needs no room.
+    // The disk is full, so replace the segment with its complete mirror; a rename needs no space.
     return fs.rename(mirrorOf(path), path);
   });
   // A full disk must not keep the log from opening; the next opening tries again.

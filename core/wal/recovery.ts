@@ -44,7 +44,7 @@ export interface Recovered {
   isTailCut: boolean;
   /** False if records that may be only in the page cache could not be synced. */
   isDurable: boolean;
-  /** Bases whose file name is used by a file from elsewhere. */
+  /** The base positions whose file name is taken by a segment that does not belong to this log. */
   foreign: Set<number>;
 }
 
@@ -162,7 +162,7 @@ function scan(
     if (length > 0 && framePositionAt(bytes, offset) === expected) {
       if (key === undefined && isEncryptedFrame(bytes, offset)) throw missingKey(segment.path);
       const record = frameRecordAt(bytes, offset, length, key);
-      // A frame with a valid CRC is not torn, so its position is not reused.
+      // Record a frame that fails authentication as a gap. Its CRC is valid, so it is not torn, and its position is not reused.
       if (record === undefined) gaps.add({ fromPosition: expected, toPosition: expected, cause: 'damaged' });
       const unknown = record && checkRecord?.(record);
       if (unknown !== undefined) throw unsupportedFormat(`Record ${expected} of ${segment.path}`, unknown);

@@ -16,7 +16,7 @@ export interface StoreOptions {
   segmentBytes: number;
   bytesMax: number;
   atBound: 'reject' | 'drop-oldest';
-  /** See padding.ts. */
+  /** The step by which segment files are extended with zeros; see padding.ts. */
   growthBytes: number;
   key: EncryptionKey | undefined;
 }

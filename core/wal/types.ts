@@ -103,7 +103,7 @@ export interface LogCursor {
 export interface LogOptions {
   /** Used by this log only; created if missing. */
   directory: string;
-  /** Default 16 MiB. */
+  /** The size of a segment file. Default 16 MiB. */
   segmentBytes?: number;
   /** The limit for all segments together. Default 1 GiB. */
   bytesMax?: number;
@@ -118,7 +118,7 @@ export interface LogOptions {
   correctsBits?: boolean;
   /** Called for each segment that was repaired from its mirror or corrected. */
   onRepaired?: (path: string) => void;
-  /** Default 1 MiB. */
+  /** The largest record. Default 1 MiB. */
   recordBytesMax?: number;
   /** Applied to every intact record before recovery writes anything; an unknown one makes openLog reject with FORMAT_UNSUPPORTED. */
   checkRecord?: FormatCheck;

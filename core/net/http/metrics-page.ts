@@ -1,7 +1,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { delay, systemClock } from '../../time/index.ts';
 
-/** Time for the first samples of the event loop delay. */
+/** The first scrape waits this long for the first samples of the event loop delay. */
 const WARM_UP_MS = 30;
 
 export interface MetricsPage {

@@ -13,7 +13,7 @@ declare module 'fastify' {
   }
 }
 
-/** The roles that may read a part's status. Devices may not. */
+/** The roles that may read the status of a broker or gateway. Devices may not. */
 const READERS: ReadonlySet<Role> = new Set(['operator', 'reader', 'console', 'gateway']);
 
 /** Requires HTTP Basic auth on every route except `openRoute`. Responds with 401, or 429 and Retry-After when throttled. */

@@ -30,7 +30,7 @@ export class PendingSockets {
   }
 }
 
-/** A TLS socket and its TCP socket are different objects with the same addresses. */
+/** Identifies a connection by its addresses, because a TLS socket and its TCP socket are different objects. */
 function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${remoteAddress} ${remotePort}`;
 }

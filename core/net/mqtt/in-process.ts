@@ -5,8 +5,8 @@ import type { FeedRequest, FeedResult } from '../../protocol/index.ts';
 import { pipeOver, pipePair } from './pipe.ts';
 
 /*
- * Connections to a broker in the same process, after nats-server's InProcessConn. They carry ordinary MQTT, so logins, ACLs and
- * sessions are those of a socket. Clients keep using the broker's URL, and so fail over to other brokers as they do without this.
+ * Connections to a broker in the same process, modelled on nats-server's InProcessConn. They carry ordinary MQTT, so logins, ACLs
+ * and sessions work as on a socket. Clients keep using the broker's URL, so failover to other brokers is unchanged.
  */
 
 /** Feed access by direct calls, with the permissions of its connection. */
@@ -31,7 +31,7 @@ export interface BrokerChannel {
   port: MessagePort;
 }
 
-/** By host:port. */
+/** The functions that open an in-process connection, by the broker's host:port. */
 const dialers = new Map<string, () => Duplex>();
 const feeds = new WeakMap<object, LocalFeed>();
 

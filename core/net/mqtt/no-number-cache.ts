@@ -1,4 +1,4 @@
 import { writeToStream } from 'mqtt-packet';
 
-/* At its first packet, mqtt-packet would build a buffer for each 16-bit number: 7 MB in every thread that speaks MQTT. */
+/* Disable mqtt-packet's cache of a buffer for each 16-bit number, which costs 7 MB in every thread that uses MQTT. */
 writeToStream.cacheNumbers = false;

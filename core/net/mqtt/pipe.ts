@@ -73,7 +73,7 @@ export function pipePair(): [Duplex, Duplex] {
 export function pipeOver(port: MessagePort): Duplex {
   const pipe = new Pipe((frame) => port.postMessage(frame));
   port.on('message', (frame: Frame) => pipe.receive(frame));
-  // A thread that exits sends no last frames.
+  // End the stream when the port closes, because a thread that exits sends no final frames.
   port.once('close', () => {
     pipe.receive(Number.POSITIVE_INFINITY);
     pipe.receive(null);

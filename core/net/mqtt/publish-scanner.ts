@@ -6,7 +6,7 @@ const TYPE_BITS = 0xf0;
 const QOS_BITS = 0x06;
 const QOS_2 = 0x04;
 const RETAIN = 0x01;
-/** Section 2.2.3. */
+/** The longest Remaining Length field (MQTT 3.1.1, section 2.2.3). */
 const LENGTH_BYTES_MAX = 4;
 const TOPICS_MAX = 16_384;
 
@@ -33,7 +33,7 @@ export class PublishScanner {
     this.#onPublish = onPublish;
   }
 
-  /** Returns all other complete packets. */
+  /** Passes each PUBLISH to `onPublish`, and returns the other complete packets. */
   feed(chunk: Buffer): Buffer[] {
     const bytes = this.#withPieces(chunk);
     const others: Buffer[] = [];
