@@ -57,9 +57,9 @@ import {
 } from './wiring/index.ts';
 
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
-/** These arrive through the feed. Only messages that a broker journalled in format 1 arrive through the session. */
+/** Topic kinds that arrive through the feed. Only those that a broker journalled in format 1 come through the MQTT session. */
 const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
-/** In these states the clock is behind, and cannot validate a device's timestamp. */
+/** Clock states in which this gateway's time may be behind, so it cannot reject a device's timestamp as being in the future. */
 const UNKNOWN_TIME = new Set<TimeDoubt | undefined>(['implausible', 'behind']);
 
 export interface GatewayService extends Service {
@@ -238,7 +238,7 @@ class Gateway {
     });
     this.#alerts?.engine.start();
     const { api, url } = await this.#listen();
-    // For a wildcard, Fastify's URL names the first interface, which is loopback.
+    // Builds the URL from the bound address, since for a wildcard address Fastify's own URL names loopback.
     const { address, port } = api.server.address() as AddressInfo;
     this.#site.listens(`${this.#config.tls?.required ? 'https' : 'http'}://${hostPort(address, port)}`);
     this.#accounts.start();
@@ -433,7 +433,7 @@ class Gateway {
     }
     if (!this.#owns(of.shard)) return undefined;
     const answer = this.#site.time?.answer(topic, payload);
-    // A device without a response retries.
+    // Publishes the time response without a retry, since a device that gets none asks again.
     if (answer !== undefined) this.#topics.publish(answer.topic, Buffer.from(answer.payload));
     // A health report refused by a full buffer is dropped without closing the connection; the next follows in seconds.
     return intake.take(topic, payload).catch((error: unknown) => {
@@ -457,7 +457,7 @@ class Gateway {
     const status = {
       ...this.#status(),
       delivery: this.#readings.delivery(),
-      // /health has only the faults that a restart may fix.
+      // Lists more problems than /health, which has only those that a restart may fix.
       problems: [
         ...this.#problems(),
         ...this.#readings.retimer.problems(),

@@ -1,6 +1,6 @@
 /**
- * A store's URL for its name, which readers see: without a login. It is not normalized otherwise, because checkpoints record
- * each store's progress under its name.
+ * The URL without credentials, for use in a store's name, which read-only users see. It is not normalized further, because
+ * checkpoints record each store's progress under its name.
  */
 export function addressOf(url: string): string {
   return url.replace(/^(https?:\/\/)[^/?#]*@/i, '$1').replace(/\/+$/, '');

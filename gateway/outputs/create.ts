@@ -42,7 +42,7 @@ export function asFencedStore(store: TimeSeriesStore): FencedStore | undefined {
   return store instanceof EmbeddedStoreClient || store instanceof GroupClient ? store : undefined;
 }
 
-/** InfluxDB 1.x ignores fencing tokens. Rollups can do without, since a deposed leader computes them from the same readings. */
+/** A rollup client for InfluxDB 1.x, which ignores fencing tokens. That is safe: a deposed leader computes the same rollups. */
 export function influxRollupStore(config: StoreConfig, deps: StoreDeps): FencedStore | undefined {
   return config.driver === 'influx' && config.bucket === undefined ? new EmbeddedStoreClient(config, deps) : undefined;
 }

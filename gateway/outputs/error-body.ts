@@ -33,15 +33,15 @@ export const codeIn = (body: string): unknown => parse(body).code;
 /** How InfluxDB 2 and 3, QuestDB and GreptimeDB describe a fault in the lines. "Column 7" is a position in some parser's input. */
 const POINT_FAULT =
   /unable to parse '|partial write|line protocol|write_lp|field type|schema conflict|series key|\bcolumns?\b(?! \d)|number of (tables|fields)|outside (of )?(the )?retention|beyond retention/i;
-/** InfluxDB 3 reports this as a fault of each line. */
+/** InfluxDB 3 reports its database limit as an error in each line, but the points are not at fault. */
 const DATABASE_LIMIT = /Adding a new database would exceed/;
 
 /**
- * Whether the database itself rejected some of the points of a write. In doubt it did not: a wrong "no" keeps readings in the buffer,
- * while a wrong "yes" turns all of them into dead letters.
+ * Whether the database itself rejected some points of a write. When in doubt, returns false: a wrong false keeps readings in the
+ * buffer, while a wrong true turns all of them into dead letters.
  *
- * The status does not tell. Proxies send 400 and 413 too, VictoriaMetrics answers a wrong path with 400, and InfluxDB 2 and 3 use
- * 400 for a missing organization, a bad database name and overload. Nor is `X-Influxdb-Version` enough: InfluxDB 3 omits it.
+ * The HTTP status alone is not enough. Proxies send 400 and 413 too, VictoriaMetrics answers a wrong path with 400, and InfluxDB
+ * 2 and 3 use 400 for a missing organization, a bad database name and overload. Nor is `X-Influxdb-Version`: InfluxDB 3 omits it.
  */
 export function rejectsPoints({ status, body, isFromInflux }: Answer): boolean {
   if (![400, 413, 422].includes(status) || HTML.test(body)) return false;

@@ -7,7 +7,7 @@ const LONG_NUMBER = /[[,]-?\d{16,}[\],]/;
 
 type Reviver = (key: string, value: unknown, context: { source?: string }) => unknown;
 
-/** https://tc39.es/proposal-json-parse-with-source/ */
+/** A JSON reviver that parses integers beyond 2^53 as BigInt; see https://tc39.es/proposal-json-parse-with-source/ */
 const exactly: Reviver = (_key, value, { source }) =>
   typeof value === 'number' && !Number.isSafeInteger(value) && source !== undefined && /^-?\d+$/.test(source)
     ? BigInt(source)

@@ -28,7 +28,7 @@ export async function settlePolicy(
   if (found?.keepMs === keepS * 1_000) return false;
   const duration = Number.isFinite(keepS) ? `${keepS}s` : 'INF';
   const what = `RETENTION POLICY ${quoteIdentifier(name)} ON ${quoteIdentifier(database)} DURATION ${duration}`;
-  // InfluxDB refuses a duration below the shard duration, which is a week for an unlimited policy.
+  // Shortens the shard duration too, since InfluxDB refuses a retention below it (a week for an unlimited policy).
   const shard = keepS < 7 * 86_400 ? ` SHARD DURATION ${keepS < 2 * 86_400 ? '1h' : '1d'}` : '';
   await store.query(found === undefined ? `CREATE ${what} REPLICATION 1` : `ALTER ${what}${shard}`, signal);
   return true;

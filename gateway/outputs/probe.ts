@@ -45,11 +45,11 @@ export async function probeByQuery(
   const name = quoteIdentifier(MEASUREMENT);
   const where = `WHERE "run" = '${twice.run}'`;
   const values = (await store.query(`SELECT "v" FROM ${name} ${where}`, signal)).flatMap((series) => series.values);
-  // A user who may write may not be allowed to delete; the test point then stays.
+  // Ignores a failed cleanup: a user who may write may not be allowed to delete, and the test point then stays.
   await store.query(`DROP SERIES FROM ${name} ${where}`, signal).catch(() => {});
   if (values.length > 1) return 'keeps-both';
   return values[0]?.[1] === 2 ? 'overwrites' : 'unknown';
 }
 
-/** VictoriaMetrics appends the field to the metric name. */
+/** The selector for the test point in VictoriaMetrics, which appends the field name to the metric name. */
 export const exportMatch = ({ run }: ProbePoints): string => `{__name__="${MEASUREMENT}_v",run="${run}"}`;

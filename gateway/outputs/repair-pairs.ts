@@ -29,7 +29,7 @@ export function repairPairs(
   }
   const whole = repairSide(store, deps);
   const others = copies.flatMap((copy) => repairSide(copy, deps) ?? []);
-  // Only the primary store has rollups.
+  // Repairs only the default retention policy, since only the primary store has rollups.
   if (whole !== undefined)
     for (const to of others) pairs.push({ from: whole, to, isDefaultOnly: true, isGroup: false });
   return { pairs, sides: [...members, ...others, ...(whole === undefined ? [] : [whole])] };

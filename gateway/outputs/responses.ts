@@ -27,7 +27,7 @@ export function writeVerdict(answer: Answer, lineCount: number): WriteVerdict {
   if (answer.status === 401 || answer.status === 403) throw new LatticeError('STORE_AUTH', `${reason}.`);
   if (answer.status === 409 && codeIn(answer.body) === 'FENCED') throw new LatticeError('FENCED', `${reason}.`);
   if (answer.status === 404 && reason.startsWith('database not found')) return { type: 'noDatabase' };
-  // A proxy's size limit calls for smaller requests, but never for dropping a point.
+  // Treats any 413 for several lines as a refusal, so that the request is split. A proxy's 413 never drops a single point.
   if (rejectsPoints(answer) || (answer.status === 413 && lineCount > 1)) return { type: 'refused', reason };
   if (answer.status >= 500 || answer.status === 408 || answer.status === 429 || answer.retryAfterMs !== undefined)
     throw unexpected(answer);

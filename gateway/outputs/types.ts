@@ -53,7 +53,7 @@ export interface Volatility {
 export interface FlushState {
   /** Grows whenever the store may have lost what it had not flushed. */
   generation: number;
-  /** A write is durable once its generation has outlived it by this long. */
+  /** A write is durable once this much time has passed without a change of `generation`. */
   flushMs: number;
 }
 

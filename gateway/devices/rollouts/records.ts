@@ -16,7 +16,7 @@ import { FIRST_PROGRESS, type Plan, type Progress, planSchema, progressSchema } 
 const PREFIX = 'lattice/rollouts/';
 const planKey = (id: string): string => `${PREFIX}${id}/plan`;
 const progressKey = (id: string): string => `${PREFIX}${id}/progress`;
-/** Written on every start, so that concurrent starts conflict. */
+/** Every rollout start writes this key, so that two concurrent starts conflict and one retries. */
 const LAST_KEY = 'lattice/rollout-started-last';
 /** Limit on finished rollouts; the oldest are deleted. */
 const KEPT_MAX = 20;
@@ -26,7 +26,7 @@ export type Group = Pick<Coordinator, 'range' | 'transaction'>;
 export interface Rollout {
   plan: Plan;
   progress: Progress;
-  /** The progress record as read. */
+  /** The KV entry that `progress` was read from, for a later compare-and-swap. */
   found: KeyValue;
 }
 

@@ -58,7 +58,7 @@ export interface RolloutView extends Pick<Plan, 'id' | 'name' | 'version' | 'fai
 
 const DEVICES_MAX = 5_000;
 const FAILURES_MAX = 20;
-/** A multi-site change may lock the progress for some seconds. */
+/** The retry interval while a multi-site change locks the rollout's progress record, which can last some seconds. */
 const HELD_RETRY_MS = 100;
 
 /** OTA rollouts. Any gateway can list and change them; the leader runs them. */
@@ -231,7 +231,7 @@ export function matcherOf(pattern: string): (device: string) => boolean {
   const [first = '', ...middle] = pattern.split(/\*+/);
   const last = middle.pop();
   if (last === undefined) return (device) => device === first;
-  // A regular expression would backtrack exponentially on many stars.
+  // Matches with indexOf, since a regular expression would backtrack exponentially on many `*` wildcards.
   return (device) => {
     let end = first.length;
     for (const part of middle) {

@@ -20,7 +20,7 @@ export interface RolloutRunnerOptions {
   addresses: (site: string) => Promise<string[]>;
   outcomeOf: (device: string, plan: Plan, progress: Progress) => Outcome;
   isOffline: (device: string) => boolean;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   log: Logger;
   /** Polling interval. Default 1,000. */
@@ -136,7 +136,7 @@ export class RolloutRunner {
   async #hold(rollout: Rollout, places: readonly number[]): Promise<void> {
     const bySite = Map.groupBy(places, (place) => siteOf(rollout.plan.devices[place] as string));
     const faults: unknown[] = [];
-    // Sequential, since each change locks the progress.
+    // Handles one site at a time, since each change locks the rollout's progress record.
     for (const ofSite of bySite.values()) {
       await this.#notify(rollout, ofSite, () => encodeWanted('keep')).catch((fault: unknown) => faults.push(fault));
     }
@@ -155,7 +155,7 @@ export class RolloutRunner {
     }
   }
 
-  /** Splits a change that is too large in halves. */
+  /** Sends the changes. If the KV store rejects them as too large, splits them in halves and retries. */
   async #notifyBatch(rollout: Rollout, changes: readonly DeviceChange[]): Promise<void> {
     try {
       await this.#options.sites.rollOut(changes, rollout.plan.by, [progressUnchanged(rollout)]);

@@ -6,7 +6,7 @@ import type { Shadows } from './shadows.ts';
 import { deltaMessage } from './view.ts';
 
 const GATHER_MS = 50;
-/** Unreported deltas are republished at this interval, in case of a lost message or a shard move. */
+/** A delta that the device has not yet applied is republished at this interval, in case of a lost message or a shard move. */
 const REMIND_MS = 60_000;
 
 export interface DeltaPublisherOptions {

@@ -14,7 +14,7 @@ import type { Shadows } from './shadows.ts';
 /** Limit on uncommitted desired-state changes; further ones are refused and counted. */
 const IN_FLIGHT_MAX = 64;
 
-/** AWS IoT's error codes. */
+/** The HTTP-style status for each error, as AWS IoT shadow responses use them. */
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   SHADOW_INVALID: 400,
   COORDINATION_REJECTED: 400,
@@ -102,7 +102,7 @@ export class ShadowRequests {
       throw new LatticeError('SHADOW_BUSY', `${IN_FLIGHT_MAX} shadow requests are already in flight.`);
     this.#inFlight++;
     try {
-      // The broker has authorized the request, but does not pass on the user.
+      // Records the author as `mqtt`: the broker has authorized the request, but does not pass on the user name.
       return partOf(await shadows.desire(site, device, request, 'mqtt'), 'desired', request.state.desired);
     } finally {
       this.#inFlight--;
@@ -112,7 +112,7 @@ export class ShadowRequests {
   #publish(device: string, kind: ShadowKind, answer: object, clientToken: string | undefined): void {
     const { site, publish, log } = this.#options;
     const message = JSON.stringify({ ...answer, ...(clientToken === undefined ? {} : { clientToken }) });
-    // A client without a response retries.
+    // Only logs a failed publish, since a client that gets no response retries.
     publish(meshTopic(site, device, kind), message).catch((error: unknown) =>
       log.debug({ device, kind, reason: messageOf(error) }, 'failed to publish a shadow response'),
     );

@@ -20,7 +20,7 @@ export interface ShadowServiceOptions {
   isOffline: (site: string, device: string) => boolean;
   /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   random: Random;
   log: Logger;

@@ -69,7 +69,7 @@ export class ShadowReconciler {
     this.#following = Promise.all([this.#following, this.#follow(leading.signal)]).then(() => {});
   }
 
-  /** Replicates changes from other sources, such as another site's rollout, or a gateway that died after committing. */
+  /** Copies committed desired state into the CRDT state, including changes by another site or a gateway that died after committing. */
   async #follow(signal: AbortSignal): Promise<void> {
     const { site, records, fleet, clock, log } = this.#options;
     while (!signal.aborted) {

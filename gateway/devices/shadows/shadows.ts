@@ -20,7 +20,7 @@ export interface ShadowsOptions {
   /** The local site's desired state. Its timeout should be a few seconds. */
   fleet: Pick<Fleet, 'change'>;
   author: AuditAuthor;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
 }
 
@@ -121,7 +121,7 @@ export class Shadows {
 
   async #agree({ site, device, settings, isWhole = false, version, by }: DesiredChange) {
     const { fleet, author, otherSites } = this.#options;
-    // The other site commits the pending change once it has replicated there.
+    // Leaves another site's change pending; that site commits it once the CRDT state has replicated there.
     if (otherSites.includes(site)) return 'apart';
     if (site !== this.#options.site) throw new LatticeError('SHADOW_INVALID', `Unknown site ${site}.`);
     const checked = (desired: Desired | undefined): ShadowState => {

@@ -9,20 +9,20 @@ import {
 import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
 const NS_PER_MS = 1_000_000;
-/** In the year 2255, shortly before the store's last timestamp. */
+/** The highest timestamp sent as a binary row: in the year 2255, shortly before the end of the store's time range. */
 const TS_MS_MAX = 9e12;
-/** A shape has an id for each combination of these. */
+/** Bit flags for a reading's optional `seq` and `boot` fields. Each shape has `count` row ids, one for each combination. */
 const VARIANT = { seq: 1, boot: 2, count: 4 } as const;
-/** `seq`, `boot` and `tq`. */
+/** The most metadata fields that a reading adds to its metrics: `seq`, `boot` and `tq`. */
 const OWN_FIELDS_MAX = 3;
 const PLAIN_TAG = /^[\w.-]+$/;
 const PLAIN_FIELD = /^[^\\\r\n]+$/;
 
-/** The first id of a shape, or NONE if it has a name that needs line protocol's own checks. */
+/** Caches each shape's first row id, or NONE if one of its names needs line protocol's escaping and validation. */
 const FIRST_ID = new Column<Shape, number>(Shape);
-/** By id, the store that has received the declaration. */
+/** For each row id, the store to which its field layout has been declared. */
 const declaredTo: (LocalStore | undefined)[] = [];
-/** Ids are reused, which limits the store's declarations to the peak number of shapes. */
+/** Row ids of garbage-collected shapes. Reusing them limits the store's declarations to the peak number of shapes. */
 const freeIds: number[] = [];
 const collected = new FinalizationRegistry<number>((id) => {
   declaredTo.fill(undefined, id, id + VARIANT.count);

@@ -177,7 +177,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     }, signal);
   }
 
-  /** Sends a write, and again after creating a missing database. Resolves with the reason if the store refused points. */
+  /** Sends a write, and retries once after creating a missing database. Resolves with the reason if the store rejected points. */
   async #judge<T extends symbol>(
     send: () => Promise<Answer | T>,
     count: number,

@@ -44,12 +44,12 @@ export class InfluxBucket implements TimeSeriesStore {
     if (answer.status >= 300) throw unexpected(answer);
   }
 
-  /** The token may be write-only, and there is no DROP SERIES to clean up with. */
+  /** Writes no test point: the token may be write-only, and there is no DROP SERIES to clean up with. */
   async probe(): Promise<Rewrites> {
     return 'unknown';
   }
 
-  /** The operator creates the bucket, with its retention. */
+  /** Does nothing: the operator creates the bucket and chooses its retention. */
   async ensureDatabase(): Promise<void> {}
 
   async close(): Promise<void> {

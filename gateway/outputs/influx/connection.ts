@@ -6,7 +6,7 @@ import { type Answer, retryAfterMsOf, type StoreConfig } from '../../../core/sto
 
 const BODY_LENGTH_MAX = 64 * 1024;
 
-/** By agent, the latest response. The client hides the status and body of an accepted write, and all of a 5xx. */
+/** The latest HTTP response by agent. It is captured here since npm `influx` hides the response to an accepted write or a 5xx. */
 const latest = new WeakMap<object, { response?: http.IncomingMessage; body: string }>();
 subscribe('http.client.response.finish', (message) => {
   const { request, response } = message as { request: { agent?: object }; response: http.IncomingMessage };
@@ -19,8 +19,8 @@ subscribe('http.client.response.finish', (message) => {
 });
 
 /**
- * One connection with its own client. The client cannot cancel a write, and hangs if a response breaks off after its header;
- * destroying the connection handles both.
+ * One HTTP connection with its own npm `influx` client. That client cannot cancel a write, and hangs if a response breaks off
+ * after its header; destroying the connection handles both.
  */
 export class InfluxConnection {
   readonly client: InfluxDB;
@@ -40,7 +40,7 @@ export class InfluxConnection {
       options: { agent: this.#agent },
       pool: {
         requestTimeout: config.timeoutMs,
-        // The gateway retries from its buffer.
+        // Disables the client's retries, since the gateway retries from its buffer.
         maxRetries: 0,
         backoff: NO_BACKOFF,
       },
@@ -82,5 +82,5 @@ function accountOf({ username, password, token }: StoreConfig): { username?: str
 
 type BackoffStrategy = NonNullable<NonNullable<ISingleHostConfig['pool']>['backoff']>;
 
-/** There is only one host, and a backoff would keep rejecting requests after it has recovered. */
+/** Disables the client's backoff: with only one host, it would keep rejecting requests after that host has recovered. */
 const NO_BACKOFF: BackoffStrategy = { getDelay: () => 0, next: () => NO_BACKOFF, reset: () => NO_BACKOFF };

@@ -66,7 +66,7 @@ export class LineProtocolStore implements TimeSeriesStore {
       if (answer.status !== 200) return 'unknown';
       kept = stampsIn(answer.body);
       if (kept > 1) return 'keeps-both';
-      // The second write may become visible later than the first.
+      // Requires one point in two consecutive exports, since the second write may become visible later than the first.
       if (kept === 1 && before === 1) return 'overwrites';
     }
     return 'unknown';

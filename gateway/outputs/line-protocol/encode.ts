@@ -23,7 +23,7 @@ export function encodePoint(point: Point): string | PointFault {
 export function encodeSeries(point: Pick<Point, 'measurement' | 'tags'>): string | PointFault {
   if (point.measurement === '') return { fault: 'the measurement has no name' };
   if (!isWritable(point.measurement)) return { fault: `the measurement ${show(point.measurement)} cannot be written` };
-  // `=` needs no escape in a measurement, but a backslash before it would be read as one.
+  // Escapes `=` too. A measurement does not require it, but a literal backslash before `=` would be read as an escape.
   let line = escapeName(point.measurement);
   // Sorted tags save the store a sort.
   for (const name of inOrder(Object.keys(point.tags))) {
@@ -56,7 +56,7 @@ export function encodeLine(series: string | PointFault, point: Pick<Point, 'fiel
   return `${line} ${point.timeNs}`;
 }
 
-/** The names are usually in order already. */
+/** Sorts the names, unless they are already sorted, as they usually are. */
 function inOrder(names: string[]): string[] {
   for (let at = 1; at < names.length; at++) if ((names[at - 1] as string) > (names[at] as string)) return names.sort();
   return names;

@@ -5,7 +5,7 @@ import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 const NS_PER_MS = 1_000_000;
 const PLAIN_NAME = /^[\w.-]+$/;
 const PLAIN_TEXT = /^[\w .:+-]{0,256}$/;
-/** Names that a reading's own fields take. */
+/** The names of a reading's metadata fields. A metric with such a name needs the general encoder. */
 const RESERVED = new Set(['seq', 'boot', 'tq']);
 const QUALITIES = TIME_QUALITIES.map((quality) => `tq="${quality}" `);
 

@@ -31,8 +31,8 @@ export function cellOf(key: string): { windowMs: number; device: string } {
 }
 
 /**
- * InfluxQL has no hash function, so digests use sums, which every engine supports. Callers pass a few fields at a time to keep
- * statements short.
+ * The query for per-device digests. They are counts and sums, since InfluxQL has no hash function. Callers pass a few fields at a
+ * time to keep statements short.
  */
 export function digestStatement(
   { policy, measurement, fields }: RepairPlace,

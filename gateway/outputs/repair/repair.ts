@@ -43,7 +43,7 @@ export interface RepairOptions {
 }
 
 export interface RepairCounts {
-  /** Device windows compared. */
+  /** The number of (device, time window) digests compared. */
   compared: number;
   differed: number;
   /** Points written, including any that the target already had. */
@@ -87,7 +87,7 @@ class Repair {
     const { clock, span } = this.#options;
     const policies = await settlePolicies(this.#from, this.#to, this.#options);
     for (const policy of policies) {
-      // Skips data that is about to expire. Aligned to whole hours, since the store rolls up what it receives.
+      // Skips data that is about to expire. Starts on a whole hour, so that the target does not roll up a partial hour.
       const oldestMs = Math.max(span[0], bucketStart(clock.wallMs() - policy.keepMs + DAY_MS, HOUR_MS));
       for (const place of await this.#places(policy)) {
         const bounds = await this.#boundsOf(place, [oldestMs, span[1]]);
@@ -232,7 +232,7 @@ function pointsOf({ measurement, fields }: RepairPlace, { tags, columns, rows }:
       const value = values[at];
       if (value === null || value === undefined) return [];
       const isWhole = types.get(name) === 'integer';
-      // JSON does not distinguish an integer field from a float one.
+      // Converts by the field's declared type, since JSON does not distinguish an integer field from a float one.
       return [[name, isWhole ? BigInt(value) : typeof value === 'bigint' ? Number(value) : value]];
     });
     return { measurement, tags: present, fields: Object.fromEntries(known), timeNs };

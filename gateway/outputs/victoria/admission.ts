@@ -8,14 +8,14 @@ export interface Admitted {
   texts: number;
 }
 
-/** The latest deduplication interval of a series, and the timestamp that holds it for each field. */
+/** A series' latest deduplication interval and, for each field, the timestamp of the sample already sent in it. */
 interface Slot {
   interval: number;
   holders: Map<string, bigint>;
 }
 
 const NS_PER_MS = 1_000_000n;
-/** A sample this close to a limit may be past it when it arrives. */
+/** A safety margin on the retention and future limits, since a sample may cross a limit while it is in transit. */
 const MARGIN_MS = 60_000;
 const OWN_LABELS = ['__name__', 'db'];
 /** Metadata fields of every reading. */
@@ -54,7 +54,7 @@ export class Admission {
     }
     if (values.length === 0 && (texts > 0 || !isReading))
       return 'VictoriaMetrics stores no text, and the point has no number';
-    // Readings are counted by this field, so it is kept, as a code that is never 0.
+    // Sends `tq` as a nonzero number instead of dropping it as text, since readings are counted by this field.
     if (isReading) fields['tq'] = TIME_QUALITIES.indexOf(point.reading.timeQuality) + 1;
     const admitted = { measurement, tags, fields, timeNs };
     const { dedupMs = 0 } = limits;
@@ -64,7 +64,7 @@ export class Admission {
     return { point: admitted, texts };
   }
 
-  /** False if another point holds the interval for one of the fields. A resent point keeps its own claim. */
+  /** Reserves the deduplication interval for the point's fields. False if another point has it; a resent point succeeds again. */
   #claim({ measurement, tags, timeNs }: Point, fields: readonly string[], interval: number): boolean {
     const series = measurement + JSON.stringify(tags);
     let slot = this.#slots.get(series);
@@ -119,7 +119,7 @@ function labelFault(tags: Point['tags'], limits: Limits): string | undefined {
   return undefined;
 }
 
-/** A UTF-16 unit takes at most three bytes. */
+/** Whether the text exceeds `bytesMax` in UTF-8. Short texts skip the count, since a UTF-16 unit takes at most three bytes. */
 function isTooLong(text: string, bytesMax: number): boolean {
   return text.length * 3 > bytesMax && Buffer.byteLength(text) > bytesMax;
 }

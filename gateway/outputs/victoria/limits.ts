@@ -5,7 +5,7 @@ export interface Limits {
   /** Undefined if no process reports it, as vminsert does not. */
   retentionMs: number | undefined;
   futureMs: number;
-  /** 0: it keeps every sample. */
+  /** The deduplication interval; 0 means that VictoriaMetrics keeps every sample. */
   dedupMs: number | undefined;
   /** The longest that an acknowledged sample stays in memory only. */
   flushMs: number;
@@ -30,7 +30,7 @@ export function limitsOf(pages: readonly MetricsPage[]): Limits {
     retentionMs: lowest([...all('retentionPeriod'), ...all('maxBackfillAge')]),
     futureMs: lowest(all('futureRetention')) ?? 2 * 86_400_000,
     dedupMs: highest(all('dedup.minScrapeInterval')),
-    // A part is due after one interval, and a timer with the same interval looks for due parts.
+    // Two flush intervals: an in-memory part is due after one, and the timer that looks for due parts has the same period.
     flushMs: 2 * (highest(all('inmemoryDataFlushInterval')) ?? 5_000) + FLUSH_MARGIN_MS,
     labelsMax: lowest(all('maxLabelsPerTimeseries', Number)) ?? 30,
     labelNameBytesMax: lowest(all('maxLabelNameLen', Number)) ?? 256,

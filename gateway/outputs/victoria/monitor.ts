@@ -5,9 +5,9 @@ import type { FlushState, Volatility } from '../types.ts';
 import { type Limits, limitsOf } from './limits.ts';
 import { type MetricsPage, parseMetricsPage } from './metrics-page.ts';
 
-/** An older check is repeated before a write, since a write attributed to an ended generation would be sent twice. */
+/** A restart check older than this is repeated before a write, since a write attributed to a dead process would be resent. */
 const FRESH_MS = 2_500;
-/** Start times are whole seconds, and the page is cached for one. */
+/** The wait before rereading /metrics of a just-started process: start times are whole seconds, and the page is cached for one. */
 const YOUNG_WAIT_MS = 1_100;
 const MARKS_MAX = 256;
 const CLUSTER_PATH = /\/insert\/[^/]+\/influx$/;
@@ -42,7 +42,7 @@ export class Monitor implements Volatility {
     this.#sources = [source(`${root}/metrics`), ...(config.metricsUrls ?? []).map(source)];
   }
 
-  /** By the server's clock, which decides what is beyond retention. */
+  /** The current time by the VictoriaMetrics server's clock, which decides what is beyond retention. */
   get serverNowMs(): number {
     return this.#clock.wallMs() + this.#skewMs;
   }
@@ -54,7 +54,7 @@ export class Monitor implements Volatility {
   async check(signal?: AbortSignal): Promise<FlushState> {
     const [first, ...others] = this.#sources;
     try {
-      // One vmstorage that is down must not stop the writes to the rest.
+      // Ignores failures of the other sources: one vmstorage that is down must not stop the writes to the rest.
       const pages = await Promise.all([
         this.#read(first, signal),
         ...others.map((source) => this.#read(source, signal).catch(() => undefined)),
@@ -69,7 +69,7 @@ export class Monitor implements Volatility {
     return this.#state;
   }
 
-  /** A request failed. Without /metrics, that is the only sign of a restart. */
+  /** Call when a request fails. If /metrics is unreadable, this is the only sign of a restart, so one is assumed. */
   noteFailure(): void {
     this.#checkedMs = Number.NEGATIVE_INFINITY;
     if (!this.#sources.some(({ isReadable }) => isReadable)) this.#generation++;
@@ -103,7 +103,7 @@ export class Monitor implements Volatility {
     const get = async (): Promise<MetricsPage | undefined> =>
       pageIn(await http.send({ method: 'GET', path: '' }, signal));
     let page = await get();
-    // A process in its first second could share its start time with its successor.
+    // Waits until the process is a second old; otherwise a quick restart could have the same start time and go unnoticed.
     for (let tries = 0; page?.uptimeS === 0 && tries < 3; tries++) {
       await delay(this.#clock, YOUNG_WAIT_MS, signal);
       page = await get();

@@ -39,7 +39,7 @@ export class VictoriaStore extends LineProtocolStore {
     return { rejected: rejected.sort((a, b) => a.index - b.index), ...(textsOmitted > 0 && { textsOmitted }) };
   }
 
-  /** Every reading has to pass the admission, which works on points. */
+  /** Converts the readings to points, since each must pass the Admission checks, which work on points. */
   override writeReadings(batch: ReadingBatch, indexes: ArrayLike<number>, signal?: AbortSignal): Promise<WriteResult> {
     return this.write(
       Array.from(indexes, (index) => new ReadingPoint(batch.reading(index))),
@@ -47,7 +47,7 @@ export class VictoriaStore extends LineProtocolStore {
     );
   }
 
-  /** What `write` would reject if it got the points of every call, for a caller that skips those that are already stored. */
+  /** A dry run of `write`'s checks, for a caller that skips already stored points. It tracks collisions across its own calls. */
   async screen(points: readonly Point[]): Promise<RejectedPoint[]> {
     await this.volatility.current();
     const { limits, serverNowMs } = this.volatility;
@@ -57,7 +57,7 @@ export class VictoriaStore extends LineProtocolStore {
     });
   }
 
-  /** The admission may have forgotten the sample that holds the interval, which a second write would replace. */
+  /** A deduplication collision stays rejected: Admission may have forgotten the stored sample, which a replay would overwrite. */
   async stillRejects(reason: string): Promise<boolean> {
     await this.volatility.current();
     return reason === collision(this.volatility.limits.dedupMs ?? 0);

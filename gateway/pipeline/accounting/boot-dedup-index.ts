@@ -5,17 +5,17 @@ import { runMarksSchema, SequenceRun } from './sequence-run.ts';
 /** Ranges kept per boot, so that a device that keeps skipping numbers cannot exhaust memory. */
 const RANGES_MAX = 64;
 
-/** A larger jump is not a gap: the gateway joined mid-boot, or the device changed its numbering. The skipped numbers are not counted. */
+/** A larger jump in sequence numbers is not counted as a gap: the gateway joined mid-boot, or the device changed its numbering. */
 const GAP_MAX = 1_000_000;
 
 const ranges = z.array(z.tuple([z.int(), z.int()]));
 const belowSchema = z.object({ taken: z.int(), dropped: z.int(), stored: z.int(), rejected: z.int() });
 
-/** Counts for the numbers at or below the floor, which are no longer tracked individually. */
+/** Counts for the sequence numbers at or below `floor`, which are no longer tracked individually. */
 type Below = z.infer<typeof belowSchema>;
 const NOTHING_BELOW: Below = { taken: 0, dropped: 0, stored: 0, rejected: 0 };
 
-/** The settled outcomes of one boot's numbers, as exchanged between gateways. */
+/** The final outcomes (stored, rejected, dropped) of one device boot's sequence numbers, as exchanged between gateways. */
 export const bootFatesSchema = z.object({
   boot: z.string(),
   floor: z.int().min(0),
@@ -58,9 +58,9 @@ export interface BootCount {
 }
 
 /**
- * Tracks the sequence numbers of one boot of one device. `taken`, `stored`, `rejected` and `buffered` are recorded independently,
- * so a taken number in none of the other three is lost. They are sets rather than counts, because two gateways may store the same
- * reading.
+ * Tracks the sequence numbers of one boot of one device. `taken` (received), `stored`, `rejected` and `buffered` are recorded
+ * independently, so a taken number in none of the other three is lost. They are sets rather than counts, because two gateways may
+ * store the same reading.
  */
 export class BootDedupIndex {
   readonly run = new SequenceRun();
@@ -68,20 +68,20 @@ export class BootDedupIndex {
   #dropped = new IntervalSet();
   #stored = new IntervalSet();
   #rejected = new IntervalSet();
-  /** In this gateway's buffer, and not yet settled. */
+  /** Sequence numbers in this gateway's buffer that no store has accepted or rejected yet. */
   #buffered = new IntervalSet();
-  /** Numbers up to the floor are only counted. It rises at the range limit, leaving the oldest gaps as missing. */
+  /** Sequence numbers up to here are only counted, not tracked. It rises when RANGES_MAX is hit; gaps below it stay missing. */
   #floor = 0;
   #below: Below = { ...NOTHING_BELOW };
   #bufferedBelow = 0;
-  /** Numbers below the floor that a jump skipped. */
+  /** How many numbers below the floor were skipped by a jump larger than GAP_MAX, and so never sent. */
   #skipped = 0;
 
   has(seq: number): boolean {
     return this.#taken.has(seq);
   }
 
-  /** Also true for a number at or below the floor. */
+  /** Whether the number was stored, rejected or dropped. Also true for any number at or below the floor. */
   isSettled(seq: number): boolean {
     return seq <= this.#floor || this.#stored.has(seq) || this.#rejected.has(seq) || this.#dropped.has(seq);
   }
@@ -96,7 +96,7 @@ export class BootDedupIndex {
     return isNew;
   }
 
-  /** For recounting the buffer after damage. */
+  /** Marks a number as buffered. Used when the buffer is recounted after damage. */
   noteBuffered(seq: number): void {
     if (seq > this.#floor) this.#buffered.add(seq);
     else this.#bufferedBelow++;
@@ -171,14 +171,14 @@ export class BootDedupIndex {
     };
   }
 
-  /** Whether numbers up to the floor are still buffered. Sharing the floor would then claim that they are stored. */
+  /** Whether readings at or below the floor are still buffered. Other gateways must not get the floor then: it implies storage. */
   get isOpenBelow(): boolean {
     return this.#bufferedBelow > 0;
   }
 
   fates(boot: string): BootFates {
     const { dropped, stored, rejected } = this.#below;
-    // Buffered numbers are shared only once they are settled.
+    // Leaves buffered numbers out of `taken`: other gateways learn of a number only once it is stored or rejected.
     const below = { taken: stored + rejected, dropped, stored, rejected };
     return {
       boot,

@@ -26,10 +26,10 @@ export class DedupIndex {
     version: 0,
   }));
   #duplicates = 0;
-  /** Totals from an earlier format, which had no shards or per-number outcomes. */
+  /** Totals loaded from an older checkpoint format, which had no shards or per-number outcomes. */
   #earlier = noTotals();
 
-  /** Whether this or another gateway has already taken the reading. */
+  /** Whether this or another gateway has already received and buffered the reading. */
   has(key: ReadingKey): boolean {
     return this.#find(key)?.has(key.seq) ?? false;
   }
@@ -38,7 +38,7 @@ export class DedupIndex {
     return this.#find(key)?.isSettled(key.seq) ?? false;
   }
 
-  /** False for a duplicate. */
+  /** Records the reading as received and buffered. Returns false for a duplicate. */
   take(key: ReadingKey): boolean {
     return this.bootOf(key)?.take(key.seq) ?? false;
   }
@@ -113,7 +113,7 @@ export class DedupIndex {
     if (device !== undefined) device.version = ++(this.#shards[device.shard] as ShardEntry).version;
   }
 
-  /** See `SequenceRun.seen`. */
+  /** Clears the sequence numbers that this process has decoded in the shard (`SequenceRun.seen`). */
   forgetSeen(shard: number): void {
     for (const { boots } of (this.#shards[shard] as ShardEntry).devices.values()) {
       for (const { run } of boots.values()) run.seen.cut(Number.POSITIVE_INFINITY);
@@ -153,7 +153,7 @@ export class DedupIndex {
     return { ...totals, missing: missingIn(totals) };
   }
 
-  /** The settled numbers of the shard's devices: all, or those that changed after a version. */
+  /** The final outcomes of the shard's sequence numbers, for all its devices or those that changed after `sinceVersion`. */
   fates(shard: number, sinceVersion = -1): DeviceFates[] {
     const { devices } = this.#shards[shard] as ShardEntry;
     const changed = [...devices].filter(([, { version }]) => version > sinceVersion);
@@ -233,7 +233,7 @@ export class DedupIndex {
     return device;
   }
 
-  /** Maps and sets iterate in insertion order, so the first is the oldest. */
+  /** Evicts the device's oldest boot, which is the first entry since maps and sets iterate in insertion order. */
   #closeOldest({ boots, closed, shard }: DeviceEntry): void {
     const [name, boot] = boots.entries().next().value as [string, BootDedupIndex];
     boots.delete(name);
@@ -249,7 +249,7 @@ export class DedupIndex {
     for (const boot of boots.values()) this.#fold(shard, boot);
   }
 
-  /** An evicted boot's buffered readings count as stored, since their outcome can no longer be recorded. */
+  /** Adds an evicted boot to its shard's totals. Its buffered readings count as stored, since their outcome cannot be recorded. */
   #fold(shard: number, boot: BootDedupIndex): void {
     const { buffered, stored, ...count } = boot.count();
     addTo((this.#shards[shard] as ShardEntry).folded, { ...count, stored: stored + buffered, buffered: 0 });

@@ -39,7 +39,7 @@ export class Delivery {
   version = 0;
   readonly #devices: Map<string, DeviceOutcome>;
   readonly #gaps: Map<string, DeliveryGap>;
-  /** Counted as rejected by the store, and not replayed. */
+  /** Readings that the store rejected and that have not been replayed from the dead letters. */
   #storeRejected: number;
   #replayed: number;
 
@@ -108,7 +108,7 @@ export class Delivery {
     this.#gaps.delete(((gaps.find(({ acknowledged }) => acknowledged) ?? gaps[0]) as DeliveryGap).id);
   }
 
-  /** Brings a journal's gap up to the count in its cursors. */
+  /** Updates the delivery gap for messages that a broker's journal dropped, to match the `lost` counts in its cursors. */
   noteJournalDrops(journal: Journal, owns: (shard: number) => boolean, atMs: number, devices: string[] = []): void {
     const id = `${journalId(journal)}/dropped`;
     const lost = journal.partitions.reduce((sum, each) => sum + each.totals(owns(each.shard)).lost, 0);
@@ -118,7 +118,7 @@ export class Delivery {
     else if (known?.devices.length === 0) known.devices = devices.slice(0, GAP_DEVICES_MAX);
   }
 
-  /** Opens a gap of unknown size. */
+  /** Marks a broker's journal as lost, and records a delivery gap of unknown size. */
   noteJournalLost(journal: Journal, atMs: number): void {
     journal.state = 'lost';
     const id = `${journalId(journal)}/lost`;
@@ -140,7 +140,7 @@ export class Delivery {
     this.version++;
   }
 
-  /** Returns the ids of the gaps that were open. */
+  /** Marks gaps as acknowledged by an operator. Returns the ids of those that were unacknowledged. */
   acknowledge(ids: readonly string[] | 'all'): string[] {
     const open = [...this.#gaps.values()].filter((gap) => !gap.acknowledged && (ids === 'all' || ids.includes(gap.id)));
     for (const gap of open) gap.acknowledged = true;

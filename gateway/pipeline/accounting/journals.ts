@@ -25,7 +25,7 @@ export interface Journal {
   readonly partitions: readonly Partition[];
 }
 
-/** Two long polls of another node's idle feed. */
+/** A journal counts as caught up for this long after it was read to the end: two long polls of another node's idle feed. */
 const CAUGHT_UP_MS = 12_000;
 
 export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: number): boolean {
@@ -78,7 +78,7 @@ export class Journals {
     return this.all.flatMap(({ partitions }) => (shard === undefined ? partitions : (partitions[shard] as Partition)));
   }
 
-  /** How far the dedup index covers a shard, by broker and epoch. */
+  /** For each live journal, the offset below which the dedup index may already have the shard's readings. */
   replayEnds(shard: number): Record<string, number> {
     const live = this.all.filter(({ state }) => state !== 'lost');
     return Object.fromEntries(live.map((each) => [journalId(each), (each.partitions[shard] as Partition).replayEnd]));

@@ -9,10 +9,10 @@ const OUTCOMES = [
   'dropped',
   /** Removed from the broker's journal before a gateway read them. */
   'lost',
-  /** Subsets of `stored`. */
+  /** Both are subsets of `stored`: readings that overwrote an earlier point, and readings not tracked by sequence number. */
   'overwritten',
   'plain',
-  /** Numbered readings that another gateway, or this one before a restart, may have counted from an earlier copy. */
+  /** Readings with a sequence number whose earlier copy another gateway, or this one before a restart, may have counted too. */
   'uncertain',
 ] as const;
 export type Outcomes = Record<(typeof OUTCOMES)[number], number>;
@@ -54,9 +54,9 @@ export const partitionSchema = cursorSchema.extend({
 });
 type PartitionSnapshot = z.infer<typeof partitionSchema>;
 
-/** Beyond this, as in a store outage, the two shortest neighbouring stretches are merged. */
+/** Limit on pending stretches (fetched but unstored ranges). Beyond it, as in a store outage, the two shortest neighbours merge. */
 const STRETCHES_MAX = 8;
-/** A `replayEnd` that the broker's next state resolves. Until then it is checkpointed and shared like any other. */
+/** A placeholder `replayEnd`, replaced by the broker's end offset at its next report. It is checkpointed and shared as it is. */
 const UNKNOWN_END = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -100,7 +100,7 @@ export class Partition {
     return this.#committed.offset > this.offset;
   }
 
-  /** The dedup index has recovered readings whose offsets were not checkpointed. */
+  /** Call when recovery found readings beyond the checkpoint: any message that the broker has so far may then be a replay. */
   noteUncheckedTail(): void {
     this.replayEnd = UNKNOWN_END;
   }
@@ -112,17 +112,17 @@ export class Partition {
     this.#committed = { offset, counts: sum(counts) };
   }
 
-  /** Skips what other gateways have committed. Not for use while a batch is being fetched or appended. */
+  /** Advances past the messages that other gateways have committed. Do not call it while a batch is being fetched or appended. */
   catchUp(): void {
     if (this.#committed.offset < this.offset) return;
     this.#settled = this.#committed;
     this.#pending = [];
   }
 
-  /** Starts a stretch that ends before `offset`. The caller fills in `counts`, and then `to`. */
+  /** Starts tracking a fetched range of messages that ends before `offset`. The caller fills in `counts`, and then `to`. */
   begin(offset: number, from: number): Stretch {
     if (this.#pending.length >= STRETCHES_MAX) {
-      // Even lengths keep the cursor close behind a store that always settles late, as one with a replay window does.
+      // Merges the shortest pair. Even lengths keep the cursor close behind a store that confirms late, such as VictoriaMetrics.
       const lengths = this.#pending.slice(1).map(({ to }, at) => to - (this.#pending[at] as Stretch).from);
       const at = lengths.lastIndexOf(Math.min(...lengths));
       const [one, other] = this.#pending.slice(at) as [Stretch, Stretch];
@@ -144,7 +144,7 @@ export class Partition {
     return this.#pending.find(({ from, to, counts }) => from <= position && position < to && counts.stored > 0);
   }
 
-  /** Records below a position have moved to the end of the buffer, so their stretches settle only with `end`. */
+  /** Call when the records below a position were moved to the buffer's end: their stretches are then stored only at `end`. */
   extend(below: number, end: number): void {
     for (const stretch of this.#pending) if (stretch.from < below) stretch.to = Math.max(stretch.to, end);
   }
@@ -156,7 +156,7 @@ export class Partition {
     return first >= 0;
   }
 
-  /** Every buffer record below the position is settled. */
+  /** Advances the cursor, given that the store has accepted or rejected every buffer record below the position. */
   settle(position: number): void {
     while (this.#pending[0] !== undefined && this.#pending[0].to <= position) {
       const { offset, counts } = this.#pending.shift() as Stretch;
@@ -164,7 +164,7 @@ export class Partition {
     }
   }
 
-  /** The cursor to commit, if the broker's is behind. A commit that is lost shows in the next state, and is due again. */
+  /** The cursor to commit, if the broker's is behind. If that commit is lost, the broker's next state makes it due again. */
   takeCommit(): { shard: number; offset: number; counts: Record<string, number> } | undefined {
     if (this.#settled.offset <= this.#committed.offset) return undefined;
     this.#committed = this.#settled;

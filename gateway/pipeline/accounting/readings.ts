@@ -21,7 +21,7 @@ export function takeReading({ dedupIndex, tally }: Account, batch: ReadingBatch,
   return boot === undefined || boot.take(seq) || !boot.has(seq);
 }
 
-/** Counts a reading that enough stores have accepted or rejected. It must not be a probe. */
+/** Counts a reading as stored or rejected, once the stores' write quorum has decided. It must not be a probe. */
 export function settleReading(
   { dedupIndex, tally }: Account,
   batch: ReadingBatch,

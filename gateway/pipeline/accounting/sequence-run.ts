@@ -25,10 +25,10 @@ export class SequenceRun {
   #hasRestarted = false;
   /** Numbers that this process has decoded since it took the shard. */
   readonly seen = new IntervalSet();
-  /** Fingerprints of the first readings without a timestamp, in case the very first repeats its values. */
+  /** Fingerprints of the first few untimestamped readings, to detect a restart even if its first reading has the same values. */
   #early: Map<number, number> | undefined;
 
-  /** Checkpointed and shared with the standby. */
+  /** The state needed to detect a restart of the numbering. It is checkpointed and shared with the standby gateway. */
   get marks(): RunMarks | undefined {
     if (this.#first === undefined) return undefined;
     const marks: RunMarks = { first: this.#first, newest: [this.#newestMs, this.#newestQuality] };
@@ -57,7 +57,7 @@ export class SequenceRun {
     this.#hasRestarted = true;
   }
 
-  /** Whether a reading with a known number is a different reading. A retry may have a new timestamp only with a better `tq`. */
+  /** Whether a repeated `seq` belongs to a different reading. A retry may change its timestamp only with a better time quality. */
   isRestart(reading: Reading, seq: number): boolean {
     const { marks } = this;
     if (marks === undefined) return false;

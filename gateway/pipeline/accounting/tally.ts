@@ -29,7 +29,7 @@ export class Tally {
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }
 
-  /** Moves a plain reading here from the cursors' counts, which cover only stored readings. */
+  /** Counts a rejected or dropped reading that has no tracked sequence number. Broker cursors count those only if stored. */
   addUnstored(outcome: 'rejected' | 'dropped'): void {
     this.unnumbered.taken++;
     this.unnumbered[outcome]++;
@@ -49,7 +49,7 @@ export class Tally {
   /** Call when a replayed dead letter was stored. */
   storeRejected(isNumbered: boolean): void {
     this.written.stored++;
-    // If another store had accepted it, it already counts as stored.
+    // With no rejection on record, another store had accepted the reading, so it already counts as stored.
     if (isNumbered || this.unnumbered.rejected === 0) return;
     this.unnumbered.rejected--;
     this.unnumbered.stored++;

@@ -165,7 +165,7 @@ export function decodeGap(bytes: Buffer): DeclaredGap {
   return { site, device, atMs, gap: { boot, fromSeq, toSeq, cause, ...(count > 0 && { count }) } };
 }
 
-/** Takes the number by its index, since V8 allocates a double that is passed to a function. */
+/** Writes `values[at]`. It takes an index because V8 allocates when a double is passed to a function. */
 function writeNumber(into: ByteWriter, values: Float64Array, at: number): void {
   const value = values[at] as number;
   // Sensors send few decimals: 21.5 is stored as 215 tenths, in three bytes instead of nine.

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import type { LogOptions } from '../../../core/wal/index.ts';
 
 const MIB = 1024 * 1024;
-/** So that trimming one segment drops only a small part of the buffer. */
+/** The buffer has at least this many segments, so that trimming one drops only a small part of it. */
 const SEGMENTS_MIN = 16;
 
 export const bufferConfigSchema = z.strictObject({
@@ -53,7 +53,7 @@ export const segmentBytesOf = ({ bytesMax, segmentBytes }: Pick<BufferConfig, 'b
 const gatheringOf = ({ wear }: Pick<BufferConfig, 'wear'>): Pick<LogOptions, 'groupDelayMs' | 'groupDelayBytesMax'> =>
   wear === 'low' ? { groupDelayMs: 500, groupDelayBytesMax: 32 * 1024 } : {};
 
-/** The log always rejects at its limit. The gateway applies the other policies itself, since the log cannot interpret records. */
+/** Options for the buffer's log. It always rejects when full; the gateway applies other overflow policies, which need decoding. */
 export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'> => ({
   atBound: 'reject',
   bytesMax: config.bytesMax,
@@ -61,7 +61,7 @@ export const logOptionsOf = (config: BufferConfig): Omit<LogOptions, 'directory'
   ...gatheringOf(config),
 });
 
-/** A sync group is a fraction of a segment, so that limits are enforced between groups. */
+/** When to sync the buffer. One sync writes at most a quarter of a segment, so that size limits are checked between syncs. */
 export const syncOptionsOf = (config: BufferConfig): { syncMs: number; groupBytesMax: number } => ({
   syncMs: config.wear === 'low' ? 10_000 : 5_000,
   groupBytesMax: segmentBytesOf(config) / 4,

@@ -71,7 +71,10 @@ function gatewayPoint(site: string, health: GatewayHealth): Point {
   });
 }
 
-/** Links are summed, since a point cannot hold lists. A draining broker shows as weight 0. */
+/**
+ * Converts a broker's health report to a point. Per-link values are summed, since a point cannot hold lists. A draining broker
+ * shows as weight 0.
+ */
 function brokerPoint(site: string, health: BrokerHealth): Point {
   const { kind: _kind, node, atMs, links, streams, bridges, urls: _urls, isDraining: _isDraining, ...fields } = health;
   const sum = (of: (link: BrokerHealth['links'][number]) => number): number =>

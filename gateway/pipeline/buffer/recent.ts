@@ -17,7 +17,7 @@ interface Kept extends Omit<Block, 'run'> {
   bytes: number;
 }
 
-/** Counts encoded bytes; the decoded columns take about twice as much. */
+/** The cache's limit, in encoded bytes; the decoded columns take about twice as much memory. */
 const BYTES_MAX = 3 * 1024 * 1024;
 const BLOCKS_MAX = 512;
 
@@ -70,7 +70,7 @@ export class RecentRecords {
   }
 }
 
-/** The limit counts only records, so a batch is copied if much of its memory went to duplicates or to messages without readings. */
+/** Copies a batch whose memory is mostly unused (by duplicates or non-readings), since the cache limit counts only its records. */
 function compacted(block: Block): Block {
   const { run, batch, from, others } = block;
   if (batch.tsMs.length <= 2 * batch.count + 1 && batch.strings.length <= batch.count + batch.valueCount) return block;

@@ -3,7 +3,7 @@ import { type DurableLog, type RecordRun, runBytes, Waiters } from '../../../cor
 import { type Block, RecentRecords } from './recent.ts';
 
 export interface RecordBufferOptions {
-  /** Nothing else may append to it. */
+  /** The underlying log. Only this buffer may append to it. */
   log: DurableLog;
   clock: Clock;
   /** How long a lazy append may stay unsynced. Default 0. */
@@ -16,12 +16,12 @@ export interface RecordBufferOptions {
 
 interface Unsynced {
   run: RecordRun;
-  /** Assigns the run's position; undefined once it has one. */
+  /** Assigns the records their buffer position and makes them readable; undefined once that is done. */
   place: (() => void) | undefined;
   error?: unknown;
 }
 
-/** A sync starts at this share of `groupBytesMax`, so that appends can go on beside it. */
+/** A sync starts when this fraction of `groupBytesMax` is unsynced, which leaves room for appends during the sync. */
 const SYNC_SHARE = 0.25;
 
 /**
@@ -37,13 +37,13 @@ export class RecordBuffer {
   readonly log: DurableLog;
   readonly recent = new RecentRecords();
   readonly groupBytesMax: number;
-  /** Why lazy appends are still unsynced after the last sync. */
+  /** The error of the last sync, if it left records unwritten. */
   fault: unknown;
-  /** While set, appends reject with it. */
+  /** While this error is set, every append rejects with it. */
   refusal: unknown;
   readonly #options: RecordBufferOptions;
   readonly #waiters = new Waiters();
-  /** Runs that have a position come first. */
+  /** Records that await a sync. Those that already have a buffer position come first. */
   #queue: Unsynced[] = [];
   #queuedBytes = 0;
   #end: number;
@@ -80,8 +80,8 @@ export class RecordBuffer {
   }
 
   /**
-   * Calls `onPlaced` in the turn in which the block becomes readable. That is once it is durable, unless it `isLazy` and the disk keeps up.
-   * Rejects as the log does; then none of it is in the buffer.
+   * Appends a block, and calls `onPlaced` synchronously when it becomes readable: at once if `isLazy` and the disk keeps up,
+   * otherwise once it is durable. Rejects with the log's error; then none of the block is in the buffer.
    */
   appendBlock(block: Block, isLazy: boolean, onPlaced: (position: number) => void): Promise<void> {
     return this.#add(block.run, isLazy, (position) => {
@@ -104,7 +104,7 @@ export class RecordBuffer {
     await Promise.all([this.#nextWrite, this.#options.onSync?.()]);
   }
 
-  /** The last sync. The log stays open. */
+  /** Runs a final sync. The underlying log stays open. */
   close(): Promise<void> {
     this.#isClosed = true;
     return this.sync();
@@ -120,7 +120,7 @@ export class RecordBuffer {
       try {
         onPlaced(position);
       } catch (error) {
-        // The records are in the buffer, so this must not look like a refusal.
+        // Rethrows outside the append's promise: the records are in the buffer, so the append must not appear to have failed.
         queueMicrotask(() => {
           throw error;
         });

@@ -78,7 +78,7 @@ export function encodeRecords(batch: ReadingBatch, others: readonly Readable[]):
   return { bytes: writer.copy(), offsets };
 }
 
-/** decodeRecord can read this form too. */
+/** Encodes a record as JSON, which decodeRecord can read too. */
 export function recordText(record: Readable): string {
   return JSON.stringify(toStored(record));
 }

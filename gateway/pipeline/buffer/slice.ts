@@ -27,7 +27,7 @@ export function emptySlice(span: Span, capacity: number): Slice {
   return { span, batch: new ReadingBatch(capacity), positions: [], others: [] };
 }
 
-/** `table` takes the rows of the readings. */
+/** Decodes log records into a slice. Each reading's device and fields are looked up in `table`, or added to it. */
 export function decodeSlice(span: Span, records: readonly LogRecord[], table: SeriesTable): Slice {
   const slice = emptySlice(span, records.length);
   for (const { position, payload } of records) {

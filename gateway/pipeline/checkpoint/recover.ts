@@ -41,7 +41,7 @@ export async function recover(progressFile: string, buffer: DurableLog, log: Log
     return undefined;
   });
   const delivery = new Delivery(progress?.version === 3 ? progress.delivery : undefined);
-  // The brokers still have what a truncated buffer has lost.
+  // Rewinds the cursors past the end of a truncated buffer, so that the lost records are fetched from the brokers again.
   for (const partition of delivery.journals.partitions()) partition.rewind(({ to }) => to > buffer.durablePosition);
   const { hasUncheckedTail, ...folded } = await fold(startOf(progress), buffer, log);
   for (const { state, partitions } of delivery.journals.all) {
@@ -58,8 +58,8 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
     // Buffered records in a damaged range are lost, so recount.
     return replay(buffer, isHoled ? { ...start, recount: start.recount ?? 'buffered' } : start);
   }
-  // The log is shorter than the checkpoint: its tail was damaged, or its folder removed. Recount what is left, so that the rest
-  // shows as lost and reused positions do not count as known.
+  // The log is shorter than the checkpoint: its tail was damaged, or its folder removed. Recounts what is left, so that the rest
+  // shows as lost and new records at the reused positions are not taken for counted ones.
   const { durablePosition: end } = buffer;
   log.error(
     { code: 'BUFFER_DAMAGED', fromPosition: end, toPosition: takenPosition - 1 },
@@ -139,7 +139,7 @@ async function replay(buffer: DurableLog, start: Start): Promise<Replayed> {
   return { dedupIndex, tally, takenPosition: buffer.durablePosition, replication, touched, hasUncheckedTail };
 }
 
-/** Returns whether the record is a numbered reading. */
+/** Replays a record from after the checkpoint into the accounting. Returns whether it is a reading with a sequence number. */
 function noteTail(start: Start, record: BufferRecord): boolean {
   noteRecord(start, record);
   if (!isCounted(record)) return false;

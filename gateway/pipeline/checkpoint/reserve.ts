@@ -29,12 +29,12 @@ export class Reserve {
     }
   }
 
-  /** Best effort; call after each write. */
+  /** Creates or grows the ballast file for a file of `bytes`, ignoring failures. Call it after each write. */
   async keep(bytes: number): Promise<void> {
     if (this.#bytes >= bytes) return;
     const reserved = Math.max(BYTES_MIN, 2 * bytes);
     try {
-      // Random, since some file systems allocate no space for zeros.
+      // Writes random bytes, since some file systems allocate no space for zeros.
       await writeFile(this.#path, randomBytes(reserved));
       this.#bytes = reserved;
     } catch {

@@ -5,7 +5,7 @@ import type { RecordBuffer } from '../buffer/index.ts';
 import { type GatewayProgress, saveProgress } from './file.ts';
 import { Reserve } from './reserve.ts';
 
-/** The share of time spent on checkpoints. Serializing every device blocks the event loop, noticeably at 10,000 devices. */
+/** The largest fraction of time spent on checkpoints. Serializing every device blocks the event loop, noticeably at 10,000. */
 const COST_SHARE_MAX = 0.02;
 
 /** Saves checkpoints one at a time, and trims the buffer records that a checkpoint covers. */
@@ -29,7 +29,7 @@ export class ProgressSaver {
     current: () => GatewayProgress;
     log: Logger;
     clock: Pick<Clock, 'monotonicMs'>;
-    /** See Recovered. If so, save before the first append. */
+    /** True if the saved checkpoint covers buffer positions that were lost. The caller must then save before the first append. */
     isCheckpointAhead?: boolean;
   }) {
     this.#isCheckpointAhead = options.isCheckpointAhead ?? false;
@@ -61,11 +61,12 @@ export class ProgressSaver {
     const startMs = this.#clock.monotonicMs();
     const progress = this.#current();
     const { takenPosition, replication, written, delivery } = progress;
-    // Replaying dead letters changes only `written`.
+    // Includes `written` in the fingerprint, since replaying dead letters changes nothing else.
     const state = JSON.stringify([takenPosition, replication, written, delivery]);
     if (state === this.#saved) return;
     try {
-      // It is saved even if the sync fails, because only a checkpoint frees space. Recovery then fetches the missing records again.
+      // Saves the checkpoint even if this sync fails, since only a checkpoint frees space. Recovery refetches the missing
+      // records.
       await this.#buffer.sync();
       const bytes = await this.#reserve.use(() => saveProgress(this.#path, progress));
       this.#saved = state;
@@ -77,7 +78,7 @@ export class ProgressSaver {
       await this.#buffer.log.trim(Math.min(takenPosition, replication.settled.floor, ...floors));
       await this.#reserve.keep(bytes);
     } catch (error) {
-      // After another crash, the old checkpoint would skip the new records at those positions.
+      // Blocks appends while the old checkpoint is ahead of the buffer: after another crash it would skip the new records.
       if (this.#isCheckpointAhead) this.#buffer.refusal = error;
       this.#log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the checkpoint');
     }

@@ -76,7 +76,7 @@ export class DeadLetterStore {
     return letters;
   }
 
-  /** Discards the letters that are lost, so that each is reported once. */
+  /** Reports dead letters lost to disk damage, and marks them as removed so that each is reported only once. */
   async #reportDamage(directory: string): Promise<void> {
     const ids = this.#log.gaps
       .flatMap(({ fromPosition: from, toPosition: to }) => Array.from({ length: to - from + 1 }, (_, at) => from + at))
@@ -84,7 +84,7 @@ export class DeadLetterStore {
     if (ids.length === 0) return;
     const lost = `Up to ${ids.length} dead letters are lost.`;
     await recordDamage(dirname(directory), { code: 'DATA_DAMAGED', file: directory, lost });
-    // On a full disk they are reported again at the next start.
+    // If this fails, as on a full disk, the lost letters are reported again at the next start.
     await this.remove(ids).catch(() => {});
   }
 

@@ -7,24 +7,24 @@ import { OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
 export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInherited' | 'onBatch'> {
   client: FeedClient;
-  /** No other gateway commits cursors or waits for sequence numbers. */
+  /** True if there is no other gateway, so none commits cursors or needs this one's sequence numbers. */
   isOnlyGateway: boolean;
   buffer: Pick<RecordBuffer, 'end' | 'log' | 'sync'>;
   /** Every buffer record below this position is settled in the store, and durable in the buffer. */
   settledPosition: () => number;
-  /** Sends the standby the sequence numbers that a commit covers, since it will not read their messages. */
+  /** Sends the standby gateway the sequence numbers that a commit covers, since it will never read those messages itself. */
   beforeCommit: () => void;
   /** Brokers that are gone for good. */
   removed?: readonly string[] | undefined;
 }
 
-/** Links come up in the first seconds of a mesh; later, new brokers are rare. */
+/** Brokers are discovered more often in the first `eagerMs`, while the mesh's links come up; later, new brokers are rare. */
 const DISCOVERY = { eagerIntervalMs: 1_000, eagerMs: 30_000, intervalMs: 3_000 };
 const REFRESH_INTERVAL_MS = 10_000;
 const TIMEOUT_MS = 5_000;
 /** How long a status request waits for the brokers. */
 const REFRESH_WAIT_MS = 500;
-/** With many devices commits slow down, so that they take at most `costShare` of the time. */
+/** The cursor commit interval grows with the number of devices, so that commits take at most `costShare` of the time. */
 const COMMIT = { intervalMsMin: 500, intervalMsMax: 5_000, costShare: 0.02 };
 
 /** Consumes the feeds of all brokers, and commits a cursor once the store has everything below it. */
@@ -147,7 +147,7 @@ export class FeedConsumer {
     }
   }
 
-  /** Everything is committed, and the only broker is in this process, where it reports each change. */
+  /** True if no polling is needed: everything is committed, and the only broker is in this process and pushes its changes. */
   get #isIdle(): boolean {
     const { client, delivery, isOnlyGateway } = this.#options;
     const journal = delivery.journals.current(client.localOrigin ?? '');

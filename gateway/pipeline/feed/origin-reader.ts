@@ -15,7 +15,7 @@ export interface OriginReaderOptions {
   site: string;
   gateway: string;
   client: Pick<FeedClient, 'request' | 'send' | 'localOrigin'>;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   log: Logger;
   delivery: Delivery;
@@ -31,7 +31,7 @@ export interface OriginReaderOptions {
   onBatch: () => void;
 }
 
-/** The long poll is short, since a request or its response may be lost. */
+/** The long poll's duration. It is short, since a request or its response may be lost. */
 const WAIT_MS = 5_000;
 /** Doubles with each timeout, so that a batch gets through a slow link. */
 const TIMEOUT_MS = { min: 5_000, max: 160_000 };
@@ -43,7 +43,7 @@ export class OriginReader {
   readonly #origin: string;
   readonly #options: OriginReaderOptions;
   readonly #gained = new Set<number>();
-  /** By shard: when this reader last continued from a cursor that it had not reached itself. */
+  /** By shard: when this reader last resumed from a committed cursor instead of its own position, as after a failover. */
   readonly #resumedMs = new Map<number, number>();
   #rules = { version: '', history: new RuleHistory() };
   #interrupted = new AbortController();
@@ -86,7 +86,7 @@ export class OriginReader {
     const offsets = before?.partitions.map(({ offset }) => offset) ?? [];
     const state = await client.request({ type: 'state', origin: this.#origin }, this.#timeoutMs, signal);
     if (signal.aborted) return undefined;
-    // Another response has replaced the journal meanwhile.
+    // Starts over if another response has replaced the journal during the request.
     if (delivery.journals.current(this.#origin) !== before) return this.refresh(signal);
     if (state.type !== 'state') {
       if (before !== undefined) before.state = 'unreachable';
@@ -95,7 +95,7 @@ export class OriginReader {
     const journal = before?.epoch === state.epoch ? before : this.#open(state.epoch, before);
     const behind = state.shards.find(({ shard, received }) => received < (offsets[shard] ?? 0));
     if (journal === before && behind !== undefined) {
-      // A restored backup. A fetch beyond its end makes the broker start a new epoch.
+      // The broker is behind our offset, so it was restored from a backup. A fetch beyond its end makes it start a new epoch.
       const from: [number, number][] = [[behind.shard, offsets[behind.shard] as number]];
       client.send({ type: 'fetch', origin: this.#origin, epoch: state.epoch, from, waitMs: 0 });
       return undefined;
@@ -150,7 +150,7 @@ export class OriginReader {
       if (isAtEnd) journal.polledMs = clock.wallMs();
       if (batch === TIMED_OUT) this.#timeoutMs = Math.min(TIMEOUT_MS.max, 2 * this.#timeoutMs);
       if (batch.type !== 'batch' || signal.aborted) return;
-      // The journal also trims what another owner has committed, which is no loss.
+      // Rechecks the cursors before declaring a loss, since the broker also trims what another gateway has committed.
       if (batch.advances.some(({ lost }) => lost > 0) && !(await this.#isCurrent(journal, owned, signal))) return;
       this.#options.onBatch();
       await this.#ingest(journal, batch, stopped);

@@ -1,7 +1,7 @@
 import type { FeedMessages } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
-/** A round of this size amortizes its syncs, and still fits the broker's backlog window, so no publisher is throttled. */
+/** The target load of one fetch round: enough to amortize its syncs, but too little for the broker to throttle publishers. */
 const ROUND = { messages: 1_500, bytes: 256 * 1_024 };
 const HALVINGS_MAX = 4;
 
@@ -10,7 +10,7 @@ export class FetchPacer {
   readonly #clock: Clock;
   readonly #intervalMs: number;
   #sinceMs: number;
-  /** The load fetched since `#sinceMs`, in rounds. */
+  /** The load fetched since `#sinceMs`, as a multiple of ROUND. */
   #load = 0;
 
   constructor(clock: Clock, intervalMs: number) {
@@ -23,7 +23,7 @@ export class FetchPacer {
     this.#load += Math.max(length / ROUND.messages, bytes.length / ROUND.bytes);
   }
 
-  /** Ends a round. */
+  /** Ends a fetch round, and returns how long to pause before the next. */
   pauseMs(): number {
     const nowMs = this.#clock.monotonicMs();
     // Do not average a burst over a long preceding silence.
@@ -32,7 +32,7 @@ export class FetchPacer {
     const periodMs = this.#intervalMs / 2 ** halvings;
     this.#sinceMs = nowMs;
     this.#load = 0;
-    // All readers of all gateways wake together, so that their batches share syncs.
+    // Aligns the pause to the wall clock, so that all gateways' readers wake together and their batches share syncs.
     return periodMs - (this.#clock.wallMs() % periodMs);
   }
 }

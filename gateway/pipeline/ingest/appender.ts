@@ -14,12 +14,12 @@ import { keyOf } from './classifier.ts';
 
 const RETRY_MS = 250;
 
-/** The appender may keep a reference to the batch. */
+/** Readings and other records to append to the buffer. The appender may keep a reference to the batch. */
 export interface Appendable {
   batch: ReadingBatch;
   /** Gap, health and link gap records. Their order relative to the readings does not matter. */
   records: Readable[];
-  /** While a trace runs: the records that the observer knows, by index in the batch. */
+  /** Set during `lattice trace`: the record objects that the tracer is following, by index in the batch. */
   traced?: Map<number, Readable> | undefined;
   /** Set by the appender: the batch's readings as buffer records, then `records`. */
   encoded?: RecordRun;
@@ -68,8 +68,8 @@ export class Appender {
   }
 
   /**
-   * For the feed, whose broker keeps the messages until their cursor is committed: it does not wait for a sync. Retries until all is in
-   * the buffer; rejects when the signal aborts first.
+   * Appends a feed batch without waiting for a sync, since the broker keeps the messages until their cursor is committed. Retries
+   * until all of it is in the buffer; rejects if the signal aborts first.
    */
   async append(taken: Appendable, signal: AbortSignal): Promise<void> {
     const { clock, buffer, mustSync, waitForOutputs } = this.#options;
@@ -92,7 +92,7 @@ export class Appender {
     }
   }
 
-  /** For a message outside the feed. One attempt, which resolves once all is durable. */
+  /** Appends a message from outside the feed, without retries. Resolves once its records are durable. */
   async appendOnce(taken: Appendable): Promise<void> {
     for (const block of blocksOf(taken, Number.POSITIVE_INFINITY)) await this.#append(block, taken, false);
   }

@@ -4,9 +4,9 @@ import { type DedupIndex, fingerprintOf, type ReadingKey } from '../accounting/i
 
 export type Verdict =
   | 'new'
-  /** New, under a number that an earlier reading of the same boot had. */
+  /** A new reading that reuses the sequence number of an earlier reading of the same boot. */
   | 'renumbered'
-  /** New, at the timestamp of an earlier point. */
+  /** A new reading with the same timestamp as an earlier point, which it overwrites. */
   | 'overwrite'
   /** Read from the feed a second time, after a crash or failover. */
   | 'replay'
@@ -15,7 +15,7 @@ export type Verdict =
 
 /** Timestamps remembered per device; an overwrite of an older point is not noticed. */
 const STAMPS_MAX = 256;
-/** A double holds this many fractions of a millisecond beside a Unix time. */
+/** `seq` modulo this is stored as a timestamp's fraction; a double has room for this many beside a Unix time in ms. */
 const FRACTIONS = 2_048;
 
 interface History {
@@ -24,12 +24,12 @@ interface History {
   stamps: number[];
   count: number;
   newest: number;
-  /** The latest renumbered reading without a timestamp. */
+  /** Identifies the latest reading that reused a sequence number, so that a retry of it is recognized as a duplicate. */
   last: string | undefined;
 }
 const HISTORY = new Column<DeviceRow, History>(DeviceRow);
 
-/** One reading of a batch. Its values are rarely needed. */
+/** A view of one reading in a batch. It decodes the values only on demand, since they are rarely needed. */
 class Cursor {
   batch = new ReadingBatch();
   index = 0;
@@ -57,7 +57,7 @@ export class Classifier {
     this.#table = table;
   }
 
-  /** `mayBeReplay`: the dedup index may know the reading from this very message. */
+  /** Decides whether a reading is new or repeated. `mayBeReplay`: this same message may have been read from the feed before. */
   classify(batch: ReadingBatch, index: number, mayBeReplay: boolean): Verdict {
     const row = (batch.shapes[index] as Shape).device;
     if (row.isProbe) return 'new';
@@ -77,7 +77,8 @@ export class Classifier {
       return isRepeated ? 'overwrite' : 'new';
     }
     if (isRepeated) return 'duplicate';
-    // Older checkpoints have no marks to compare with. If it is a retry, it overwrites its own point.
+    // Older checkpoints lack the data to detect a restart, so the reading is stored. If it is a retry, it overwrites its own
+    // point.
     if (run.marks === undefined && isKeyedByTime) return 'replay';
     if (!run.isRestart(reading, seq)) return mayBeReplay && !isSeen ? 'replay' : 'duplicate';
     run.noteRestart(reading, seq);
@@ -87,7 +88,7 @@ export class Classifier {
     return history.last === before ? 'duplicate' : 'renumbered';
   }
 
-  /** Call before the shards' messages may be read again. */
+  /** Clears the shards' duplicate-detection state. Call it before their messages may be read from the feed again. */
   forget(shards: ReadonlySet<number>): void {
     for (const row of this.#table.rows()) if (shards.has(HISTORY.get(row)?.shard ?? NONE)) HISTORY.set(row, undefined);
     for (const shard of shards) this.#dedupIndex.forgetSeen(shard);

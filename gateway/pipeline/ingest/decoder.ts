@@ -35,7 +35,7 @@ import { Plans, Scanner } from './plans/index.ts';
 type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 
-/** A message with its time and identity, which alone decide its points. */
+/** A received message with its receive time and identity, which alone determine the points that it produces. */
 export interface Arrival extends RuledMessage {
   /** The feed's shard. */
   shard?: number;
@@ -45,14 +45,14 @@ export interface Arrival extends RuledMessage {
   era?: ClockEra | undefined;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
-  /** Whether it shows the device's present state, even if the clock was set back. */
+  /** Whether the message shows the device's present state, even if the clock was set back. */
   isLive: boolean;
   /** Whether another gateway owned the shard when it was received. */
   isInherited: boolean;
   mayBeReplay: boolean;
   /** The dedup index may lack readings that were counted before this time. */
   resumedMs?: number | undefined;
-  /** Where its outcomes are counted; undefined for a message from outside the feed. */
+  /** The counters for the message's outcomes; undefined for a message from outside the feed. */
   counts: Outcomes | undefined;
 }
 
@@ -95,7 +95,7 @@ export interface DecoderOptions {
     /** Called first. Removes the reading's fields that exceed a limit on names, and adds an issue for each. */
     noteUpdate?: (update: DeviceUpdate, arrival: Arrival) => void;
     /**
-     * Keeps no reference to the batch, since a duplicate is taken back afterwards. A reading whose shape may be new comes
+     * Must not keep the batch, since a duplicate is removed from it afterwards. A reading that may have new field names is passed
      * alone, and is rejected if this throws READING_SCHEMA.
      */
     noteBatch: (batch: ReadingBatch, from: number, to: number) => void;
@@ -118,12 +118,12 @@ export class Decoder {
   readonly #options: DecoderOptions;
   readonly #classifier: Classifier;
   readonly #plans: Plans;
-  /** Another broker's feed may still bring earlier readings of a removed device. */
+  /** When each device was removed. Another broker's feed may still deliver earlier readings, which must not bring it back. */
   readonly #removedMs = new Map<string, number>();
   #decoded = emptyDecoded(0);
   readonly #decoding: DecodeOptions;
   #nowMs = 0;
-  /** Live state has the batch's readings below this index. */
+  /** The batch's readings below this index have been passed to the device registry. */
   #noted = 0;
   /** The current message's duplicates, collected only during a trace. */
   #duplicates: StampedReading[] | undefined;
@@ -135,20 +135,23 @@ export class Decoder {
     this.#plans = new Plans(this.#decoding);
   }
 
-  /** Call before the shards' messages may be read again. */
+  /** Clears the shards' duplicate-detection state, and all plans. Call it before their messages may be read from the feed again. */
   forget(shards: ReadonlySet<number>): void {
     this.#classifier.forget(shards);
     this.#plans.clear();
   }
 
-  /** A timestamp is in the future if it is ahead of both `nowMs` and the receive time, since the broker's clock may be behind. */
+  /**
+   * Decodes one message. A timestamp counts as future only if ahead of both `nowMs` and the receive time, as a broker's clock may
+   * lag.
+   */
   decode(arrival: Arrival, nowMs: number): Decoded {
     const decoded = this.#begin(1, nowMs);
     this.#decodeOne({ addedRules: this.addedRules, ...arrival });
     return decoded;
   }
 
-  /** As `decode`. A message takes a plan if it has one, and otherwise the general decoder, which may build one. */
+  /** Like `decode`, for a fetched batch. Uses a message's cached plan if it has one, else the general decoder, which may build one. */
   decodeFetched({ origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs }: Fetched, nowMs: number): Decoded {
     const decoded = this.#begin(messages.length, nowMs);
     const { batch } = decoded;
@@ -264,7 +267,7 @@ export class Decoder {
     const { site, device } = source;
     const { boot, seq } = identity;
     if (this.#options.dedupIndex.has({ site, device, boot, seq })) return;
-    // The sequence number of a rejected reading is not missing.
+    // Declares the rejected reading's sequence number as a gap, so that it is not counted as missing.
     const gap = { boot, fromSeq: seq, toSeq: seq, cause: error.code };
     this.#decoded.records.push({ type: 'gap', site, device, atMs: receivedMs, gap });
   }
@@ -300,7 +303,7 @@ export class Decoder {
   /** Handles updates one by one, so that a rejected reading does not affect the others. */
   #decodeUpdates(message: Arrival, isBackfill: boolean): DeviceUpdate | undefined {
     this.counters.received++;
-    // After a step backwards, devices that follow mesh time are ahead for a while. `#checkFuture` refuses the others.
+    // After a backward clock step, devices on mesh time are ahead for a while, so `#checkFuture` replaces the usual future check.
     this.#decoding.nowMs = isSetBack(message.era) ? Number.POSITIVE_INFINITY : this.#nowMs;
     const updates = decodeMessage(message, this.#decoding);
     this.counters.received += Math.max(0, updates.length - 1);
@@ -363,7 +366,7 @@ export class Decoder {
   #takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, { counts, resumedMs }: Counting): void {
     const { batch, eras } = this.#decoded;
     const { device: row } = batch.shapes[index] as Shape;
-    // The dedup index files a device under the device's own shard.
+    // The dedup index is kept by the device's own shard, so a reading that came through another shard is not tracked in it.
     if (batch.shard[index] !== row.shard) markPlain(batch, index);
     const verdict = this.#classifier.classify(batch, index, mayBeReplay);
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
@@ -399,7 +402,7 @@ function stamped({ site, device, input }: DeviceUpdate, parsed: NormalReading, a
   return { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics, shard };
 }
 
-/** One reading of a message as a message of its own, so that replaying its dead letter does not store the others again. */
+/** Repackages one reading of a message as its own message, so that replaying its dead letter does not store the others again. */
 function partOf(arrival: Arrival, { site, device, toPayload }: DeviceUpdate): Arrival {
   return { ...arrival, topic: meshTopic(site, device, 'state'), payload: Buffer.from(toPayload?.() ?? '{}') };
 }
@@ -408,7 +411,7 @@ function markPlain(batch: ReadingBatch, index: number): void {
   batch.flags[index] = (batch.flags[index] as number) | FLAGS.plain;
 }
 
-/** Also marks the reading as plain if only these counts track it. */
+/** Counts a reading's outcome, and sets FLAGS.plain if the dedup index does not track it by sequence number. */
 function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Verdict, resumedMs = 0): void {
   if (verdict === 'duplicate') {
     counts.duplicates++;
@@ -421,7 +424,7 @@ function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Ve
     counts.plain++;
     return;
   }
-  // It may be a retry whose original is below the cursor. Without its own timestamp it is a new point even then.
+  // Counts as uncertain a possible retry of an already committed reading. One without its own timestamp is always a new point.
   if (batch.tieBreak[index] !== NONE) return;
   const isOld = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
   if (verdict === 'replay' || (verdict === 'new' && isOld)) counts.uncertain++;

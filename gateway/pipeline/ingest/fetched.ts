@@ -16,9 +16,9 @@ export interface Fetched {
 /** The reader's progress in a shard; see `Arrival`. */
 export interface ShardProgress {
   counts: Outcomes;
-  /** Offsets below it may be replays. */
+  /** Messages below this offset may have been read before, by this gateway or another. */
   replayEnd: number;
-  /** Offsets below it are inherited. */
+  /** Messages below this offset arrived while another gateway owned the shard. */
   inheritedEnd: number;
   resumedMs: number | undefined;
 }

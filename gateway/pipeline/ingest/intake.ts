@@ -10,9 +10,9 @@ export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'ob
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
   /** No timestamp is rejected as being in the future while this is false. Default: always true. */
   knowsTime?: (() => boolean) | undefined;
-  /** Keeps an invalid message, which is acknowledged once the result resolves. Never rejects. */
+  /** Saves an invalid message as a dead letter. The message is acknowledged once the result resolves. Never rejects. */
   onRefused: (refusal: Refusal) => unknown;
-  /** Called last for a batch of a broker's feed with an era, which is acknowledged once the result resolves. Never rejects. */
+  /** Called last for a feed batch received under an untrusted broker clock. Its acknowledgement awaits the result. Never rejects. */
   onProvisional?: (origin: string, taken: Taken) => Promise<void>;
 }
 
@@ -20,7 +20,7 @@ export class Intake extends Appender {
   readonly #options: IntakeOptions;
   readonly #decoder: Decoder;
   #tieBreak = 0;
-  /** A duplicate is not acknowledged before the original is durable. */
+  /** The latest append in progress. A duplicate waits for it, so that it is not acknowledged before the original is durable. */
   #lastTaken: Promise<void> | undefined;
 
   constructor(options: IntakeOptions, takenPosition: number) {
@@ -37,7 +37,7 @@ export class Intake extends Appender {
     return this.#decoder.addedRules;
   }
 
-  /** Call before the shards' messages may be read again. */
+  /** Clears the shards' duplicate-detection state. Call it before their messages may be read from the feed again. */
   forget(shards: ReadonlySet<number>): void {
     this.#decoder.forget(shards);
   }
@@ -75,7 +75,7 @@ export class Intake extends Appender {
     await Promise.all(refusals.map(this.#options.onRefused));
   }
 
-  /** One attempt. Resolves with the refusals, which the caller has to keep. `nowMs` replaces the clock in judging `ts`. */
+  /** Ingests one message without retries, and resolves with the rejections for the caller to save. `nowMs` is used to validate `ts`. */
   async takeOne(arrival: Arrival, nowMs = this.#nowMs()): Promise<Refusal[]> {
     const decoded = this.#decoder.decode(arrival, nowMs);
     if (!isEmpty(decoded)) {

@@ -15,7 +15,7 @@ const IN_FLIGHT_MAX = 2_000;
 const UNACKNOWLEDGED_MAX = 1_000;
 const KEEPALIVE_S = 15;
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Longer than a broker restart, since unread messages wait at the lost broker. */
+/** The wait before failing over to another broker. It outlasts a broker restart, since unread messages are at the lost broker. */
 const FAILOVER_DELAY_MS = 5_000;
 /** How long to wait for pending PUBACKs before switching brokers. */
 const LEAVE_TIMEOUT_MS = 2_000;
@@ -183,7 +183,7 @@ export class MeshClient {
     });
   }
 
-  /** Unacknowledged messages stay in the session, and are redelivered on the next connection. */
+  /** Disconnects from the broker. Unacknowledged messages stay in the session, and are redelivered on the next connection. */
   #leave(): void {
     const client = this.#client;
     if (client === undefined || this.#isLeaving) return;
@@ -210,7 +210,7 @@ export class MeshClient {
       keepalive: KEEPALIVE_S,
       connectTimeout: CONNECT_TIMEOUT_MS,
       reconnectPeriod: 0,
-      // Messages queued during an outage would be stale, and are never readings.
+      // Does not queue QoS 0 messages during an outage: they would be stale, and they are never readings.
       queueQoSZero: false,
       resubscribe: false,
       // MQTT.js's debug logging costs 1% of a busy gateway's CPU even when it is disabled.

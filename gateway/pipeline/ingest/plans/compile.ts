@@ -21,7 +21,7 @@ import { type FieldSource, SLOTS, type Template } from './template.ts';
 
 const PAYLOAD_BYTES_MAX = 2_048;
 
-/** A message that gave one reading and nothing else. */
+/** A message that decoded to exactly one reading, from which a template can be compiled. */
 export interface Example {
   message: InputMessage;
   update: DeviceUpdate;
@@ -46,7 +46,7 @@ export function compile(
   const header = { tsSlot: slotOf('ts'), seqSlot: slotOf('seq'), bootSlot: slotOf('boot'), timeSlot: slotOf('time') };
   const numberIn = (slot: number): number | undefined => (slot === NONE ? undefined : Number(sent[slot]));
   if (reading.seq !== numberIn(header.seqSlot) || reading.boot !== sent[header.bootSlot]) return undefined;
-  // A `time` that gave no timestamp proves nothing about its use.
+  // If the payload's `time` field produced no timestamp, the example cannot show how it is used, so no template is built.
   const isTimed = header.timeSlot === NONE ? reading.tsMs === numberIn(header.tsSlot) : reading.tsMs !== undefined;
   if (!isTimed || (header.tsSlot !== NONE && !reading.isKeyedByTime)) return undefined;
 
@@ -103,12 +103,12 @@ export function isStateTopic(topic: string): boolean {
   return /^mesh\/(?:[^/]+\/){3}state$/.test(topic);
 }
 
-/** An object on `state`, or a bare value, unless its name could make it a timestamp. */
+/** Whether the payload is a JSON object on a `state` topic, or a bare value whose metric name is not a header key such as `ts`. */
 function isSimple({ message, reading }: Example, text: string): boolean {
   return text.includes('{') ? isStateTopic(message.topic) : !Object.keys(reading.metrics).some(isHeaderKey);
 }
 
-/** Other values for the slots, such that no two slots change alike: the nth boolean flips by the bits of n. */
+/** Trial values for the slots, chosen so that each slot changes differently: the nth boolean flips according to the bits of n. */
 function variations(slots: readonly Slot[], sent: readonly string[]): string[][] {
   const booleans = slots.filter(({ kind }) => kind === SLOTS.boolean);
   return Array.from({ length: booleans.length.toString(2).length }, (_, bit) =>

@@ -38,7 +38,7 @@ interface Topic {
   shard: number;
   /** A linked list, newest first. */
   plans: Plan | undefined;
-  /** Each message earns one, and compiling costs COMPILE_COST. */
+  /** A rate limit on compiling templates: each message of the topic earns one credit, and compiling costs COMPILE_COST. */
   credit: number;
 }
 
@@ -55,15 +55,15 @@ export const PLAN_LIMITS = {
   /** After this long, a message takes the general decoder, which refreshes the device's input, label and units in the CRDT state. */
   ageMsMax: 5 * 60_000,
 } as const;
-/** In messages. Limits wasted compilation for a topic whose payloads keep changing shape. */
+/** A topic may compile once per this many messages, which limits wasted work if its payloads keep changing shape. */
 const COMPILE_COST = 256;
 const CREDIT_MAX = PLAN_LIMITS.plansPerTopicMax * COMPILE_COST;
 const ESTIMATED = TIME_QUALITIES.indexOf('est');
 const UNTIMED = TIME_QUALITIES.indexOf('none');
 
 /**
- * Decodes a message like an earlier one of its topic, from bytes straight into a batch. A plan depends on no state but its
- * device's row and its basis: settings are fixed for the process, and names once admitted stay so.
+ * The fast path: decodes a message that resembles an earlier one of its topic from bytes straight into a batch. A plan depends
+ * only on its device's row and declarations, since settings are fixed for the process and admitted field names stay admitted.
  */
 export class Plans {
   readonly #timeZone: string;
@@ -71,7 +71,7 @@ export class Plans {
   readonly #topics = new Map<number, Topic>();
   readonly #templates: Templates;
   #clearedMs = 0;
-  /** Devices with a synchronized clock send the same text for a second. */
+  /** Caches the last parsed time string, since devices with synchronized clocks all send the same one for a second. */
   #lastTime: ReadTime | undefined;
 
   constructor(decoding: DecodeOptions) {
@@ -85,8 +85,8 @@ export class Plans {
   }
 
   /**
-   * Adds the message's reading with all that its payload decides; `tieBreak` is 0 if it needs one. Returns false if the message
-   * has to take the general decoder. `scanner` is over the messages' bytes.
+   * Decodes a message into the batch with a cached plan; returns false if it needs the general decoder. A reading that needs a
+   * tie break gets 0, for the caller to replace. `scanner` is over the messages' bytes.
    */
   read(scanner: Scanner, messages: FeedMessages, at: number, batch: ReadingBatch, nowMs: number): boolean {
     const topic = this.#topicOf(scanner, messages, at);
@@ -96,7 +96,7 @@ export class Plans {
     for (let plan = topic.plans; plan !== undefined; plan = plan.next) {
       const { template, shape, boot, checkedMs } = plan;
       if (!fits(plan, scanner, messages, at)) continue;
-      // An earlier message may be from before the device's removal.
+      // Rejects an expired plan, and a message older than its plan, which may date from before the device's removal.
       if (receivedMs < checkedMs || receivedMs - checkedMs > PLAN_LIMITS.ageMsMax) return false;
       if (shape.device.isDeleted || shape.units !== plan.units || plan.basis?.isCurrent() === false) return false;
       if (boot !== undefined && !scanner.hasText(template.bootSlot, boot)) return false;
@@ -112,7 +112,7 @@ export class Plans {
     return false;
   }
 
-  /** Call after the general decoder has made the batch's last reading from the message, and nothing else. */
+  /** Builds a plan from a message. Call it after the general decoder has made exactly one reading from it, the batch's last. */
   learn(
     scanner: Scanner,
     messages: FeedMessages,
@@ -232,7 +232,7 @@ function without(plan: Plan | undefined, replaced: Plan | undefined, count: numb
   return plan;
 }
 
-/** Leaves the payload's values in the scanner. */
+/** Whether the message matches the plan. On a match, the scanner holds the payload's values. */
 function fits({ template, account, texts }: Plan, scanner: Scanner, messages: FeedMessages, at: number): boolean {
   return (
     account === messages.accounts[messages.account[at] as number] &&

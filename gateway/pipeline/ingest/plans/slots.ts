@@ -47,7 +47,7 @@ export function slotsOf(text: string, rules: PayloadRules | undefined): Slot[] |
 type Role = Slot['role'] | 'constant' | undefined;
 
 function ownRole(key: string, kind: number, depth: number): Role {
-  // A string may hold JSON that was encoded twice.
+  // A payload that is just a string gets no template, since the string may hold JSON that was encoded twice.
   if (!isHeaderKey(key)) return kind !== SLOTS.text ? 'value' : depth > 0 ? 'constant' : undefined;
   if (depth > 1) return undefined;
   if (kind === SLOTS.number) return key === 'ts' || key === 'seq' ? key : undefined;

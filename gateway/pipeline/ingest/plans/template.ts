@@ -10,7 +10,7 @@ export interface FieldSource {
   slot: number;
   convert: Converter | undefined;
   constant: number | string;
-  /** A value outside these takes the general decoder, which reports it. */
+  /** The valid range. A value outside it is left to the general decoder, which reports it. */
   min: number;
   max: number;
 }
@@ -27,7 +27,7 @@ export interface Template {
   seqSlot: number;
   bootSlot: number;
   timeSlot: number;
-  /** Texts that decide names, such as a probe's id. Each plan has its own. */
+  /** Slots whose text determines field names, such as a sensor's id. Each plan stores the texts that it expects there. */
   boundSlots: readonly number[];
   /** Reads the text in `timeSlot`; see PayloadRules. */
   timeOf: ((text: string, receivedMs: number) => unknown) | undefined;
@@ -128,7 +128,7 @@ export class Scanner {
       this.values[slot] = first === start ? size : -size;
       return at;
     }
-    // A bare 1234E5 or a long row of digits may be an identifier.
+    // Leaves a bare 1234E5 or long run of digits to the general decoder, since it may be an identifier.
     const text = isBare ? '' : bytes.toString('latin1', start, at);
     this.values[slot] = Number(text);
     return JSON_NUMBER.test(text) && Math.abs(Number(text)) <= Number.MAX_SAFE_INTEGER ? at : MISMATCH;
@@ -141,7 +141,7 @@ export class Scanner {
     return word === FALS && at + 4 < end && this.bytes[at + 4] === LOWER_E ? at + 5 : MISMATCH;
   }
 
-  /** Printable ASCII without escapes, up to the closing quote. After a leading colon, `parsePayload` suspects a repeated key. */
+  /** Scans a string of printable ASCII without escapes. Refuses a leading colon, which `parsePayload` takes for a repeated key. */
   #text(slot: number, start: number, end: number): number {
     const { bytes } = this;
     if (bytes[start] === COLON) return MISMATCH;

@@ -12,7 +12,7 @@ export class Templates {
   readonly #decoding: DecodeOptions;
   readonly #countMax: number;
   readonly #byKey = new Map<string, Template>();
-  /** The latest for each kind of topic, set of declarations and list of fields, which spares a fleet's other devices the compilation. */
+  /** The latest template for each topic kind, set of declarations and field list, so that similar devices need not compile again. */
   readonly #byForm = new Map<string, Template>();
 
   constructor(decoding: DecodeOptions, countMax: number) {
