@@ -5,7 +5,7 @@ export function isClosed(account: ReadingAccount): boolean {
   return account.missing === 0 && account.lost === 0;
 }
 
-/** Sequence numbers also reveal losses upstream of the brokers. */
+/** The losses found from devices' sequence numbers, which include those between a device and its broker. */
 export function sequenceLines({ missing, dropped, lost }: ReadingAccount): string[] {
   if (missing + dropped + lost === 0) return [];
   return [`Devices  by sequence number: ${count(missing)} missing, ${count(dropped)} dropped, ${count(lost)} lost`];

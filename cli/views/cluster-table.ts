@@ -47,7 +47,7 @@ function stateOf({ name, isUp, seems = 'alive' }: Member, leader: string | undef
     case 'left':
       return 'STOPPED';
     case 'alive':
-      // The reporting member has no connection to itself.
+      // `isUp` is undefined for the reporting member, which has no connection to itself.
       return isUp === undefined ? (name === leader ? 'up' : '–') : isUp ? 'up' : 'UNREACHABLE';
   }
 }

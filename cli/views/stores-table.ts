@@ -33,7 +33,7 @@ export function storesTable(gateways: readonly Pick<GatewayStatus, 'stores'>[]):
   ].join('\n');
 }
 
-/** For a store that acknowledges before it is durable. */
+/** Status lines on unflushed and resent records, for a store that acknowledges writes before they are durable. */
 function replayLines(name: string, seen: readonly StoreStatus[]): string[] {
   const windows = seen.flatMap(({ replay }) => replay ?? []);
   if (windows.length === 0) return [];
@@ -56,7 +56,7 @@ function replayLines(name: string, seen: readonly StoreStatus[]): string[] {
 
 function faultLine({ name, fault }: StoreStatus): string[] {
   if (fault === undefined) return [];
-  // A newer gateway may know more codes.
+  // The lookup may fail, since a newer gateway can report a code that this version does not know.
   const remedy = ERROR_CODES[fault.code as ErrorCode]?.remedy ?? '';
   return [`${name} is down (${fault.code}): ${fault.reason} ${remedy}`.trimEnd()];
 }

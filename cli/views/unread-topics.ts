@@ -20,7 +20,7 @@ export function unreadTable({ unread, omitted }: Unread): string {
   ].join('\n');
 }
 
-/** The notice in `status`. It has no samples, since people paste that output. */
+/** The `status` line on topics that no input decodes. It shows no sample payloads, since people share that output. */
 export function unreadLines({ unread, omitted }: Unread): string[] {
   const named = unread.slice(0, NAMED_MAX).map(({ topic, account }) => oneLine(`${topic} (${account})`));
   const rest = unread.length > NAMED_MAX || omitted > 0 ? ['other topics'] : [];

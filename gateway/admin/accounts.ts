@@ -32,7 +32,7 @@ export async function listAccounts(site: AccountSite): Promise<Output<typeof ADM
   return { configured: site.accounts, records: [...directory.records], lockOuts: [...directory.lockOuts] };
 }
 
-/** Pairs of device and key id. Brokers replicate them, so one broker is enough. */
+/** The id of the site key that each device last logged in with. Brokers replicate this, so one broker is enough. */
 export function listKeyUse(site: AccountSite): Promise<[string, string][]> {
   return withBrokers(site, ([client]) => readKeyUse(client as MqttClient, site.site));
 }
@@ -45,7 +45,7 @@ export function adminAccount(siteKey: string): { username: string; password: str
   return { username: ADMIN_USERNAME, password: derivedPassword(siteKey, 'operator', ADMIN_USERNAME) };
 }
 
-/** Works with every broker that is online. Rejects with UNREACHABLE if there is none, or one disconnects. */
+/** Runs `work` with a client for every online broker. Rejects with UNREACHABLE if there is none, or one disconnects. */
 export async function withBrokers<T>(
   { siteKey, brokers, tls }: AccountSite,
   work: (clients: MqttClient[]) => Promise<T>,

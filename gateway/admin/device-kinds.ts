@@ -2,7 +2,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { type Convention, descriptorOf, type Login } from '../../core/inputs/index.ts';
 import { hostPort } from '../../core/net/index.ts';
 
-/** Topic trees that hold many devices. */
+/** Matches topic trees that many devices share, so that no device name may grant one of them whole. */
 const SHARED_TREE =
   /^(mesh|lattice|home|homeassistant|tele|stat|cmnd|tasmota|zigbee2mqtt|shellies|esphome|rtl_433|v3|application|homie|homie\/5|spBv1\.0)\/#$/;
 
@@ -15,7 +15,7 @@ export function kindGrants(kind: Convention, device: string): { publish: string[
   return { publish: named(publish), subscribe: named(subscribe) };
 }
 
-/** The firmware's settings, alone and with instructions. */
+/** The MQTT settings to enter in a firmware: as bare lines (`settings`), and with instructions (`text`). */
 export function kindSetup(
   kind: Convention,
   login: Login,

@@ -6,7 +6,7 @@ import type { Coordinator } from '../cluster/coordination/index.ts';
 
 /** One key for each device of the site. */
 const PREFIX = 'lattice/labels/devices/';
-/** '0' follows '/'. */
+/** The exclusive end of the PREFIX key range: '0' follows '/' in ASCII. */
 const END = 'lattice/labels/devices0';
 /** Written with each change, so that a poll needs to read only this key. */
 const CHANGED_KEY = 'lattice/labels/changed';

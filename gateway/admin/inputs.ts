@@ -25,9 +25,9 @@ import type { FeedClient } from '../pipeline/feed/index.ts';
 export interface SiteInputsOptions {
   config: InputsConfig;
   feed: Pick<FeedClient, 'request'>;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
-  /** Brokers cannot classify the topics of an account that announces them, so each gateway lists the unread topics of its shards. */
+  /** Asks each gateway for the undecoded topics of its shards. Brokers cannot tell, for accounts that announce topics by discovery. */
   unreadAtGateways: (sampled: string | undefined) => Promise<UnreadList[]>;
   fieldsOf: DraftContext['fieldsOf'];
   explain: (message: { topic: string; payload: Buffer; account: string }, added: readonly InputRule[]) => Explanation;
@@ -109,7 +109,7 @@ export class SiteInputs {
   async #gather(query: InputsQuery) {
     const [{ answers, unreachable }, ofGateways] = await Promise.all([
       this.#ask(query),
-      // Only brokers know what a reader's ACL allows.
+      // Asks the gateways only for an operator, since they cannot filter topics by a reader's ACL as brokers do.
       query.user.role === 'operator' ? this.#options.unreadAtGateways(query.sampled) : [],
     ]);
     const all = answers.flatMap(({ rules }) => rules.flatMap((each) => addedRuleSchema.safeParse(each).data ?? []));

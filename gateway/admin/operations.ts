@@ -7,7 +7,7 @@ import { isMeshName } from '../../core/protocol/index.ts';
 
 const GRACE_MS_MAX = 365 * 86_400_000;
 const access = 'admin';
-/** Room for a release's chunk hashes, or an account's ACL. */
+/** 1 MiB, enough for a release's chunk hashes or an account's ACL. */
 const bodyLimit = 1024 * 1024;
 const device = z.string().refine(isMeshName, 'must be a device name');
 

@@ -11,7 +11,7 @@ import type { Output } from '../../core/gateway-client/index.ts';
 import { siteRootKey } from '../cluster/audit-log/index.ts';
 import type { ADMIN } from './operations.ts';
 
-/** What commands need from the site key. A gateway performs it for a client that has no key. */
+/** The operations that need the site key. A gateway performs them for a client that does not have the key. */
 export interface SiteKeys {
   publicKeys(): Promise<Output<typeof ADMIN.publicKeys, 'response'>>;
   /** Without an issue number, the plain derived password. */
@@ -32,8 +32,8 @@ export function localSiteKeys(siteKey: string): SiteKeys {
 }
 
 /**
- * A release that one of the site's keys signed, with the signature that the authenticated caller trusts: that of the key behind
- * its download token, or else of the current key. So a rotation strands neither old releases nor devices that have yet to move.
+ * Re-signs a release with the site key that the caller trusts: the one behind its download token, or else the current one. After
+ * a key rotation, old releases thus stay usable, also for devices that are still on a previous key.
  */
 export function releaseFor(keys: SiteKeyRing, release: Release, authorization: string | undefined): Release {
   const all = allSiteKeys(keys);

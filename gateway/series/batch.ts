@@ -2,7 +2,7 @@ import { type MetricValue, type StampedReading, TIME_QUALITIES } from '../../cor
 import type { Shape } from './rows.ts';
 
 export const FLAGS = {
-  /** Counted by the feed's cursors alone. */
+  /** The reading is not tracked by sequence number; only the brokers' feed cursors count it. */
   plain: 1,
   /** Describes the device at its timestamp, not at its receipt: a backfill, or an older reading of a message. */
   history: 2,
@@ -14,7 +14,7 @@ export const FLAGS = {
   inherited: 16,
   /** Its timestamp derives from the receive time. */
   receiveTimed: 32,
-  /** Its message is not canonical JSON, so live views need it republished. */
+  /** The message is not in Lattice's own JSON format, so its values are republished for live views. */
   decoded: 64,
   /** Its device was removed after it was received: it is stored, but leaves no live state. */
   removed: 128,
@@ -34,9 +34,9 @@ export class ReadingBatch {
   readonly shapes: Shape[] = [];
   tsMs: Float64Array;
   receivedMs: Float64Array;
-  /** Or NONE. */
+  /** The reading's sequence number, or NONE. */
   seq: Float64Array;
-  /** Or NONE. */
+  /** Sub-millisecond digits that keep a reading without its own identity distinct in the store, or NONE. */
   tieBreak: Int32Array;
   /** The shard of its message. */
   shard: Uint8Array;
@@ -50,7 +50,7 @@ export class ReadingBatch {
   values: Float64Array;
   readonly strings: string[] = [];
 
-  /** Columns grow beyond `capacity` as needed, so do not keep one across an append. */
+  /** Columns are reallocated when they outgrow `capacity`, so do not keep a reference to one across an append. */
   constructor(capacity = 1) {
     this.tsMs = new Float64Array(capacity);
     this.receivedMs = new Float64Array(capacity);
@@ -80,7 +80,7 @@ export class ReadingBatch {
     this.shapes.pop();
   }
 
-  /** `shape` is that of `reading.metrics`. */
+  /** Appends a reading object and returns its index. `shape` must describe the fields of `reading.metrics`. */
   append(shape: Shape, reading: StampedReading, receivedMs = reading.tsMs, flags = 0): number {
     const index = this.add(shape);
     this.tsMs[index] = reading.tsMs;
@@ -127,7 +127,7 @@ export class ReadingBatch {
     return kind === 'number' ? value : kind === 'boolean' ? value === 1 : (this.strings[value] as string);
   }
 
-  /** Allocates an object, so it is only for rare paths: dead letters, traces, overflow. */
+  /** The reading as an object. This allocates, so it is only for rare paths: dead letters, traces, overflow. */
   reading(index: number): StampedReading {
     const { device: row, series } = this.shapes[index] as Shape;
     const optional = (value: number | undefined): number | undefined => (value === NONE ? undefined : value);

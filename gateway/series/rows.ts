@@ -5,7 +5,7 @@ export interface Row {
   readonly cells: unknown[];
 }
 
-/** One stage's cell in every row of a kind. Declare it at module level. */
+/** Gives one pipeline stage a typed slot for its own state in every row of a kind. Declare it at module level. */
 export class Column<R extends Row, T> {
   readonly #index: number;
 
@@ -39,7 +39,7 @@ export class SeriesRow implements Row {
 
 export type ValueKind = 'number' | 'boolean' | 'string';
 
-/** The fields of a reading, in order, with their types. A device's readings of one form share it. */
+/** The ordered, typed field list of a reading. A device's readings with the same fields share one Shape. */
 export class Shape implements Row {
   static columns = 0;
   readonly cells: unknown[] = new Array(Shape.columns);
@@ -49,7 +49,7 @@ export class Shape implements Row {
   /** This many fields are metrics; original strings and the list of unavailable metrics follow them. */
   readonly metricCount: number;
   readonly unavailable: readonly string[] | undefined;
-  /** Of metrics outside the metric table, as the device last stated them. */
+  /** The units of metrics that are not in the built-in metric table, as the device last stated them. */
   units: Record<string, string> | undefined;
 
   constructor(device: DeviceRow, stored: StoredFields, metricCount: number, unavailable?: readonly string[]) {
@@ -74,7 +74,7 @@ export class Shape implements Row {
 export type StoredFields = Readonly<Record<string, MetricValue>>;
 
 const SHAPES_MAX = 16;
-/** Above the limit on a device's metric names and their texts. Further fields get rows that are not remembered. */
+/** Limit on a device's cached series rows, above the limit on its metric names plus their texts. Further rows are not cached. */
 const SERIES_MAX = 2_100;
 
 export class DeviceRow implements Row {
@@ -83,11 +83,11 @@ export class DeviceRow implements Row {
   readonly site: string;
   readonly device: string;
   readonly key: string;
-  /** The device's own shard; a decoded device's messages may arrive on another. */
+  /** The shard that the device's name hashes to. Messages from third-party firmware may arrive on another shard. */
   readonly shard: number;
   readonly isProbe: boolean;
   isDeleted = false;
-  // Replaced rather than pushed to, which would reserve 16 more elements in each device.
+  // The array is replaced on each addition, since `push` would reserve 16 more elements in each device.
   series: readonly SeriesRow[] = [];
   #shapes: readonly Shape[] = [];
 

@@ -9,7 +9,7 @@ import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';
 
 const LOW_WEAR_FACTOR = 10;
-/** For the feed's fetch and the replication of the shared state. */
+/** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */
 const SEEN_SLACK_MS = 2_000;
 const LOSSES_MAX = 32;
 
@@ -64,7 +64,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
   return service;
 }
 
-/** As `df` computes it. */
+/** The disk's usage in percent, computed as `df` does. */
 async function diskPercent(directory: string): Promise<number | undefined> {
   const disk = await statfs(directory).catch(() => undefined);
   if (disk === undefined || disk.blocks === 0) return undefined;

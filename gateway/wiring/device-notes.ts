@@ -64,7 +64,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       const described = (meta ?? availability) && registry.find(site, device);
       if (described !== undefined) decoded.note(described);
       if (reading === undefined) return;
-      // After a restart, an old reading must not replace the last-seen time and values that the previous process saved.
+      // First restores the device's saved state, so that after a restart an old reading cannot replace newer values.
       if (reading.timing !== undefined) registry.find(site, device)?.resume(devices.state?.devices.get(site, device));
       if (!registry.knowsNames(site, device, reading)) {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });

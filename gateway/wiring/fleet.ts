@@ -78,7 +78,7 @@ export class FleetParts implements DeviceNotes {
     return this.#gatherer;
   }
 
-  /** Open consensus and the clock first. */
+  /** Call it after consensus and the clock are open. */
   async open(): Promise<void> {
     const { config, deps, site, buffer, takenPosition, owns } = this.#options;
     this.#state = await FleetState.open({
@@ -121,7 +121,7 @@ export class FleetParts implements DeviceNotes {
     });
   }
 
-  /** Stop consensus afterwards. */
+  /** Call it before stopping consensus. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#rollouts?.stop();

@@ -14,7 +14,7 @@ import type { Clock } from '../../core/time/index.ts';
 
 export interface InputParts {
   decode: InputDecoder;
-  /** The topics that accounts with discovery have published on and not announced. */
+  /** Lists the topics on which accounts that use discovery have published, but which no discovery message announced. */
   unread(sampled: string | undefined): UnreadList;
 }
 
@@ -28,7 +28,7 @@ export function createInputParts(
   const decode = createInputs(config, store, ({ topic, account, payload }) => {
     if (testFor(addedRules())(topic)) table.note(account, topic, asBuffer(payload));
   });
-  // A state may have come before its discovery message.
+  // Decodes the sample again, since a state message may have arrived before its discovery message.
   const isAnnounced = (topic: string, account: string, sample: string): boolean => {
     try {
       const trial = { topic, account, payload: Buffer.from(sample), receivedMs: clock.wallMs(), isTrial: true };

@@ -42,7 +42,7 @@ export interface LeaderTasksOptions extends GatewayDeps {
   /** The number of records dropped while a store was down. */
   missed: () => number;
   meshClock: Clock;
-  /** Retention does not follow mesh time while that is in doubt. */
+  /** Whether mesh time is in doubt. While it is, retention does not follow mesh time. */
   timeTrust: Pick<TimeTrust, 'doubt'>;
 }
 
@@ -69,7 +69,7 @@ export class LeaderTasks {
       clock,
       log,
       onLeadership: (listener: (token: number | undefined) => void) => agreement.onLeadership(listener),
-      // Raft terms and etcd revisions are not comparable.
+      // The fencing scope includes the driver, since Raft terms and etcd revisions are not comparable as tokens.
       scope: `${config.site}/leader/${agreement.driver}`,
     };
     const { coordinator } = agreement;
@@ -80,7 +80,7 @@ export class LeaderTasks {
     this.#clients = [...sides, ...this.#rollupMembers, ...(influx ? [influx] : [])];
     const schedule = config.jobs.repair;
     const { missed } = options;
-    // Repaired readings invalidate their rollups.
+    // Marks the minute of each repaired reading, so that its rollups are recomputed.
     const onRepaired = (atMs: number): void => touched.note(atMs);
     this.#repairs =
       pairs.length === 0 ? undefined : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, onRepaired });
@@ -186,7 +186,7 @@ export class LeaderTasks {
     return this.#options.config.jobs.rollups !== 'off' && this.#rollupStore !== undefined;
   }
 
-  /** Retries until it succeeds. */
+  /** Enrolls this gateway as an audit log author, retrying until it succeeds. */
   async #enrol(): Promise<void> {
     const { author, clock, log } = this.#options;
     const { signal } = this.#stopped;

@@ -53,8 +53,8 @@ import { Unstored } from './unstored.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
 /**
- * By `buffer.wear`. Checkpoints list every device, so they are infrequent, unless one frees a segment or has accounting that the
- * brokers lack (`promptMs`).
+ * Intervals for each `buffer.wear` setting. Checkpoints list every device, so they are infrequent; one that frees a segment or
+ * saves accounting that the brokers lack is due after only `promptMs`.
  */
 const PACES = {
   normal: { fetchMs: 500, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
@@ -124,7 +124,7 @@ export class Readings {
       log: options.buffer,
       clock,
       ...syncOptionsOf(config.buffer),
-      // Other gateways resume at this one's cursors, and count from them if a journal is lost, so these must not lag.
+      // Syncs more often in a cluster: cursors commit only after a sync, and other gateways resume and count from them.
       ...(config.members.length > 1 && { syncMs: SHARED_SYNC_MS }),
       onSync: () => this.retimer.flush(),
     });
@@ -168,7 +168,7 @@ export class Readings {
     this.#decoded = new DecodedPublisher({
       clock,
       deviceOf: (site, device) => devices.state?.devices.get(site, device),
-      // A live view catches up with the device's next reading.
+      // Ignores a failed publish, since a live view catches up with the device's next reading.
       publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
     });
     this.intake = this.#createIntake();
@@ -247,7 +247,8 @@ export class Readings {
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         declarations: options.declarations,
         assertRoom: () => this.#maintenance.bounds.assertRoom(),
-        // In an outage the broker may reach its limit first, and a buffer near its own may refuse a later write.
+        // Syncs at once if the store is down (the broker may drop its copy) or the buffer is half full (a later write may be
+        // refused).
         mustSync: () => !this.replicator.isStoreUp || buffer.log.bytes > config.buffer.bytesMax / 2,
         waitForOutputs: (signal) => this.replicator.waitForRoom(signal),
         onRefused: (refusal) => this.#unstored.invalid(refusal),
@@ -358,7 +359,7 @@ export class Readings {
       intervalMs: PACES[config.buffer.wear].fetchMs,
       removed: config.broker.removed,
       isOnlyGateway: config.members.length === 1,
-      // After a crash, the accounting and lagging outputs have only the buffer's copy of committed messages.
+      // Commits only what is durable here: after a crash, the accounting and lagging stores have only the buffer's copy.
       settledPosition: () =>
         Math.min(
           this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
@@ -392,7 +393,7 @@ export class Readings {
     );
   }
 
-  /** Close the broker connection first, and the buffer afterwards. */
+  /** Call it after closing the broker connection, and before closing the buffer's log. */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.discovery.stop();
@@ -408,7 +409,7 @@ export class Readings {
 
   /** Call when shards move to other owners. */
   forget(shards: ReadonlySet<number>): void {
-    // The sooner their cursors are committed, the less the next owner reads again.
+    // Syncs now so that the shards' cursors are committed sooner, which leaves less for the next owner to read again.
     void this.buffer.sync();
     this.intake.forget(shards);
     this.registry.forget(shards);
@@ -442,7 +443,7 @@ export class Readings {
     return this.delivery().gaps;
   }
 
-  /** `all` also accepts missing sequence numbers, and brokers that have left the mesh. */
+  /** Acknowledges delivery gaps. `all` also writes off missing sequence numbers, and brokers that have left the mesh. */
   async acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]> {
     await this.feed.refresh();
     const acknowledged = this.recovered.delivery.acknowledge(ids);

@@ -37,7 +37,7 @@ export class ShardParts {
   readonly #covering: Timer | undefined;
   readonly #stopListening: () => void;
 
-  /** Open consensus first. Undefined without it. */
+  /** Call it after consensus is open. Resolves with undefined on a gateway without consensus. */
   static async open(options: ShardPartsOptions): Promise<ShardParts | undefined> {
     const { agreement } = options.site;
     if (agreement === undefined) return undefined;
@@ -113,7 +113,7 @@ export class ShardParts {
     this.watermarks.start();
   }
 
-  /** Close the broker connection first, and the buffer and consensus afterwards. */
+  /** Call it after closing the broker connection, and before closing the buffer and consensus. */
   async stop(): Promise<void> {
     this.#covering?.cancel();
     this.#stopListening();

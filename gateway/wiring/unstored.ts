@@ -55,7 +55,7 @@ export class Unstored {
     recovered.delivery.addLoss({ ...loss, devices: [deviceKey(reading.site, reading.device)] }, this.#nowMs());
   }
 
-  /** The reading at a buffer position was settled without being stored. */
+  /** Corrects the counts for the reading at a buffer position, which was rejected or dropped instead of stored. */
   recount(reading: Source, position: number, outcome: 'rejected' | 'dropped'): void {
     const { delivery, tally } = this.#options.recovered;
     if (delivery.noteUnstored(reading, position, outcome) && reading.isPlain) tally.addUnstored(outcome);

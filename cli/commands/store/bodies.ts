@@ -10,7 +10,7 @@ export type ImportPiece =
       lines: number;
       database: string | undefined;
       policy: string | undefined;
-      /** Mapped readings, for the site's database whatever the context. */
+      /** Set for lines converted to readings. They go to the site's database, whatever the export's CONTEXT comments say. */
       isReadings?: true;
     };
 

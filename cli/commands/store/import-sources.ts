@@ -15,7 +15,7 @@ export type ImportFormat = 'csv' | 'line-protocol';
 
 const SAMPLE_LINES = 100;
 const POINT = /^\s*(?:[^ \\]|\\.)+ +(?:[^ =,\\]|\\.)+=[-+.\d"tf]/i;
-/** 2000 to 2100: a timestamp that lands here in another unit was not meant as nanoseconds into 1970. */
+/** The years 2000 to 2100. A timestamp that falls in this range in another unit is taken to be in that unit, not nanoseconds. */
 const PLAUSIBLE_NS = { min: 946_684_800n * NS_PER_UNIT.s, max: 4_102_444_800n * NS_PER_UNIT.s };
 /** Repeated timestamps are recognized within at least this many rows. */
 const RECENT_ROWS = 250_000;
@@ -43,7 +43,7 @@ export class TimestampScaler {
     this.#precision = precision;
   }
 
-  /** `text` is the last line of a point. An export is not scaled without --precision, so that it restores exactly. */
+  /** Converts the timestamp in a point's last line to ns. Exports are converted only with --precision, so that they restore exactly. */
   scale(text: string, line: number, isExport: boolean): string {
     const start = text.lastIndexOf(' ') + 1;
     const digits = text.slice(start);
@@ -108,7 +108,7 @@ export async function* pointLines(
   }
 }
 
-/** Without a time quality: `lattice status` counts the points that have one, and imported ones must not hide a loss. */
+/** A row's fields, without `tq`: `lattice status` counts the points that have it, and imported ones must not hide a loss. */
 function fieldsOf(values: TableRow['values']): Point['fields'] {
   const fields: Point['fields'] = {};
   for (const name in values) {

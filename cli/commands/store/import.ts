@@ -121,7 +121,7 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
   }).finally(() => showProgress(''));
 }
 
-/** A database or policy that exists with other settings is kept, since the points still fit it. */
+/** Runs a DDL statement. An error, such as a policy that exists with other settings, is only a warning: the points still fit. */
 async function execute(remote: StoreRemote, statement: string): Promise<void> {
   const { results = [] } = (await remote.ask('POST', '/query', { q: statement })) as { results?: { error?: string }[] };
   for (const { error } of results) if (error !== undefined) printWarning(`${statement}: ${error}`);
@@ -129,6 +129,6 @@ async function execute(remote: StoreRemote, statement: string): Promise<void> {
 
 function showProgress(text: string): void {
   replaceLine(process.stderr, text);
-  // A warning overwrites the line.
+  // Returns the cursor to the start of the line, so that a warning overwrites the progress text.
   if (process.stderr.isTTY) writeRaw(process.stderr, '\r');
 }

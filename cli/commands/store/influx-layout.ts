@@ -11,8 +11,9 @@ export interface LayoutOptions extends MappingOptions {
 }
 
 /**
- * Line protocol as it is, as readings, or both. The default keeps the original, since programs and dashboards query it, and so
- * never refuses a file. Options that cannot be followed throw FILE_INVALID, before the first piece unless the file is a pipe.
+ * Yields a line protocol file unchanged, converted to readings, or both. The default keeps the original, since programs and
+ * dashboards query it, and so never refuses a file. Options that cannot be followed throw FILE_INVALID, before the first piece
+ * unless the file is a pipe.
  */
 export async function* laidOut(
   file: TextFile,

@@ -20,18 +20,18 @@ import {
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
 import type { ImportPiece } from './bodies.ts';
 
-/** Beyond this, a tag probably holds an id of each point, and the copies would use up the store's series. */
+/** Limit on converted series. Beyond it, a tag probably has a unique value per point, which would exhaust the series cardinality. */
 export const SERIES_MAX = 50_000;
 const OWN_KEY = `(?:${Object.values(MEASUREMENTS).join('|')}|rollup_1[mh])(?=[^ \\n]*,site=)(?=[^ \\n]*,(?:device|node)=),`;
 const FOREIGN_LINE = new RegExp(`^(?!${OWN_KEY})`, 'm');
-/** The gateways' own fields and tags, and the suffix of texts. */
+/** Names that a converted metric may not use: the gateways' own fields and tags, and the `_text` suffix of text fields. */
 const RESERVED = /^(?:time|seq|boot|tq|site|device)$|_text$/;
 
 export type MappingOptions = FileOptions & { device?: string | undefined };
 type InfluxSeries = Parameters<typeof mapSeries>[0];
 type Lines = Extract<ImportPiece, { type: 'lines' }>;
 
-/** One field of one series, and where it goes. */
+/** Maps one field of one InfluxDB series to a device and metric. */
 interface Route {
   from: string;
   /** The parts that distinguish this series from others with the same target. */
@@ -66,12 +66,12 @@ export class InfluxMapping {
     this.#choices = new ColumnChoices(options, report);
   }
 
-  /** Optional first pass. Without it, the first of several series with one target keeps the plain name. */
+  /** An optional first pass that finds series mapping to the same metric. Without it, the first of them keeps the plain name. */
   survey(piece: Lines): void {
     this.#parse(piece, () => {});
   }
 
-  /** The readings of a piece. `isOnlyCopy`: the store will not see the original lines, nor report the malformed ones. */
+  /** Converts a piece to readings. With `isOnlyCopy`, the store never sees the original lines, so skipped ones are reported here. */
   readings(piece: Lines, isOnlyCopy: boolean): string[] {
     const lines: string[] = [];
     const add = (route: Route, value: ParsedLine['values'][number], stamp: bigint | undefined): void => {
@@ -175,7 +175,7 @@ export class InfluxMapping {
     const convert = unit === '' ? undefined : converterOf(metric, unit);
     if (given !== undefined && convert === undefined)
       throw this.#report.error(`${metric} cannot be converted from ${given}; --rename it to a quantity in that unit`);
-    // A battery in volts must not be charted as a percentage.
+    // Appends the unit to the name if it does not fit the metric, so that a battery in volts is not charted as a percentage.
     const isOtherQuantity = unit !== '' && convert === undefined && metricOf(metric) !== undefined;
     const device = deviceId(onlyDevice ?? wider[0]?.name ?? usual.device);
     return { device, metric: isOtherQuantity ? `${metric}_${unit}` : metric, unit, convert };

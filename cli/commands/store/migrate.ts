@@ -52,7 +52,7 @@ export async function storeMigrate({ data, json }: { data: string; json: boolean
   return isComplete ? EXIT.ok : EXIT.failed;
 }
 
-/** In the data folder, or where the settings put them. */
+/** The embedded stores' folders: those in the data folder, and those that the settings place elsewhere. */
 function storeFolders(dataDir: string): string[] {
   const isStore = (name: string): boolean => /^store(-\d+)?$/.test(name);
   const moved = Object.entries(loadSettings(dataDir).sections).flatMap(([name, section]) =>
@@ -163,7 +163,7 @@ async function* pagesOf(measurement: Measurement): AsyncGenerator<Point[]> {
     for (let fromNs = -(2n ** 63n); ; ) {
       const range = { fromNs, toNs: 2n ** 63n - 1n, descending: false, rowsMax: PAGE_ROWS };
       const read = measurement.page(series, fields, range);
-      // A full page may end inside a millisecond, which then goes to the next page whole.
+      // A full page may end partway through a millisecond, so all points of that millisecond are left for the next page.
       const endMs = read.length === PAGE_ROWS ? msOf({ timeNs: read.at(-1)![0] }) : undefined;
       const whole = read.filter(([timeNs]) => msOf({ timeNs }) !== endMs);
       const rows = whole.length > 0 ? whole : read;

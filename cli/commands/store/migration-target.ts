@@ -42,7 +42,7 @@ interface Copied {
 }
 
 export interface MigrationTarget {
-  /** Undefined if the engine has no place for the policy. */
+  /** Opens the destination for a retention policy's points; undefined if the engine has no equivalent of the policy. */
   open(policy: SourcePolicy): Promise<Destination | undefined>;
   /** Rolls up the readings of a span, where the engine has rollups. */
   rollUp(fromMs: number, toMs: number): Promise<void>;
@@ -63,7 +63,7 @@ function withPolicies(config: StoreConfig): MigrationTarget {
   const policies = () => readPolicies(store, database, signal);
   return {
     async open({ name, isDefault, keepMs }) {
-      // A write-only user cannot create the database, but can still migrate into it.
+      // Ignores a failure: a write-only user cannot create the database, but can still migrate into it.
       await store.ensureDatabase().catch(() => {});
       const found = (await policies()).find((policy) => (isDefault ? policy.isDefault : policy.name === name));
       if (found === undefined) await settlePolicy(store, { database, name, keepMs }, [], signal);
@@ -81,7 +81,7 @@ function withPolicies(config: StoreConfig): MigrationTarget {
   };
 }
 
-/** The other engines get each level of rollups as a measurement. */
+/** The target for engines without retention policies, which get each rollup level as a separate measurement. */
 function withoutPolicies(config: StoreConfig): MigrationTarget {
   const store = createStore(config, { clock });
   const reader = config.driver === 'line-protocol' ? undefined : createReader(config, { clock });

@@ -18,7 +18,7 @@ const UNAUTHORIZED = 401;
 
 type Account = Pick<StoreConfig, 'username' | 'password' | 'token'>;
 
-/** Has no timeout, since merging a year of readings takes long. */
+/** An HTTP client for one store. It has no timeout, since merging a year of readings takes long. */
 export class StoreRemote {
   readonly database: string;
   readonly id: string;
@@ -107,7 +107,7 @@ export async function withStores<T>(
 
 async function isRunning(store: StoreRemote): Promise<boolean> {
   try {
-    // A machine that is switched off does not refuse the connection.
+    // Uses a timeout, since a machine that is switched off never refuses the connection.
     const response = await Promise.race([
       store.open('GET', '/ping'),
       sleep(PING_TIMEOUT_MS, undefined, { ref: false }),

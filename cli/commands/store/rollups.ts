@@ -19,7 +19,7 @@ export async function startExternalRollups(dataDir: string): Promise<void> {
   const endpoints = loadEndpoints(dataDir);
   if (endpoints.store.driver === undefined) return;
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-    // Only the leader accepts it.
+    // Asks every gateway, since only the leader accepts the job.
     const codes = await Promise.all(
       endpoints.gateways.map((at) =>
         callGateways(endpoints, GATEWAY.runJob, { at, params: { name: 'rollups' } }).then(() => undefined, codeOf),

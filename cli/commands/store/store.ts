@@ -47,7 +47,7 @@ export function storeCheck({ data, json }: StoreOptions): Promise<number> {
 
 async function storeProblems(stores: Stores): Promise<string[]> {
   const online = stores.filter(({ isOffline }) => !isOffline);
-  // An older store has no such route.
+  // Ignores failures, since an older store has no such route.
   const answers = await Promise.all(online.map((store) => store.ask('GET', '/store/damage').catch(() => undefined)));
   return answers.flatMap((answer) => storeDamageSchema.safeParse(answer).data?.problems ?? []);
 }

@@ -3,7 +3,7 @@ import type { TracedMessage } from '../../../core/protocol/index.ts';
 /** Picks the first messages of a trace, and decides when each is worth reporting. */
 export class Selection {
   readonly #count: number;
-  /** Kept here, so that a message survives the failure of the node that reported it. */
+  /** The selected messages. They are kept here so that one is not lost if the node that reported it fails. */
   readonly #messages = new Map<string, TracedMessage>();
   readonly #reportedWaits = new Set<string>();
 
@@ -20,7 +20,7 @@ export class Selection {
     return counted.length === this.#count && counted.every(({ outcome }) => outcome !== 'waiting');
   }
 
-  /** Returns the messages that have just ended, and those that wait for a new reason. */
+  /** Returns the messages whose trace has just ended, and those that are now blocked for a new reason. */
   update(messages: readonly TracedMessage[]): { ended: TracedMessage[]; blocked: TracedMessage[] } {
     const ended: TracedMessage[] = [];
     const blocked: TracedMessage[] = [];

@@ -26,7 +26,7 @@ const SIMILAR_MAX = 5;
 
 /** Throws USAGE, UNREACHABLE, AUTH_FAILED, TOPIC_FORBIDDEN, TRACE_LIMIT. */
 export async function trace({ data, json, device: name, count, timeout }: Options): Promise<number> {
-  // A URL cannot have these as a segment.
+  // Rejects "", "." and "..", which cannot be a URL path segment.
   if (/^\.{0,2}$/.test(name)) throw new LatticeError('USAGE', 'Specify a device name; see `lattice device list`.');
   const device = deviceId(name);
   const endpoints = loadEndpoints(resolve(data));
@@ -63,7 +63,7 @@ export async function trace({ data, json, device: name, count, timeout }: Option
       isCutOff = true;
     }
   }
-  // If this fails, the trace expires.
+  // Ends the trace. A failure is ignored, since the trace expires by itself.
   if (!isCutOff) await poll(true).catch(() => {});
 
   const { counted } = selection;

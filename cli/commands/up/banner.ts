@@ -7,7 +7,7 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
   const { brokers, store, stores = [store], console, username, password, reader, site, dataDir, nodes } = endpoints;
   const isTls = endpoints.tlsRequired === true;
   const host = endpoints.deviceHosts?.[0] ?? '127.0.0.1';
-  // Parts on other nodes already have their public address.
+  // Substitutes the public host in this machine's URLs. Components on other nodes already have their public address.
   const shown = (url: string): string => {
     const own = hostOf(url);
     return nodes === undefined || isLoopback(own) || own === endpoints.listen ? withHost(url, host) : url;

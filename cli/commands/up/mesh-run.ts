@@ -42,11 +42,11 @@ import { Supervisor, type SupervisorOptions } from './supervisor.ts';
 
 /** How long startup waits for the end-to-end probes. */
 const PATHS_TIMEOUT_MS = 10_000;
-/** Eight brokers and sixteen gateways make 128 paths, which usually fail for the same reason. */
+/** Limit on probe warnings: eight brokers and sixteen gateways make 128 paths, which usually fail for the same reason. */
 const WARNINGS_MAX = 3;
-/** How soon the server certificate follows a new address. */
+/** How often to check whether the server certificate needs renewing for a new address. */
 const RENEW_INTERVAL_MS = 10_000;
-/** How soon `lattice key rotate` takes effect. */
+/** How often secrets.json is checked for a `lattice key rotate`. */
 const KEYS_INTERVAL_MS = 1_000;
 
 export interface MeshRunOptions
@@ -72,7 +72,7 @@ export class MeshRun {
     this.#supervisor = new Supervisor({
       ...options,
       onReady: () => {
-        // A restarted process has a new pid, which `status` and scripts read from the file.
+        // Rewrites mesh.json, since a restarted process has a new pid, which `status` and scripts read from that file.
         if (this.#isReady) void this.#file.save();
       },
     });
@@ -91,7 +91,7 @@ export class MeshRun {
     const { dataDir, demo } = this.#options;
     await makePrivateDirectory(dataDir);
     await checkPorts(this.#layout);
-    // Saved before any broker can accept a message for the other parts.
+    // Saves the process counts first, before any broker can accept a message for the other processes.
     await saveCounts(dataDir, this.#options);
     await saveNetwork(dataDir, networkOf(this.#layout));
     const [secrets] = await Promise.all([loadSecrets(dataDir), this.#prepareTls()]);
@@ -130,7 +130,7 @@ export class MeshRun {
     return { ...endpoints, ...this.#credentials(secrets) };
   }
 
-  /** `lattice user` updates them in mesh.json while the mesh runs. */
+  /** The current logins, read back from mesh.json since `lattice user` updates them there while the mesh runs. */
   #credentials(secrets: MeshSecrets): ReturnType<typeof credentialsOf> {
     if (!this.#isReady) return credentialsOf(secrets);
     try {
@@ -164,7 +164,7 @@ export class MeshRun {
     const { dataDir, demo, onWarning } = this.#options;
     const { signal } = this.#stopped;
     for (; !signal.aborted; await delay(systemClock, KEYS_INTERVAL_MS, signal)) {
-      // A file that is being edited must not end the mesh.
+      // Ignores a read error, so that a secrets.json that is being edited does not stop the mesh.
       const secrets = await (async () => readSecrets(dataDir))().catch(() => undefined);
       if (secrets === undefined || keyStateOf(secrets) === keyStateOf(this.#secrets as MeshSecrets)) continue;
       onWarning('The site key or its grace period changed; restarting.');

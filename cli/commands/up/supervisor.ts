@@ -47,7 +47,7 @@ export class Supervisor {
   async start(name: string, kind: Kind, options: readonly string[]): Promise<Record<string, unknown>> {
     const logs = join(this.#options.dataDir, 'logs');
     await makePrivateDirectory(logs);
-    // A process that started after stop() would outlive the mesh.
+    // Starts nothing after stop(), since the process would outlive the mesh.
     if (this.#isStopping) return new Promise(() => {});
     const supervised = new Supervised({
       name,

@@ -102,7 +102,7 @@ function liveLine(run: MeshRun): { cancel(): void } {
     const p99Ms = Math.max(0, ...statuses.map(({ latencyMs }) => latencyMs.p99));
     const silent = endpoints.gateways.length - statuses.length;
     const delivery = meshDelivery(statuses);
-    // First, since a narrow terminal truncates the line.
+    // The warning goes at the start of the line, since a narrow terminal truncates the end.
     const needsAttention = findingsOf({ brokers: [], gateways: statuses, delivery }).length > 0;
     const line = `${needsAttention ? 'CHECK lattice status · ' : ''}${count(devices)} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
     if (isTerminal) replaceLine(process.stdout, `  ${line.slice(0, (process.stdout.columns ?? 120) - 3)}`);

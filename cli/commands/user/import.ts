@@ -14,7 +14,7 @@ interface ImportOptions extends AccountOptions {
   dryRun: boolean;
 }
 
-/** Mosquitto without an `acl_file`. */
+/** The ACL that Mosquitto gives every user when it has no `acl_file`. */
 const UNRESTRICTED: Grants = { publish: ['#'], subscribe: ['#', '$SYS/broker/#'], deny: [] };
 const PROGRESS_USERS = 100;
 
@@ -66,7 +66,7 @@ function read(file: string): Promise<string> {
   });
 }
 
-/** An import replaces only the accounts that an import created. Throws ACCOUNT_EXISTS. */
+/** The names already in use, other than by an earlier import (which is replaced). Throws ACCOUNT_EXISTS unless `maySkip`. */
 async function takenNames(admin: AccountAdmin, names: string[], maySkip: boolean): Promise<string[]> {
   const { users, records } = admin.directory;
   const devices = await deviceNames(admin);

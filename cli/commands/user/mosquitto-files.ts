@@ -51,8 +51,8 @@ export function parsePasswordFile(text: string, file: string): Map<string, strin
     }
     if (hashes.has(username)) throw invalid(place, `the user ${username} appears twice`);
     if (!hash.startsWith('$')) {
-      // -U would hash the existing hashes again. The entry is not imported, since Mosquitto refuses that login and `*` may be a
-      // deliberate lock.
+      // Suggests `mosquitto_passwd -U` only if no entry is hashed, since it would hash existing hashes again. The entry is not
+      // imported: Mosquitto refuses that login, and `*` may be a deliberate lock.
       const advice = /\$(6|7|argon2id)\$/.test(text)
         ? `others are, so set only this one, with \`mosquitto_passwd ${file} ${username}\`, or delete the line`
         : 'convert a plain-text file with `mosquitto_passwd -U`';

@@ -28,7 +28,7 @@ export function userAdd(
   audited: Audited,
 ): Promise<number> {
   const acl = validGrants(options);
-  // A reader can subscribe to everything, which would make --subscribe meaningless.
+  // With --subscribe the default role is `client`, since a `reader` can subscribe to everything anyway.
   const { role = acl.subscribe.length > 0 ? 'client' : 'reader' } = options;
   return AccountAdmin.run(options, async (admin) => {
     admin.assertAvailable(username);
@@ -77,7 +77,7 @@ export function userRemove(
 }
 
 function userOf({ directory }: AccountAdmin, username: string): User {
-  // Imported names may hold any character.
+  // Validates only unknown names, since an imported user's name may contain any character.
   if (!directory.users.has(username)) assertName(username);
   const role = directory.users.get(username)?.role;
   if (role === undefined) throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user named ${username}.`);

@@ -34,7 +34,7 @@ export interface BufferLimitsOptions {
   bounds: Bounds;
   log: DurableLog;
   buffer: Pick<RecordBuffer, 'append'>;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   /** Nothing is dropped for its age while this is false. Default: always true. */
   knowsTime?: (() => boolean) | undefined;
@@ -46,7 +46,7 @@ export interface BufferLimitsOptions {
   save: () => Promise<void>;
   /** Free space on the log's disk. */
   freeBytes: () => Promise<number>;
-  /** Called for each dropped reading, in the turn in which it is settled. */
+  /** Called for each dropped reading, in the same event loop turn as the accounting change. */
   onDropped?: (reading: DroppedReading) => void;
   /** Called when thinning has copied records below a position to the end of the buffer. */
   onMoved?: (below: number) => void;
@@ -54,10 +54,10 @@ export interface BufferLimitsOptions {
   onDropPass: (what: { readings: number; others: number; why: 'bytes' | 'disk' | 'age' }) => void;
 }
 
-/** Headroom below the limit at which dropping starts, and at which ingestion pauses. */
+/** Headroom below `bytesMax`, in segments: dropping starts at SOFT_SEGMENTS, and ingestion pauses at HARD_SEGMENTS. */
 const SOFT_SEGMENTS = 3;
 const HARD_SEGMENTS = 2;
-/** Small, so that decoding does not block the event loop. */
+/** Reads are kept small, so that decoding them does not block the event loop. */
 const READ_BYTES = 128 * 1024;
 /** Readings dropped per event loop turn. */
 const TURN_READINGS = 2_000;
@@ -91,7 +91,8 @@ export class BufferLimits {
     const { log, bounds } = this.#options;
     const { atBound, bytesMax, segmentBytes, freeBytesMin } = bounds;
     const isGivingUp = atBound !== 'reject';
-    // Dropping starts at the limit, and needs some space itself.
+    // With a dropping policy, ingestion pauses only at half of `freeBytesMin`: dropping starts at that limit and needs space
+    // itself.
     const neededBytes = isGivingUp ? freeBytesMin / 2 : freeBytesMin;
     if (this.#freeBytes < neededBytes) {
       const detail = `The buffer disk has ${inMb(this.#freeBytes)} MB free, below the required ${inMb(neededBytes)} MB (buffer.freeBytesMin).`;
@@ -102,11 +103,12 @@ export class BufferLimits {
     }
   }
 
-  /** Call about once a second, never concurrently. Rejects on a disk error; the next call retries. */
+  /** Enforces the size, disk and age limits. Call it about once a second, never concurrently. Rejects on a disk error. */
   async look(): Promise<void> {
     const { log, replicator, bounds, save, freeBytes, clock } = this.#options;
     this.#free = { bytes: await freeBytes(), logBytes: log.bytes };
-    // First drops records that only an offline store lacks. One extra segment, since only whole segments can be trimmed.
+    // When disk is short, first drops records that only an offline store lacks, plus one segment since only whole ones are
+    // trimmed.
     const shortBytes = this.#shortBytes;
     replicator.limitHandoff(shortBytes > 0 ? log.bytes - shortBytes - bounds.segmentBytes : undefined);
     const isAgeDue = clock.monotonicMs() - this.#ageCheckMs >= AGE_CHECK_MS && bounds.ageMsMax > 0;
@@ -126,7 +128,7 @@ export class BufferLimits {
     }
   }
 
-  /** The last measurement, minus the log's growth since. */
+  /** The estimated free disk space: the last measurement, minus the log's growth since. */
   get #freeBytes(): number {
     return this.#free.bytes - (this.#options.log.bytes - this.#free.logBytes);
   }
@@ -169,7 +171,7 @@ export class BufferLimits {
       await this.#append(kept.map(({ payload }) => payload));
       position = (records.at(-1)?.position ?? to - 1) + 1;
     }
-    // Old gap records alone are not worth rewriting.
+    // Stops if the expired range has only gap records, which are not worth rewriting.
     if (why === 'age' && givenUp.readings.length + givenUp.others === 0) return;
     await this.#append(givenUp.gaps().map(encodeRecord));
     if (isThinned) this.#options.onMoved?.(to);
@@ -184,13 +186,13 @@ export class BufferLimits {
     for (const position of positions) this.#options.intake.noteKnown(position);
   }
 
-  /** Works in chunks. A checkpoint between two chunks sees consistent accounting and settled positions. */
+  /** Counts readings as dropped, in chunks. A checkpoint between two chunks sees consistent accounting and buffer positions. */
   async #release(readings: readonly DroppedReading[], end: number): Promise<number> {
     const { replicator, clock } = this.#options;
     let count = 0;
     for (let from = 0; from < readings.length; from += TURN_READINGS) {
       const turn = readings.slice(from, from + TURN_READINGS);
-      // Some may have been stored in the meantime.
+      // Skips readings that were stored in the meantime.
       for (const reading of turn) if (!replicator.isSettled(reading.position) && this.#drop(reading)) count++;
       replicator.dropBelow((turn.at(-1)?.position ?? 0) + 1);
       await delay(clock, 1);
@@ -199,7 +201,7 @@ export class BufferLimits {
     return count;
   }
 
-  /** Returns false if another copy of the reading is settled. */
+  /** Counts a reading as dropped. Returns false if another copy of it was already stored or rejected. */
   #drop(reading: DroppedReading): boolean {
     const { dedupIndex, tally, onDropped } = this.#options;
     const { site, device, deviceBoot, seq, isPlain } = reading;
@@ -216,7 +218,7 @@ function stampOf(record: BufferRecord): number {
       return record.reading.tsMs;
     case 'health':
       return record.health.atMs;
-    // Gaps are never dropped, only merged into new gaps.
+    // These get time 0, so they never stop an age-based pass. Gaps are not lost by that: they are merged into new gap records.
     case 'gap':
     case 'linkgap':
     case 'unreadable':

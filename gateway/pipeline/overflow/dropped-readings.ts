@@ -2,7 +2,7 @@ import type { LinkGap, StampedReading } from '../../../core/protocol/index.ts';
 import { type BufferRecord, isCounted, type Readable } from '../buffer/index.ts';
 
 const CAUSE = 'BUFFER_BOUND';
-/** The destination in gap records for unnumbered readings. */
+/** The `to` field of the link gap records that report dropped readings without a sequence number. */
 const TO = 'store';
 
 export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'> {

@@ -15,7 +15,7 @@ export class Thinning {
     this.#keepEvery = keepEvery;
   }
 
-  /** Gap records are merged instead of kept. */
+  /** Whether thinning keeps the record. Only readings are kept; the caller merges gap records instead. */
   keeps(record: BufferRecord): boolean {
     if (!isCounted(record)) return false;
     const { site, device, metrics } = record.reading;

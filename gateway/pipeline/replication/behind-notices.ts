@@ -4,7 +4,7 @@ import type { Replicator } from './replicator.ts';
 export interface BehindNoticesOptions {
   replicator: Pick<Replicator, 'lacking'>;
   log: Pick<DurableLog, 'durablePosition'>;
-  /** The group's members are the replicator's first stores. */
+  /** The store group, whose members are the first `members` stores of the replicator. */
   group: { noteBehind(places: readonly number[]): Promise<void> };
   members: number;
 }
@@ -24,7 +24,7 @@ export class BehindNotices {
     const { replicator, log, group, members } = this.#options;
     const behind = replicator.lacking(this.#position).filter((place) => place < members);
     this.#position = log.durablePosition;
-    // If no member is reachable, none serves queries either; the next check retries.
+    // Ignores a failure: if no member is reachable, none serves queries either, and the next check retries.
     if (behind.length > 0) group.noteBehind(behind).catch(() => {});
   }
 }

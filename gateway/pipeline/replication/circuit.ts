@@ -24,7 +24,7 @@ export class Circuit {
   readonly #options: CircuitOptions;
   #failures = 0;
   #retryMs = 0;
-  /** From `Retry-After`. Applies even if a request in flight succeeds. */
+  /** The earliest next request, from the store's `Retry-After` header. It applies even if a request in flight succeeds. */
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #fault: Fault | undefined;
   #isProbing = false;

@@ -7,7 +7,7 @@ export interface CoverageSnapshot {
   ranges: [number, number][];
 }
 
-/** The set of finished log positions: a floor, and ranges above it while a backlog is being backfilled. */
+/** The set of finished buffer positions: all below a floor, plus ranges above it while a backlog is being backfilled. */
 export class Coverage {
   #floor: number;
   readonly #beyond: IntervalSet;

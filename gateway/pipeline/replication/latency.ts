@@ -1,7 +1,7 @@
 import { build, type Histogram } from 'hdr-histogram-js';
 
 const LATENCY_MS_MAX = 24 * 60 * 60_000;
-/** Latencies below this are counted in an array first, which costs a fraction of the histogram's logarithm. */
+/** Latencies below this are first counted in an array, which is much cheaper than the histogram's logarithm. */
 const SHORT_MS = 2_048;
 
 /** Percentiles over the last one to two periods, from two rotating histograms. */

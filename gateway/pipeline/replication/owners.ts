@@ -34,7 +34,7 @@ export function placedOwners(placement: Placement, members: number, stores: numb
   return {
     copies: placement.copies + whole.length,
     of(record) {
-      // An unreadable record is written nowhere, and is settled once every store has passed it.
+      // An unreadable record is not written anywhere. It belongs to all stores, so that each has to skip past it.
       if (record.type === 'unreadable') return all;
       const { measurement, device } = recordPlace(record);
       return ofPart(partOf(measurement, device));

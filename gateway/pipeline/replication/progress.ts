@@ -6,7 +6,7 @@ const coverageSchema = z.object({ floor: count, ranges: z.array(z.tuple([count, 
 
 /** Replication progress, checkpointed together with the delivery accounting. */
 export const replicationProgressSchema = z.object({
-  /** How many stores must have a record for it to be settled. */
+  /** The write quorum: how many stores must have a record for it to count as stored. */
   storesNeeded: z.int().min(1),
   /** Positions that count as stored or rejected. */
   settled: coverageSchema,
@@ -31,8 +31,8 @@ export function cutProgress(progress: ReplicationProgress, end: number): Replica
 }
 
 /**
- * Each store's starting coverage. If the stores or `storesNeeded` have changed, every store is rewritten from the first unsettled
- * record, which is idempotent.
+ * The buffer positions that each store starts with as done. If the stores or the write quorum have changed, every store is
+ * rewritten from the first record that had no quorum yet, which is idempotent.
  */
 export function startOf(
   progress: ReplicationProgress,

@@ -1,12 +1,12 @@
 import type { FlushState } from '../../outputs/index.ts';
 import type { Span } from '../buffer/index.ts';
 
-/** Its records stay in the buffer, so only their positions are kept here. */
+/** A write that a store has acknowledged but not flushed. Its records stay in the buffer, so only their positions are kept here. */
 interface Write {
   span: Span;
   /** The store's rejections, by position. */
   rejected: Map<number, string>;
-  /** The store's generation before the write was sent. */
+  /** The store's restart generation (see FlushState) before the write was sent. */
   generation: number;
   acknowledgedMs: number;
 }
@@ -26,8 +26,8 @@ export class ReplayWindow {
   }
 
   /**
-   * Removes the writes that a check started at `checkedMs` decides. A write is `flushed` if its generation outlived it by
-   * `flushMs`, and `lost` if its generation has ended.
+   * Removes and returns the writes whose outcome is known from a check started at `checkedMs`. A write is `lost` if the store may
+   * have restarted since (a newer generation), and `flushed` if `flushMs` has passed without a restart.
    */
   take({ generation, flushMs }: FlushState, checkedMs: number): { flushed: Write[]; lost: Write[] } {
     const groups = Object.groupBy(this.#writes, (write) => {

@@ -17,7 +17,7 @@ type Fate = 'stored' | 'rejected';
 export interface ReplicatorOptions extends QueueOptions {
   /** The first is the primary store. */
   stores: readonly TimeSeriesStore[];
-  /** Relative to a record's owners. */
+  /** The write quorum, counted among the stores that own a record. */
   consistency: Consistency;
   /** Default: every store holds every record. */
   owners?: Owners | undefined;
@@ -25,9 +25,9 @@ export interface ReplicatorOptions extends QueueOptions {
   start: ReplicationProgress;
   /** Above this log size, records that only an offline store lacks are dropped. */
   handOffBytesMax: number;
-  /** Called for each settled reading except probes, in the turn in which `position` advances. */
+  /** Called for each reading (except probes) that reaches its write quorum, in the same event loop turn as `position` advances. */
   onSettled: (batch: ReadingBatch, index: number, fate: Fate, position: number) => void;
-  /** Called in the turn in which a store's coverage includes the slice. `indexes` are the readings that the store owns. */
+  /** Called synchronously when a slice is recorded as written to a store. `indexes` are the readings that the store owns. */
   onCopied?: (store: TimeSeriesStore, slice: Slice, indexes: readonly number[]) => void;
   /** Saves permanent rejections; the replicator advances once it resolves. Never rejects. */
   keepRejected: (rejected: readonly RejectedRecord[], store: TimeSeriesStore) => Promise<void>;
@@ -53,12 +53,12 @@ export interface TargetStatus {
   warnings?: string[];
 }
 
-/** Limit on rejections remembered until enough stores have decided. */
+/** Limit on the per-store rejections that are remembered while their records await a write quorum. */
 const REFUSALS_MAX = 10_000;
 
 /**
- * Copies the buffer to every store, each at its own pace. A record is settled once enough stores have it. Retries are idempotent,
- * since a point is keyed by series and timestamp; permanent rejections become dead letters.
+ * Copies the buffer to every store, each at its own pace. A record is "settled" once a write quorum of stores has accepted or
+ * rejected it. Retries are idempotent, since a point is keyed by series and timestamp; permanent rejections become dead letters.
  */
 export class Replicator {
   readonly #options: ReplicatorOptions;
@@ -92,12 +92,12 @@ export class Replicator {
     });
   }
 
-  /** Every record below this position is settled. */
+  /** Every record below this buffer position has been accepted or rejected by a write quorum of stores. */
   get position(): number {
     return this.#settled.floor;
   }
 
-  /** Every record below this position is settled, and also in each of the first `count` stores that is online. */
+  /** Like `position`, but also requires the records to be in each of the first `count` stores that is online. */
   positionInOnline(count: number): number {
     const online = this.#targets.slice(0, count).filter(({ isUp }) => isUp);
     return Math.min(this.position, ...online.map(({ coverage }) => coverage.floor));
@@ -111,7 +111,7 @@ export class Replicator {
     return this.#settled.has(position);
   }
 
-  /** Whether enough stores are up to settle any record. */
+  /** Whether enough stores are up to reach the write quorum for every record. */
   get isStoreUp(): boolean {
     return this.#targets.filter(({ isUp }) => !isUp).length <= this.#owners.copies - this.#storesNeeded;
   }
@@ -198,7 +198,7 @@ export class Replicator {
     this.#settled.add({ from: 0, to: position });
   }
 
-  /** Positions of damaged records are settled too. */
+  /** Settles the records of a finished write that now have their write quorum, and the positions of damaged records. */
   #noteCopied({ slice, rejected, heldMs = 0 }: Copied): void {
     const { clock, latency, onSettled, onUnreadable } = this.#options;
     const { span, batch, positions, others } = slice;
@@ -237,7 +237,7 @@ export class Replicator {
     this.#refusals.set(position, (this.#refusals.get(position) ?? 0) + 1);
   }
 
-  /** Undefined until enough stores have decided; `rejected` only if all of those rejected the record. */
+  /** The record's outcome; undefined until a write quorum of stores has answered. `rejected` only if all of those rejected it. */
   #fateOf(position: number, owners: readonly number[]): Fate | undefined {
     let decided = 0;
     for (const owner of owners) if (this.#targets[owner]?.coverage.has(position)) decided++;

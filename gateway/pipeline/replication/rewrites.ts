@@ -37,7 +37,7 @@ export class RewriteProbes {
         this.#found.set(store, await store.probe(signal));
         return;
       } catch {
-        // The writers report the failure.
+        // Retries without logging, since the regular writes already report the store's failure.
         await delay(this.#clock, AGAIN_MS, signal);
       }
     }

@@ -25,7 +25,7 @@ export interface QueueOptions {
   backfillRateMax: number;
   /** A slower write reduces the backfill rate. */
   backfillLatencyMsMax: number;
-  /** Writes pause while a store has not flushed this many records. Default: no limit. */
+  /** Writes pause while the store has this many acknowledged but unflushed records. Default: no limit. */
   replayRecordsMax?: number;
 }
 
@@ -51,14 +51,14 @@ export interface RejectedRecord {
 }
 
 export interface TargetEvents {
-  /** Awaited before the coverage grows, so that a crash cannot lose a rejection. */
+  /** Saves rejections as dead letters. It is awaited before the write counts as done, so that a crash cannot lose one. */
   keepRejected: (rejected: readonly RejectedRecord[]) => Promise<void>;
-  /** Called in the turn in which the coverage grows. */
+  /** Called in the same event loop turn in which the write is added to `coverage`. */
   onCopied: (copied: Copied) => void;
   onState: (isUp: boolean, error: unknown) => void;
 }
 
-/** The store gets only the records whose owners include `place`. */
+/** Identifies this store: it gets only the records whose owners include the store index `place`. */
 interface Share {
   owners: Owners;
   place: number;
@@ -68,9 +68,9 @@ const NOTHING_REJECTED: ReadonlyMap<number, string> = new Map();
 
 /** Concurrent backfill writes: one is decoded while the other is sent. */
 const BACKFILL_WRITES_MAX = 2;
-/** Beyond this lag, the live loop leaves the backlog to the backfill loop. */
+/** When live writes are this many batches behind, they skip ahead and leave the backlog to the backfill loop. */
 const BEHIND_BATCHES_MAX = 12;
-/** With this many holes, the live loop no longer skips ahead. */
+/** Live writes stop skipping ahead when this many skipped ranges still await backfill. */
 const HOLES_MAX = 64;
 /** How often a store with unflushed writes is checked for a restart. */
 const FLUSH_CHECK_MS = 2_000;
@@ -97,11 +97,11 @@ export class Target {
   readonly #events: TargetEvents;
   readonly #share: Share;
   readonly #circuit: Circuit;
-  /** Separate, so that a disk error does not mark the store as down. */
+  /** A separate circuit breaker for buffer reads, so that a disk error does not mark the store as down. */
   readonly #disk: Circuit;
   readonly #pacer: Pacer;
   readonly #stopping = new AbortController();
-  /** The coverage plus the writes in flight. */
+  /** The buffer positions that are written (`coverage`) or being written. */
   readonly #claimed: Coverage;
   #livePosition: number;
   /** When the live loop last reached the end of the log. */
@@ -109,7 +109,7 @@ export class Target {
   /** When the live loop last woke up or began a write. */
   #activeMs = Number.NEGATIVE_INFINITY;
   #eased: PromiseWithResolvers<void> | undefined;
-  /** For readings from disk, whose devices may be gone from the gateway's own table. */
+  /** A separate series table for readings read back from disk, whose devices may have left the gateway's own table. */
   #diskTable: SeriesTable | undefined;
   #holeOpened: (() => void) | undefined;
   #running: Promise<unknown> | undefined;
@@ -151,7 +151,7 @@ export class Target {
     return this.#circuit.retries;
   }
 
-  /** Defined while too much waits for a store that is responding. `leftMs`: until it counts as stalled. */
+  /** Defined while a responding store has too large a backlog. `leftMs` is the time until it counts as stalled instead. */
   congestion(): { eased: Promise<void>; leftMs: number } | undefined {
     const { buffer, clock, liveLateMsMax } = this.#options;
     const leftMs = this.#activeMs + liveLateMsMax / 2 - clock.monotonicMs();
@@ -261,7 +261,7 @@ export class Target {
     return this.window.records >= replayRecordsMax && !this.#stopping.signal.aborted;
   }
 
-  /** Covers the writes that the store has flushed, and resends those that a restart may have lost. */
+  /** Marks writes as done once the store has flushed them, and resends those that a store restart may have lost. */
   async #followFlushes(volatility: Volatility): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
@@ -269,7 +269,7 @@ export class Target {
       await delay(clock, FLUSH_CHECK_MS, signal);
       if (this.window.records === 0) continue;
       const checkedMs = clock.monotonicMs();
-      // The writes report an outage; here it only postpones the decision.
+      // Ignores a failed check: the writes report the outage, and the next check decides these records.
       const state = await volatility.check(signal).catch(() => undefined);
       if (state === undefined) continue;
       const { flushed, lost } = this.window.take(state, checkedMs);
@@ -340,7 +340,7 @@ export class Target {
     const { floor } = this.coverage;
     const wanted = floor > slice.span.from ? narrowed(slice, selection, (position) => position >= floor) : selection;
     if (sizeOf(wanted) === 0) {
-      // Nothing is left to write, but the circuit breaker's probe still needs a real response.
+      // Pings instead: all records were dropped, but the circuit breaker needs a real response to consider the store up.
       await this.store.ping(signal);
       return { rejected: NOTHING_REJECTED };
     }
@@ -348,7 +348,7 @@ export class Target {
     return { ...(await writeSlice(this.store, slice, wanted, signal)), generation: before?.generation };
   }
 
-  /** `refusedBefore` is set for a resend, and holds the first attempt's rejections. */
+  /** Writes a slice, retrying until it succeeds. On a resend, `refusedBefore` holds the first attempt's rejections. */
   async #write(slice: Slice, refusedBefore?: ReadonlyMap<number, string>): Promise<void> {
     const own = this.#ownOf(slice);
     const wanted = refusedBefore ? narrowed(slice, own, (position) => !refusedBefore.has(position)) : own;

@@ -4,13 +4,13 @@ import { DISAGREEMENT_MS, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts
 import type { RecordRun } from '../../../core/wal/index.ts';
 import { decodeRecord } from '../buffer/index.ts';
 
-/** A record whose time depends on an era's clock. */
+/** A record whose timestamp depends on a broker's clock during one era (the period between two clock steps). */
 export type Entry =
   /** Its timestamp is the receive time, or derived from it. */
   | { kind: 'received'; reading: StampedReading }
   /** From a device that follows some time server, perhaps the mesh. `leadMs`: its timestamp minus the receive time. */
   | { kind: 'synced'; reading: StampedReading; leadMs: number }
-  /** From such a device after the era's end, with a timestamp that fits the era better than its successor. */
+  /** A reading from a synced device that arrived after the era's closing clock step, but is still stamped with the earlier time. */
   | { kind: 'late'; reading: StampedReading }
   /** A dead letter whose timestamp seemed to be in the future. */
   | { kind: 'refused'; receivedMs: number; tieBreak: number };
@@ -32,7 +32,7 @@ export function eraOf(
   receivedMs: number,
 ): ClockEra | undefined {
   const era = eras?.find(({ tag }) => tag === eraTag);
-  // A message that waited in the journal for long can have a tag that is in use again.
+  // Ignores an era that began after the message: era tags are reused, and the message may have waited long in the journal.
   if (era === undefined || receivedMs < era.fromMs - DISAGREEMENT_MS) return undefined;
   return isProvisional(era) || (era.stepMs && receivedMs - era.fromMs < FOLLOWER_LAG_MS_MAX) ? era : undefined;
 }

@@ -5,14 +5,15 @@ import type { Entry } from './entries.ts';
 const bootOf = ({ site, device, boot }: StampedReading): string => `${site}/${device}/${boot}`;
 
 /**
- * Decides which readings took their time from an era's clock.
+ * Decides which readings took their time from a broker's wrong clock, and so need correcting.
  *
- * `tq: sync` does not say which server a device follows. One whose timestamps match the wrong receive times follows the mesh. A backlog
- * with true timestamps can match them too, for a moment, when the clock is behind; its next readings are then ahead of their receive times.
+ * `tq: sync` does not say which time server a device follows. A device whose timestamps match the wrong receive times follows the
+ * mesh. A backlog with true timestamps can match them too, briefly, when the clock is behind; its next readings are then ahead of
+ * their receive times.
  */
 export class Followers {
   readonly #era: ClockEra;
-  /** By boot: the highest `seq` that matched its receive time, and the highest of a backlog that was ahead of it. */
+  /** By device boot: the highest `seq` whose timestamp matched its receive time, and the highest whose timestamp was ahead of it. */
   readonly #boots = new Map<string, { matching: number; ahead: number }>();
 
   constructor(era: ClockEra) {
@@ -27,7 +28,7 @@ export class Followers {
     const boot = this.#boots.get(bootOf(reading)) ?? { matching: 0, ahead: 0 };
     this.#boots.set(bootOf(reading), boot);
     if (Math.abs(leadMs) <= DISAGREEMENT_MS) boot.matching = Math.max(boot.matching, seq);
-    // A follower that steps before the broker does is ahead too, but by the whole step.
+    // Counts only a lead below half the step: a device that follows the mesh but steps before the broker leads by the whole step.
     else if (leadMs > 0 && this.#era.offsetsMs.some((offsetMs) => leadMs < offsetMs / 2))
       boot.ahead = Math.max(boot.ahead, seq);
   }

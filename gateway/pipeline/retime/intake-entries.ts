@@ -26,7 +26,7 @@ type Chunk = EntryChunk & { isFull: boolean };
 const CHUNK_BYTES = 256 * 1_024;
 const SYNC = TIME_QUALITIES.indexOf('sync');
 
-/** Collects the entries that depend on a provisional clock, by era. For an era that `isFull`, readings are only counted. */
+/** Collects, by clock era, the readings whose timestamps may need correcting later. If an era `isFull`, they are only counted. */
 export function entriesOf(
   { batch, encoded = encodeRecords(batch, []), eras, refusals }: Taken,
   previousOf: (era: ClockEra) => ClockEra | undefined,
@@ -60,7 +60,7 @@ export function entriesOf(
       leadMs = (batch.tsMs[index] as number) - receivedMs;
       if (era.stepMs !== undefined && isOnEarlierClock(batch.reading(index), receivedMs, era)) {
         era = previousOf(era);
-        // A timestamp in the future needs no other evidence.
+        // Marks it `late`, unless its timestamp is in the future: that alone shows that it used the earlier clock.
         if (leadMs <= READING_LIMITS.futureMsMax) kind = KINDS.late;
       } else kind = KINDS.synced;
     }

@@ -41,7 +41,7 @@ export function amendment(offsetMs: number): Amendment {
     if ('message' in letter) return { ...letter, atMs: letter.atMs + offsetMs };
     const { record } = letter;
     if (record.type !== 'reading') return letter;
-    // The store's reason was about the old time.
+    // Clears the store's rejection reason, which applied to the old timestamp.
     return { ...letter, reason: '', record: { ...record, reading: shifted(record.reading, offsetMs) } };
   };
 }

@@ -19,7 +19,7 @@ export interface Correction {
 
 export interface MoveOptions extends Correction {
   target: RetimeTarget;
-  /** False: the store has the right points already. */
+  /** False to only delete the old points, when the store already has the corrected ones. */
   writes: boolean;
   clock: Clock;
   signal: AbortSignal;
@@ -35,10 +35,10 @@ export interface MoveResult {
   devices: Set<string>;
 }
 
-/** Limits memory. Fewer at a time would take more deletes. */
+/** Old points are deleted in rounds of this many. It limits memory; smaller rounds would take more DELETE statements. */
 const POINTS_PER_ROUND = 100_000;
 
-/** Undefined while no step has led to a plausible time. A step to 1970 is no correction, and is ignored. */
+/** The timestamp correction for an era; undefined until a step leads to a plausible time. A step to 1970 is ignored. */
 export function correctionOf({ fromMs, offsetsMs }: ClockEra): Correction | undefined {
   const plausible = [0, ...offsetsMs].filter((offsetMs) => fromMs + offsetMs >= PLAUSIBLE_SINCE_MS);
   const offsetMs = plausible.at(-1);
@@ -75,7 +75,7 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
     result.written += moved.length - rejected.length;
     const kept = new Set(deleter === undefined ? own : rejected.map(({ index }) => own[index] as StampedReading));
     result.remaining += kept.size;
-    // Includes other owners' readings, since a store keeps its old data after the group changes.
+    // Also deletes readings that this store does not own, since a store keeps its old data after its group changes.
     for (const reading of readings) {
       const { site, device } = reading;
       if (kept.has(reading)) result.devices.add(deviceKey(site, device));

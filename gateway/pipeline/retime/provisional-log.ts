@@ -25,7 +25,7 @@ const stateSchema = z.object({
   from: z.int(),
   /** Readings omitted for lack of space. */
   omitted: z.int(),
-  /** The stores are corrected for this many of the era's steps, and for the entries below this position. */
+  /** Correction progress: the stores reflect this many of the era's clock steps, for the entries below this log position. */
   settled: z.object({ steps: z.int(), below: z.int() }),
   isReleased: z.literal(true).optional(),
 });
@@ -42,7 +42,7 @@ export interface HeldEra extends State {
 export interface ProvisionalLogOptions {
   directory: string;
   clock: Clock;
-  /** An era may take half, so that a new one finds room. */
+  /** The log's size limit. One clock era may use only half, which leaves room for the next. */
   bytesMax: number;
 }
 
@@ -63,7 +63,7 @@ export class ProvisionalLog {
     if (existsSync(this.#options.directory)) await this.#recover();
   }
 
-  /** Whether an era accepts no more entries. Cheap, so that a clock that is never confirmed stops costing anything. */
+  /** Whether a clock era has used up its space. The check is cheap, so that a clock that is never confirmed stops costing CPU. */
   isFull(era: ClockEra): boolean {
     const held = this.eras.get(eraKey(era));
     return held !== undefined && (held.omitted > 0 || held.bytes >= this.#options.bytesMax / 2);
@@ -88,7 +88,7 @@ export class ProvisionalLog {
         return held;
       }
     } catch {
-      // A full disk must not stop ingestion. The count is reported if a step shows that the readings were needed.
+      // Counts the readings as omitted below, since a full disk must not stop ingestion. A later clock step reports them.
     }
     const isFirstOmitted = held.omitted === 0 && readings > 0;
     held.omitted += readings;
@@ -126,7 +126,7 @@ export class ProvisionalLog {
     await log?.close();
   }
 
-  /** An era that has lasted long without a step is the least likely to be wrong, so it makes room for a new one. */
+  /** Starts an era in the log. If space is short, evicts the oldest eras without a clock step, which are least likely to be wrong. */
   async #begin(held: HeldEra, log: DurableLog): Promise<void> {
     held.from = log.nextPosition;
     await this.save(held);

@@ -17,7 +17,7 @@ export interface RetimerOptions {
   gateway: string;
   provisional: ProvisionalLog;
   targets: readonly RetimeTarget[];
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   log: Logger;
   buffer: Pick<RecordBuffer, 'end' | 'syncSoon'>;
@@ -33,13 +33,13 @@ export interface RetimerOptions {
 
 type Mark = HeldEra['settled'];
 
-/** Not persisted; losing it only repeats work. */
+/** The progress of correcting one clock era. It is not persisted; losing it only repeats work. */
 interface Progress {
   /** The buffer has the era's readings below this position. */
   bufferEnd: number;
-  /** By target. */
+  /** How far each target store has been corrected. */
   moved: Mark[];
-  /** Every target and the dead letters are done up to here. */
+  /** How far all target stores and the dead letters have been corrected. */
   done?: Mark | undefined;
   /** Targets that refused readings at their true time, and so keep the old points. */
   refusing: Set<number>;
@@ -53,11 +53,11 @@ interface Unsynced extends EntryChunk {
 
 /** Entries are gathered into one record up to this size. */
 const GATHERED_BYTES_MAX = 256 * 1_024;
-/** With this many pending records or flushes, the feed waits. */
+/** Ingestion waits for a flush when more than this many entry chunks, or flushes, are pending. */
 const UNSYNCED_MAX = 8;
 const INTERVAL_MS = 1_000;
 const RETRY_MS = 5_000;
-/** A repair between stores that read an old point before it was deleted writes it within this time. */
+/** The delay before deleting old points again, since a concurrent store repair may write them back within this time. */
 const SWEEP_AFTER_MS = 10_000;
 const CAUSE = 'READINGS_MISTIMED';
 
@@ -67,7 +67,7 @@ const markOf = ({ era, end }: HeldEra): Mark => ({ steps: era.offsetsMs.length, 
 /** Moves readings to their true time when a broker's clock turns out to have been wrong. See docs/design/wrong-clocks.md. */
 export class Retimer {
   readonly #options: RetimerOptions;
-  /** By broker, then by `eraKey`. */
+  /** The clock eras that brokers have reported, by broker and then by `eraKey`. */
   readonly #known = new Map<string, Map<string, ClockEra>>();
   readonly #progress = new WeakMap<HeldEra, Progress>();
   readonly #stopped = new AbortController();
@@ -98,13 +98,13 @@ export class Retimer {
     await Promise.all(this.#options.targets.map(({ deleter }) => deleter?.close()));
   }
 
-  /** Call with each response of a broker's feed. Responses may be out of order. */
+  /** Updates the known clock eras. Call it with each response of a broker's feed; responses may be out of order. */
   noteResponse(origin: string, result: FeedResult): void {
     if (result.type !== 'state' && result.type !== 'batch') return;
     const { eras = [] } = result;
     const known = getOrCreate(this.#known, origin, () => new Map<string, ClockEra>());
     for (const era of eras) known.set(eraKey(era), later(known.get(eraKey(era)), era));
-    // A state lists every run that the broker remembers.
+    // A `state` response lists every broker run that is still remembered, so the eras of any other run are over.
     const isOver = ({ run }: ClockEra): boolean => result.type === 'state' && !eras.some((era) => era.run === run);
     for (const [key, era] of known) if (isOver(era)) known.delete(key);
     for (const [key, held] of this.#options.provisional.eras) {
@@ -113,7 +113,7 @@ export class Retimer {
     }
   }
 
-  /** Keeps the readings that a later step would have to correct; durable after `flush`. Call once the batch is in the buffer. */
+  /** Saves the readings that a later clock step would have to correct; durable after `flush`. Call it once the batch is buffered. */
   async keep(origin: string, taken: Taken): Promise<void> {
     const { provisional, buffer } = this.#options;
     const previousOf = ({ run, tag }: ClockEra): ClockEra | undefined =>
@@ -128,11 +128,11 @@ export class Retimer {
       } else this.#unsynced.push({ ...chunk, origin });
       buffer.syncSoon();
     }
-    // Limits the memory when the disk is slow.
+    // Waits for a flush, which limits memory when the disk is slow.
     if (this.#unsynced.length > UNSYNCED_MAX || this.#unsyncedEnds.length > UNSYNCED_MAX) await this.flush();
   }
 
-  /** No cursor may be committed whose stretch ends beyond this position of the buffer, since its entries are not durable. */
+  /** Broker cursors may be committed only up to this buffer position, since the retiming entries of later records are not durable. */
   get syncedPosition(): number {
     return (this.#unsyncedEnds[0] ?? Number.POSITIVE_INFINITY) - 1;
   }
@@ -159,7 +159,7 @@ export class Retimer {
     return [...this.#options.provisional.eras.values()].every((held) => this.#correctionDue(held) === undefined);
   }
 
-  /** Present while some store has readings at a time that is known to be wrong. */
+  /** Reports a problem while some store has readings at a time that is known to be wrong. */
   problems(): { code: string; reason: string }[] {
     const due = [...this.#options.provisional.eras.values()].filter(
       (held) => this.#correctionDue(held) !== undefined && !isAt(this.#progressOf(held).done, markOf(held)),
@@ -171,7 +171,7 @@ export class Retimer {
     return [{ code: CAUSE, reason: fault === undefined ? reason : `${reason} ${fault}` }];
   }
 
-  /** The loop runs only while there are provisional readings. */
+  /** Starts the correction loop, which runs only while some readings have unconfirmed timestamps. */
   #wake(): void {
     if (this.#options.provisional.eras.size === 0 || this.#stopped.signal.aborted) return;
     this.#running ??= this.#run();
@@ -206,7 +206,7 @@ export class Retimer {
     const mark = markOf(held);
     const quietMs = clock.monotonicMs() - progress.changedAtMs;
     if (correction === undefined) {
-      // Devices that have yet to follow the step are recognized by their earlier entries.
+      // Keeps the era's entries for a while after a step: they identify the devices that have not followed the step yet.
       if (held.era.isOpen || (mark.steps > 0 && quietMs < FOLLOWER_LAG_MS_MAX)) return;
       if (correctionOf(held.era) === undefined) await this.#report(held, held.readings + held.omitted);
       await provisional.release(held);
@@ -218,7 +218,7 @@ export class Retimer {
     const { provisional, targets, lacking, letters, replayLetters, clock, log } = this.#options;
     const progress = this.#progressOf(held);
     if (progress.moved.length === 0) await provisional.save(held).catch(() => {});
-    // A target that is behind would be sent the old points after they were deleted.
+    // Skips stores that are behind on the buffer, since they would receive the old points after the deletion.
     const behind = lacking(progress.bufferEnd);
     const due = [...targets.keys()].filter((at) => !isAt(progress.moved[at], mark));
     const ready = due.filter((at) => !behind.includes(at));
@@ -253,7 +253,7 @@ export class Retimer {
     Object.assign(progress, { done: mark, changedAtMs: clock.monotonicMs(), fault: undefined });
   }
 
-  /** Deletes old points that a repair has copied back. The era is settled once there are none. */
+  /** Deletes old points that a store repair has copied back. The era's correction is complete once none are found. */
   async #sweep(held: HeldEra, mark: Mark, correction: Correction): Promise<void> {
     const { provisional, targets, clock, save } = this.#options;
     const progress = this.#progressOf(held);
@@ -334,7 +334,7 @@ export class Retimer {
   }
 }
 
-/** An era only gains offsets, and closes once. */
+/** Merges two versions of an era into the newer state: an era only ever gains offsets, and never reopens. */
 function later(one: ClockEra | undefined, other: ClockEra): ClockEra {
   if (one === undefined) return other;
   const longer = other.offsetsMs.length > one.offsetsMs.length ? other : one;

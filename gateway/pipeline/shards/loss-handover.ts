@@ -5,8 +5,8 @@ import { type Delivery, lostJournalSchema } from '../accounting/index.ts';
 const CHANNEL = 'lost-journals';
 
 /**
- * Only gateways remember a lost journal. They share its gap and last counts when the shard map changes, so that replacing their
- * disks one by one does not erase the loss.
+ * Sends the other gateways the gap and last counts of each lost broker journal when the shard map changes. Only gateways remember
+ * those, so replacing their disks one by one would otherwise erase the record of the loss.
  */
 export function handOverLosses(
   transport: Pick<Transport, 'send' | 'onFrame'>,

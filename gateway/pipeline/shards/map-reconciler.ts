@@ -22,7 +22,7 @@ export interface MapReconcilerOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Retry delay, half of it jitter. Default 500, since a dead owner's shards wait for it. */
+  /** The retry delay, half of which is jitter. The default is only 500, since a dead owner's shards wait for the new map. */
   retryMs?: number;
   /** The load check interval. Default 10,000. */
   balanceMs?: number;
@@ -130,7 +130,7 @@ export class MapReconciler {
     }
   }
 
-  /** A new leader continues with its predecessor's factors. */
+  /** Loads the load factors from the stored map, so that a new leader continues with its predecessor's. */
   #keepFactors(map: ShardMap | undefined): void {
     for (const [gateway, { factor }] of Object.entries(map?.weights ?? {})) {
       if (!this.#balances.has(gateway)) this.#balances.set(gateway, { ...NEW_BALANCE, factor });

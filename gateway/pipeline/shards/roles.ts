@@ -38,7 +38,7 @@ export class Roles {
     return roleIn(this.#entries[shard], this.#gateway);
   }
 
-  /** True even if the gateway is also the standby. */
+  /** Whether this gateway is named as the shard's next owner, even if it is also its standby. */
   isNext(shard: number): boolean {
     return this.#entries[shard]?.next === this.#gateway;
   }
@@ -55,7 +55,7 @@ export class Roles {
     return [...new Set(named as string[])];
   }
 
-  /** Applies a map, and also takes over the shards of the `covered` gateways. */
+  /** Applies a map, and also takes over the shards that it gives to the `covered` (unreachable) gateways. */
   change(map: ShardMap, covered: readonly string[] = []): RoleChange {
     const before = this.#entries;
     this.#map = map;

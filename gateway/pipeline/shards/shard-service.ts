@@ -64,7 +64,7 @@ export class ShardService {
     this.#watching = this.#watch();
   }
 
-  /** Close the broker connection first. */
+  /** Call it after closing the broker connection. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await Promise.all([this.#watching, this.#saving, this.#reporter.stop()]);
@@ -122,7 +122,7 @@ export class ShardService {
     if (this.#latest !== undefined && this.#latest.epoch > this.#roles.epoch) this.#apply(this.#latest);
   }
 
-  /** Owns the shards that the map gives to these unreachable gateways, until the next call. The saved map is unaffected. */
+  /** Temporarily takes over the shards of these unreachable gateways, until the next call. The saved map is unaffected. */
   cover(gateways: readonly string[]): void {
     const { map } = this.#roles;
     if (map === undefined || gateways.join() === this.#covered.join()) return;

@@ -49,7 +49,7 @@ export async function currentMap(
   return found && mapIn(found);
 }
 
-/** Throws COORDINATION_REJECTED, since starting over would reuse epochs. */
+/** Decodes the stored map. An invalid one throws COORDINATION_REJECTED, since starting over with a new map would reuse epochs. */
 export function mapIn({ value }: Pick<KeyValue, 'value'>): ShardMap {
   try {
     return decodeShardMap(value);

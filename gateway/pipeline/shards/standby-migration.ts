@@ -41,7 +41,8 @@ export async function migrateStandbyLog(options: StandbyMigrationOptions): Promi
     const source = parseMeshTopic(topic);
     const identity = source?.kind === 'state' ? identityOf(payload) : undefined;
     if (source !== undefined && identity !== undefined && dedupIndex.isSettled({ ...source, ...identity })) return;
-    // The owner has its own copy. A second one is harmless only if it gives the same point and counts once.
+    // For another gateway's shard, takes the message only if it has `seq` and `ts`, which make the owner's copy a harmless
+    // duplicate.
     const isIdempotent = identity !== undefined && /"ts"\s*:/.test(payload.toString());
     if (owns(shard) || isIdempotent)
       await take({ topic, payload, receivedMs: Math.round(bytes.readDoubleBE(2)), position });

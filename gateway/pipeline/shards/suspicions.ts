@@ -1,4 +1,4 @@
-/** The failure detector's view. The leader decides what follows from it. */
+/** The failure detector's view of which gateways are down. The leader uses it to reassign shards. */
 export interface Suspicions {
   /** Includes gateways that left gracefully. */
   dead(): ReadonlySet<string>;

@@ -2,7 +2,7 @@ import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 
 const CHECK_INTERVAL_MS = 500;
 
-/** Regularly reports the gateways that have been unreachable for `afterMs`. It counts checks, so a local stall counts once. */
+/** Regularly reports the gateways unreachable for `afterMs`. Time is counted in checks, so a local stall adds only one interval. */
 export function watchUnreachable(
   { clock, afterMs, unreachable }: { clock: Clock; afterMs: number; unreachable: () => string[] },
   report: (gateways: string[]) => void,

@@ -5,7 +5,7 @@ import type { Transport } from '../../cluster/transport/index.ts';
 import { type DedupIndex, deviceFatesSchema, type Journals } from '../accounting/index.ts';
 
 const CHANNEL = 'watermarks';
-/** Requests a full resend, since connections come up before a starting gateway listens. */
+/** A starting gateway sends this to request a full resend, since its peers may have sent before it was listening. */
 const HELLO_CHANNEL = 'watermarks-hello';
 const DEVICES_PER_FRAME_MAX = 100;
 
@@ -25,7 +25,7 @@ export interface WatermarksOptions {
   recipients: (shard: number) => readonly string[];
 }
 
-/** Shares settled sequence numbers, so that a shard's next owner detects retries and gaps. Only changed devices are sent. */
+/** Shares stored and rejected sequence numbers, so that a shard's next owner detects retries and gaps. Sends only changed devices. */
 export class Watermarks {
   /** Invalid frames. */
   refused = 0;
@@ -43,7 +43,7 @@ export class Watermarks {
     this.#stops.push(
       transport.onFrame(CHANNEL, (_peer, bytes) => this.#receive(bytes)),
       transport.onFrame(HELLO_CHANNEL, (peer) => this.#sent.delete(peer)),
-      // The peer may have restarted, or frames were lost with the connection.
+      // Resends everything to a reconnected peer: it may have restarted, or frames were lost with the connection.
       transport.onPeerUp((peer) => this.#sent.delete(peer)),
     );
     const peers = new Set(Array.from({ length: SHARD_COUNT }, (_, shard) => recipients(shard)).flat());
@@ -59,7 +59,7 @@ export class Watermarks {
     this.#sent.clear();
   }
 
-  /** Whatever a connection does not accept is sent by a later call. */
+  /** Sends each peer the changes that it lacks. Whatever a connection does not accept is sent by a later call. */
   publish(): void {
     const { transport, recipients, dedupIndex } = this.#options;
     for (let shard = 0; shard < SHARD_COUNT; shard++) {

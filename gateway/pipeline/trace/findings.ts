@@ -45,7 +45,7 @@ export function mergeRejections(all: readonly Findings[], gateways: readonly str
   };
 }
 
-/** Joins what each node saw of each message, and explains where one waits that no gateway has fetched. */
+/** Merges each node's view of each traced message. For a message that no gateway has fetched, explains where it is waiting. */
 export function mergeTrace(all: readonly Findings[]): Pick<TraceView, 'messages' | 'isFull' | 'account' | 'logins'> {
   const brokers = [...brokersIn(all).values()];
   const atBrokers = new Map(brokers.flatMap(({ sightings = [] }) => sightings).map((each) => [each.id, each]));
@@ -53,7 +53,7 @@ export function mergeTrace(all: readonly Findings[]): Pick<TraceView, 'messages'
   for (const { via, sightings = [] } of all) {
     for (const sighting of sightings) {
       const message = withOutcome(sighting, [...hopsToGateway(sighting, atBrokers, via), ...sighting.hops]);
-      // After a failover two gateways have seen it.
+      // After a failover two gateways may report the message; the first report that is not `waiting` wins.
       if ((messages.get(sighting.id)?.outcome ?? 'waiting') === 'waiting') messages.set(sighting.id, message);
     }
   }
@@ -80,7 +80,7 @@ function hopsToGateway(
   atBrokers: ReadonlyMap<string, Sighting>,
   via: string | undefined,
 ): TraceHop[] {
-  // A broker does not recognize a device that only the payload names.
+  // Substitutes a broker hop if the broker reported none, as when only the payload names the device.
   const received: TraceHop = { hop: 'broker', node: broker, atMs: receivedMs, state: 'passed', detail: 'received' };
   const first = atBrokers.get(id)?.hops ?? [received];
   if (via === undefined || via === broker) return first;

@@ -31,7 +31,7 @@ export class Journey {
   readonly #options: JourneyOptions;
   readonly #hops: TraceHop[];
   readonly #unbuffered: Set<Readable>;
-  /** A store's rejection may be of a copy read from disk, so it is recognized by content. */
+  /** Identifies the readings by content, since a store's rejection may refer to a copy that was read back from disk. */
   readonly #keys: Set<string>;
   readonly #stores = new Map<string, StoreProgress>();
   #bufferedMs: number | undefined;

@@ -17,7 +17,7 @@ import { Journey } from './journey.ts';
 
 export interface PipelineWatchOptions {
   gateway: string;
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   matcher: DeviceMatcher;
   storesOf: (record: Readable) => string[];
@@ -31,7 +31,7 @@ const CLOCK_SLACK_MS = 250;
 /** A trace takes no more messages once it follows this many readings. */
 const READINGS_MAX = 10_000;
 
-/** A gateway's part in rejections and traces. While no trace runs, each hook returns after one check. */
+/** Records this gateway's rejections, and follows messages for `lattice trace`. Without a trace, each hook costs one check. */
 export class PipelineWatch implements IntakeObserver {
   readonly #options: PipelineWatchOptions;
   readonly #traces: Traces<Journey>;
@@ -56,7 +56,7 @@ export class PipelineWatch implements IntakeObserver {
     if (broker === undefined) return;
     for (const trace of this.#traces.open) {
       if (receivedMs < trace.startedMs - CLOCK_SLACK_MS) continue;
-      // Some payloads name their devices themselves, and may name several.
+      // Also looks for the device among the decoded readings, since some payloads name one or more devices themselves.
       const own = partOf(message, trace);
       if (own === undefined && !matcher.matches(trace, topic, account)) continue;
       const id = trace.idOf({ ...arrival, broker });
@@ -107,7 +107,7 @@ export class PipelineWatch implements IntakeObserver {
     return this.#traces.has(inquiry);
   }
 
-  /** `sightings` is undefined without a trace, also when there is no room for another. */
+  /** This gateway's findings. `sightings` is undefined if no trace was requested, or the limit on traces is reached. */
   inspect(inquiry: Inquiry): Pick<Findings, 'rejections' | 'sightings' | 'sinceMs' | 'isFull' | 'bufferFault'> {
     const { matcher, stores, bufferFault } = this.#options;
     const key = deviceKey(inquiry.site, inquiry.device);

@@ -21,7 +21,7 @@ import type { PipelineWatch } from './pipeline-watch.ts';
 
 export interface SiteInspectorOptions {
   config: { id: string; members: readonly string[] };
-  /** Its wall time is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   random: Random;
   log: Logger;
@@ -57,7 +57,7 @@ export class SiteInspector {
     this.#stopListening = agreement?.onMembers((names) => {
       this.#members = names;
     });
-    // Responses are large and frequent, and repeating a call does no harm.
+    // Caches RPC responses only briefly: they are large and frequent, and repeating a call does no harm.
     const limits = { answerAgeMsMax: GATEWAY_TIMEOUT_MS };
     this.#rpc = agreement && new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
     this.#rpc?.handle(INSPECT, (inquiry) => this.#findings(inquiry));
@@ -98,7 +98,7 @@ export class SiteInspector {
     this.#options.watch.stop();
   }
 
-  /** Gateways start before brokers, so that none misses a message that a broker reports. */
+  /** Starts the trace on all gateways before the brokers, so that no gateway misses a message that a broker reports. */
   async #arm(inquiry: Inquiry): Promise<void> {
     // Authorizes the user before a trace slot is allocated.
     await this.#gather({ ...inquiry, trace: undefined });
@@ -134,7 +134,7 @@ export class SiteInspector {
     return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   }
 
-  /** Only brokers know the ACLs, so a gateway reveals nothing of its own unless one of them has checked the topics. */
+  /** Collects this gateway's and the brokers' findings. Only brokers know the ACLs, so ours are shown only if one checked the topics. */
   async #findings(inquiry: Inquiry): Promise<Findings> {
     const { config, watch, feed, owners } = this.#options;
     const { rejections, sightings, ...state } = watch.inspect(inquiry);

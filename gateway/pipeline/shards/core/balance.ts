@@ -8,7 +8,7 @@ import type { LoadReport } from './report.ts';
 export const FACTOR_MIN = 0.2;
 const STEP_DOWN = 0.1;
 const STEP_UP = 0.05;
-/** Consecutive checks. */
+/** How many consecutive busy checks lower a gateway's weight, and how many calm ones raise it. */
 const BUSY_CHECKS = 3;
 const CALM_CHECKS = 6;
 /** With a check every 10 s, the longest calm period is 64 minutes. */
@@ -17,7 +17,7 @@ const BACKOFF_MAX = 64;
 /** Hysteresis: values between the two thresholds are neither busy nor calm. */
 const LOOP_LAG_MS = { busy: 200, calm: 50 };
 const BUFFER_SHARE = { busy: 0.5, calm: 0.2 };
-/** The reading rate relative to the mean. Rates below `least` per second are ignored. */
+/** Thresholds for a gateway's reading rate as a multiple of the mean. Rates below `least` per second are ignored. */
 const RATE_SHARE = { busy: 2, calm: 1.25, least: 500 };
 
 /** A gateway's weight factor and recent load history. */
@@ -39,7 +39,7 @@ type LoadState = 'busy' | 'calm' | 'between';
 function loadState(load: LoadReport, meanPerS: number): LoadState {
   const bufferShare = load.bufferBytes / load.bufferBytesMax;
   const rateShare = load.readingsPerS < RATE_SHARE.least || meanPerS <= 0 ? 0 : load.readingsPerS / meanPerS;
-  // A high rate that the gateway keeps up with is no reason to move shards.
+  // A high rate counts as busy only with event loop lag; if the gateway keeps up, there is no reason to move shards.
   const isHot = rateShare >= RATE_SHARE.busy && load.loopLagMs >= LOOP_LAG_MS.calm;
   if (load.loopLagMs >= LOOP_LAG_MS.busy || bufferShare >= BUFFER_SHARE.busy || isHot) {
     return 'busy';
@@ -55,7 +55,7 @@ export function updateBalances(
 ): Map<string, Balance> {
   const meanPerS = [...loads.values()].reduce((sum, { readingsPerS }) => sum + readingsPerS, 0) / (loads.size || 1);
   const states = new Map([...loads].map(([gateway, load]) => [gateway, loadState(load, meanPerS)]));
-  // If no gateway has room, as during a store outage, moving shards does not help.
+  // Lowers weights only if some gateway is calm. Otherwise, as during a store outage, moving shards does not help.
   const hasRoom = [...states.values()].some((state) => state === 'calm');
   const after = new Map(before);
   for (const [gateway, state] of states) {

@@ -16,7 +16,8 @@ export interface SiteView {
 export function nextMap(before: ShardMap | undefined, view: SiteView, term: number): ShardMap | undefined {
   const members = [...view.members].sort();
   const weights = weightsOf(members, view);
-  // After the cluster is recreated, gateways may still hold a higher epoch, and would ignore a lower one.
+  // Exceeds every epoch that gateways report: after the cluster is recreated they may hold a higher one, and would ignore this
+  // map.
   const known = Math.max(0, ...[...view.reports.values()].map((report) => report.epoch));
   const epoch = Math.max(before?.epoch ?? 0, known) + 1;
   const shards = planShards(before?.shards ?? [], {

@@ -17,7 +17,7 @@ export interface PlanInput {
   isReady: (gateway: string, shard: number, since: number) => boolean;
 }
 
-/** `before` is empty or has all 64 entries. Unchanged entries keep their identity. Without a live member, nothing changes. */
+/** Plans every shard's roles from `before` (empty, or all 64). Unchanged entries are reused. Without a live member, nothing changes. */
 export function planShards(before: readonly ShardEntry[], input: PlanInput): ShardEntry[] {
   const live = input.members.filter((member) => !input.dead.has(member));
   const ranked = live.length > 0 ? live : input.members;
@@ -73,7 +73,7 @@ class ShardPlan {
     return this.#entry(owner, standBy, owner !== first ? first : standBy !== second ? second : undefined);
   }
 
-  /** A removed gateway that is still alive keeps its shards until the next owner is ready. */
+  /** Keeps the owner unless it is dead, so a removed but live gateway has its shards until the next owner is ready. */
   #survivingOwner(): string {
     const { owner, standBy, next } = this.#before;
     if (!this.#input.dead.has(owner)) return owner;
@@ -87,7 +87,7 @@ class ShardPlan {
     return this.#preference.find((gateway) => gateway !== owner);
   }
 
-  /** Prefers the old owner where it is a valid choice, since it has seen all readings so far. */
+  /** Picks the standby after a handover. Prefers the old owner where valid, since it has seen all readings so far. */
   #standByAfterHandOver(oldOwner: string, standBy: string | undefined, owner: string): string | undefined {
     const isBest = oldOwner === this.#preference[1];
     if (standBy !== undefined && standBy !== owner && !isBest) return standBy;

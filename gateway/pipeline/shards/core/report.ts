@@ -5,7 +5,7 @@ const loadReportSchema = z.object({
   readingsPerS: z.number().min(0),
   bufferBytes: z.number().min(0),
   bufferBytesMax: z.number().positive(),
-  /** The 99th percentile since the last report. */
+  /** The 99th percentile of event loop delay since the last report. */
   loopLagMs: z.number().min(0),
 });
 export type LoadReport = z.infer<typeof loadReportSchema>;
