@@ -92,7 +92,7 @@ describe('a threshold', () => {
 });
 
 describe('old readings', () => {
-  it('raise nothing from a backfill, a replay, or a backlog that ends well', async () => {
+  it('raise nothing from a backfill, a replay, or a backlog that ends healthy', async () => {
     await site.add({ when: WARM });
     site.send('backfill', { temperature: 0 }, { isBackfill: true, ageMs: 120 * S });
     site.send('recent', { temperature: 0 }, { isBackfill: true, ageMs: 30 * S });
@@ -379,7 +379,7 @@ describe('rules', () => {
     expect((await site.add(rule)).warnings).toEqual(warning === undefined ? [] : [warning]);
   });
 
-  it('tell destinations on one host apart', async () => {
+  it('distinguish destinations on one host', async () => {
     const urls = ['https://a.example/1', 'https://b.example/', 'https://a.example/2'];
     const rule = await site.add({ when: WARM, destinations: urls.map((url) => ({ channel: 'webhook', url })) });
     expect(rule.destinations.map(({ label }) => label)).toEqual([

@@ -66,7 +66,7 @@ describe('/v1/coordination', () => {
     expect((await ask('status', { account: { username: 'nobody', password: 'x' } })).status).toBe(401);
   });
 
-  it("refuses every change of the mesh's own keys, whole or in part", async () => {
+  it('refuses any change to internal mesh keys, whole or in part', async () => {
     const touching = [
       put('lattice/x'),
       { op: 'delete', range: { key: 'lattice/ledger/head' } },
@@ -84,7 +84,7 @@ describe('/v1/coordination', () => {
     expect((await ask('transaction', { method: 'POST', body: beside })).status).toBe(200);
   });
 
-  it('carries a change out once, at whichever gateways it is asked for', async () => {
+  it('applies a change once, whichever gateways receive it', async () => {
     const headers = { 'lattice-request': 'test/1', 'lattice-request-repeated': 'true' };
     const asked = { method: 'POST', body: transaction(put('once')), headers };
     const answers = await Promise.all(
@@ -94,7 +94,7 @@ describe('/v1/coordination', () => {
     expect((await ask('range?key=once')).json().keyValues[0].version).toBe(1);
   });
 
-  it('says what is wrong with a status and a code', async () => {
+  it('reports errors with a status and a code', async () => {
     const revision = (await ask('transaction', { method: 'POST', body: transaction(put('r')) })).json().revision;
     await ask('compact', { method: 'POST', body: { revision } });
     const codes: [string, Asked, number, string][] = [
@@ -123,7 +123,7 @@ describe('/v1/coordination', () => {
     expect(lines.at(-1)).toMatchObject({ type: 'error', code: 'REVISION_COMPACTED' });
   });
 
-  it('takes appends to the ledger, and nothing else there', async () => {
+  it('accepts only appends to the audit log', async () => {
     const sent: unknown[] = [];
     const key = createSigningKey();
     const coordinator = site.coordinator();

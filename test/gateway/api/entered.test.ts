@@ -46,7 +46,7 @@ async function acts(): Promise<unknown[]> {
   return entries;
 }
 
-it('what a program has the gateways do is entered by the gateway, unless whoever asks has entered it', async () => {
+it('the gateway audits an API operation unless the caller already has', async () => {
   expect(await transfer('gateway-2')).toBe(200);
   const byGateway = ['gateway-1', 'gateway.members', { lead: 'gateway-2', by: OPERATOR.username }];
   expect(await acts()).toEqual([byGateway]);

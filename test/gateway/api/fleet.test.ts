@@ -52,7 +52,7 @@ describe('the fleet in the API of a gateway', () => {
     expect(asked).toHaveLength(1);
   });
 
-  it('tells readers', async () => {
+  it('is visible to readers', async () => {
     const get = (url: string) => api.inject({ url: `/v1/fleet/${url}`, headers: as('reader') });
     expect((await get('desired/a/pump')).json()).toMatchObject({ version: 1, settings: { mode: 'eco' } });
     expect((await get('desired/b/pump')).statusCode).toBe(404);

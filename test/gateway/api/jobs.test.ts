@@ -55,7 +55,7 @@ const as = (username: string) => ({ authorization: basicAuthHeader(username, 'ri
 const runNow = (name: string, username = 'operator') =>
   api.inject({ method: 'POST', url: `/jobs/${name}/run`, headers: as(username), payload: {} });
 
-it('tells readers of every job that is on, and the command line shows it', async () => {
+it('lists every enabled job for readers, and the CLI shows it', async () => {
   const view = jobsViewSchema.parse((await api.inject({ url: '/jobs', headers: as('reader') })).json());
   expect(view).toMatchObject({ leader: 'g1', jobs: [{ name: 'ledger-verify' }, { name: 'rollups', last: run }] });
   const [, verify, rollups] = jobsTable(view).split('\n');
@@ -64,7 +64,7 @@ it('tells readers of every job that is on, and the command line shows it', async
   expect((await api.inject({ url: '/jobs' })).statusCode).toBe(401);
 });
 
-it('runs a job for operators alone, and says when the lead is elsewhere', async () => {
+it('runs a job for operators only, and reports when another gateway leads', async () => {
   expect((await runNow('rollups', 'reader')).statusCode).toBe(403);
   const answer = await runNow('rollups');
   expect([answer.statusCode, answer.json()]).toEqual([202, { startedAtMs: START_MS }]);

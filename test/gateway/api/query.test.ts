@@ -9,7 +9,7 @@ afterEach(() => api.close());
 
 const answer: Answer = { rows: [{ value: 3 }], omitted: 0, atMs: 1, relativeError: 0, sources: [] };
 
-it('answers questions of readers, with the version of the state that it knows', async () => {
+it('answers reader queries, with its state version', async () => {
   const asked: unknown[] = [];
   const accounts = [{ username: 'reader', passwordHash: await hashPassword('right'), role: 'reader' as const }];
   const clock = new VirtualClock();

@@ -95,7 +95,7 @@ describe('the API of a gateway', () => {
   });
 
   it.each(['/status', '/devices', '/devices/home/d', '/metrics', '/gaps', '/nothing'])(
-    'keeps %s from strangers and from devices',
+    'denies %s to anonymous users and devices',
     async (url) => {
       for (const headers of [{}, as('device', 'd1'), { authorization: 'Basic eDp5' }]) {
         const answer = await api.inject({ url, headers });
@@ -106,7 +106,7 @@ describe('the API of a gateway', () => {
     },
   );
 
-  it('tells its health to anybody, and no more than that', async () => {
+  it('exposes only its health to anyone', async () => {
     expect((await api.inject('/health')).json()).toEqual({
       id: 'gateway-1',
       ok: false,
@@ -116,12 +116,12 @@ describe('the API of a gateway', () => {
     expect(statusesAsked).toBe(0);
   });
 
-  it('tells its status', async () => {
+  it('reports its status', async () => {
     const answer = await api.inject({ url: '/status', headers: as('console', 'console') });
     expect(answer.json()).toEqual({ ...status, devices: 1, uptimeS: 1, shards: [1] });
   });
 
-  it('tells metrics that are all of one status, also when two ask at once', async () => {
+  it('serves metrics from one status snapshot, even to concurrent requests', async () => {
     const scrape = () => api.inject({ url: '/metrics', headers: as('console', 'console') });
     const pages = (await Promise.all([scrape(), scrape()])).map(({ body }) => body);
     expect(statusesAsked).toBe(2);

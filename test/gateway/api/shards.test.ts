@@ -44,7 +44,7 @@ const weigh = (gateway: string, payload: object, username = 'operator') =>
   api.inject({ method: 'POST', url: `/shards/weights/${gateway}`, headers: as(username), payload });
 
 describe('the shards in the API of a gateway', () => {
-  it('are told to whoever may read, and not to strangers', async () => {
+  it('are visible to readers, not to anonymous users', async () => {
     await start(service);
     const { statusCode } = await api.inject('/shards');
     expect(statusCode).toBe(401);
@@ -52,7 +52,7 @@ describe('the shards in the API of a gateway', () => {
     expect(shardsViewSchema.parse(told)).toEqual(VIEW);
   });
 
-  it('are weighed by operators alone, within bounds, for gateways that there are', async () => {
+  it('are weighted by operators only, within limits, for existing gateways', async () => {
     await start(service);
     expect((await weigh('g2', { weight: 0.5 })).json()).toEqual({ gateway: 'g2', weight: 0.5 });
     expect(set).toEqual([['g2', 0.5]]);
@@ -68,7 +68,7 @@ describe('the shards in the API of a gateway', () => {
     expect(set).toHaveLength(1);
   });
 
-  it('are none where they never move', async () => {
+  it('are absent with static assignment', async () => {
     await start();
     expect((await api.inject({ url: '/shards', headers: as('reader') })).json()).toMatchObject({ code: 'NOT_FOUND' });
   });

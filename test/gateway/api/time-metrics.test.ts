@@ -10,7 +10,7 @@ async function metricsOf(gateway: string, time = clockStatus()): Promise<string>
   return (await registry.metrics()).replaceAll(/^(#.*)?\n/gm, '');
 }
 
-describe('the metrics of the time', () => {
+describe('time metrics', () => {
   it('are of the clock itself, and of the members at the master', async () => {
     const { behindMs: _, ...unmeasured } = memberStatus('gateway-3', { verdict: 'unmeasured' });
     const time = clockStatus({
@@ -45,7 +45,7 @@ describe('the metrics of the time', () => {
     ]);
   });
 
-  it('have no uncertainty while nothing is known, and no master that is another', async () => {
+  it('omit uncertainty while unsynchronised, and omit a remote master', async () => {
     const page = await metricsOf('gateway-1', unsynchronised());
     expect(page).not.toContain('lattice_time_uncertainty_ms');
     expect(page).toContain('lattice_time_kind{kind="none"} 1');
@@ -53,7 +53,7 @@ describe('the metrics of the time', () => {
   });
 });
 
-it('the metrics of the hybrid clock name who is too far ahead', async () => {
+it('hybrid clock metrics name the peer that is too far ahead', async () => {
   const hlc = new HlcClock({ clock: { wallMs: () => 1_000_000, monotonicMs: () => 0 } });
   hlc.receive(1_005_000, 'gateway-2');
   hlc.receive(9_000_000, 'gateway-3');

@@ -46,7 +46,7 @@ const set = (payload: object | string, username = 'operator') =>
   api.inject({ method: 'POST', url: '/time/set', headers: as(username), payload });
 
 describe('the time in the API of a gateway', () => {
-  it('is told to whoever may read, and not to strangers', async () => {
+  it('is visible to readers, not to anonymous users', async () => {
     await start(service);
     expect((await api.inject({ url: '/time', headers: as('reader') })).json()).toEqual(clockStatus());
     expect((await api.inject('/time')).statusCode).toBe(401);
@@ -89,7 +89,7 @@ describe('the time in the API of a gateway', () => {
     expect(answer.json()).toMatchObject({ code, detail: 'gateway-2 is the master.' });
   });
 
-  it('is not there where a gateway takes no part', async () => {
+  it('is absent on a gateway without clock sync', async () => {
     await start();
     const got = await api.inject({ url: '/time', headers: as('reader') });
     expect([got.statusCode, got.json().code]).toEqual([404, 'NOT_FOUND']);

@@ -10,7 +10,7 @@ import { eventually } from '../../support/eventually.ts';
 /** A gateway's limit of concurrent watches. */
 const WATCHES = 256;
 
-it('keeps no place for those who went before their watch began', async () => {
+it('frees the slot of a client that disconnects before its watch starts', async () => {
   const coordinator = {
     range: async () => ({ keyValues: [], revision: 1, hasMore: false }),
     watch: (_range: unknown, { signal }: { signal: AbortSignal }) => quietUntil(signal),

@@ -3,7 +3,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { type Role, RoleWatch } from '../../../gateway/clock-sync/role.ts';
 import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 
-it('ends to lead when it loses what the gateways agree by, and goes on to know the others', async () => {
+it('steps down when it loses the coordinator, and keeps its peer list', async () => {
   let tell: (token: number | undefined) => void = () => {};
   let isAway = false;
   const members = [{ name: 'b', role: 'voter', address: '127.0.0.1:9' }];

@@ -34,7 +34,7 @@ async function measuredBy(path: string): Promise<void> {
 }
 
 describe('the clocks of a site', () => {
-  it('agree over UDP, whatever their wall clocks show, and go on under another master', async () => {
+  it('agree over UDP regardless of wall clocks, and continue under a new master', async () => {
     await site.add('g1', { aheadMs: 5 });
     await site.add('g2', { aheadMs: -3_600_000 });
     await site.add('g3', { aheadMs: 3 });
@@ -57,7 +57,7 @@ describe('the clocks of a site', () => {
     await eventually(() => expect(site.spreadMs()).toBeLessThan(0.5));
   });
 
-  it('go on where they would be when the machine has slept', async () => {
+  it('resume at the right time after a suspend', async () => {
     let sleptMs = 0;
     for (const name of NAMES) await site.add(name, { sleptMs: () => sleptMs });
     site.lead('g1');
@@ -79,7 +79,7 @@ describe('the clocks of a site', () => {
     for (const service of services()) expect(service.status().refused['malformed']).toBe(0);
   });
 
-  it('fall back to the connections between gateways where UDP does not pass, and say so', async () => {
+  it('fall back to gateway connections when UDP is blocked, and report it', async () => {
     for (const name of NAMES) await site.add(name, { time: { probe: { port: 0 } } });
     // Nothing listens on the probe ports that the cluster configuration implies.
     site.lead('g1');
@@ -87,7 +87,7 @@ describe('the clocks of a site', () => {
     await measuredBy('tcp');
   });
 
-  it('follow a reference outside, and answer NTP clients by it', async () => {
+  it('follow an external reference, and serve it to NTP clients', async () => {
     const reference = await site.add('g1', { aheadMs: 5_000, time: { ntp: { port: 0 } } });
     site.lead('g1');
     // The leader waits for a majority, so start the others first.
@@ -111,7 +111,7 @@ describe('the clocks of a site', () => {
     }
   });
 
-  it('are set by a person at the master alone', async () => {
+  it('are set manually only at the master', async () => {
     for (const name of NAMES) await site.add(name);
     site.lead('g1');
     await synchronised();
@@ -146,7 +146,7 @@ describe('the clocks of a site', () => {
     }
   });
 
-  it('count garbage at the port of the probes, by reason, tell whom it came from, and go on', async () => {
+  it('count garbage on the probe port by reason, report its source, and continue', async () => {
     for (const name of NAMES) await site.add(name);
     site.lead('g1');
     await synchronised();

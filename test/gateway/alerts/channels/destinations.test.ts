@@ -71,7 +71,7 @@ describe('a webhook', () => {
     [404, true],
     [429, false],
     [503, false],
-  ])('fails on HTTP %i, for good: %s', async (status, isFinal) => {
+  ])('fails on HTTP %i, permanently: %s', async (status, isFinal) => {
     webhook.respond = (response) => void response.writeHead(status, { location: webhook.url }).end();
     await expect(send()).rejects.toMatchObject({ isFinal, message: expect.stringContaining(`HTTP ${status}`) });
     expect(webhook.requests).toHaveLength(1);

@@ -36,7 +36,7 @@ it('a gateway publishes its alerts under the device, and counts those that found
   expect(page).toContain('lattice_alerts_unsaid_total 1\n');
 });
 
-it('a gateway that is told not to look says nothing', () => {
+it('a gateway with detection disabled publishes nothing', () => {
   const published: string[] = [];
   const config = anomaliesConfigSchema.parse({ enabled: false });
   watch(new Alerts({ gatewayId: 'g', config, publish: async (topic) => void published.push(topic) }));

@@ -76,7 +76,7 @@ describe('the anomaly detector', () => {
     metrics: { temperature, colour: 'red' },
   });
 
-  it('takes what lasts for how things are now, and leaves out what comes late', () => {
+  it('adopts a lasting change as the baseline, and skips late readings', () => {
     const alerts: Alert[] = [];
     const detector = new Detector({ by: 'g', ...CONFIG, onAlert: (_site, _device, alert) => alerts.push(alert) });
     for (let second = 0; second < 100; second++) detector.note(reading(second, 20 + (second % 2) / 10));
@@ -89,7 +89,7 @@ describe('the anomaly detector', () => {
     ]);
   });
 
-  it('watches each of several readings that have one stamp, as of a device that tells of its metrics one by one', () => {
+  it('checks every reading that shares a timestamp, as when a device reports metrics one by one', () => {
     const alerts: Alert[] = [];
     const detector = new Detector({ by: 'g', ...CONFIG, onAlert: (_site, _device, alert) => alerts.push(alert) });
     for (let second = 0; second < 101; second++) {
@@ -116,7 +116,7 @@ describe('the anomaly detector', () => {
     expect(detector).toMatchObject({ devices: 1, alerts });
   });
 
-  it('watches no more devices than it may, and counts the others', () => {
+  it('limits the devices it monitors, and counts the rest', () => {
     const detector = new Detector({ by: 'g', ...CONFIG, devicesMax: 1, onAlert: () => {} });
     for (const device of ['a', 'b', 'b', 'a']) detector.note(reading(1, 20, device));
     expect(detector).toMatchObject({ devices: 1, unwatched: 2 });

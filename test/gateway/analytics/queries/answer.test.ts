@@ -42,8 +42,8 @@ const devices: Fleet['devices'] = {
 const ask = (question: string) =>
   answerQuery(parseQuery(question), { statistics: north1.statistics, devices }, clock.wallMs());
 
-describe('a question to one gateway', () => {
-  it('is answered for all of them, by what was asked for', () => {
+describe('a query to one gateway', () => {
+  it('covers all gateways, grouped as requested', () => {
     note(north1, 'attic', 30);
     note(north1, 'attic', 32);
     note(north2, 'cellar', 10);
@@ -83,7 +83,7 @@ describe('a question to one gateway', () => {
     expect(ask('last(state) where device = cellar').rows).toMatchObject([{ device: 'south/cellar' }]);
   });
 
-  it('finds the devices whose values changed most, whoever has them', () => {
+  it('finds the devices whose values changed most, on any gateway', () => {
     for (let minute = 0; minute <= 15; minute++) {
       note(north1, 'steady', 20);
       note(north1, 'oven', 20 + 10 * minute);
@@ -109,7 +109,7 @@ describe('a question to one gateway', () => {
     });
   });
 
-  it('says how fresh it is, and who is away', () => {
+  it('reports its freshness and offline gateways', () => {
     note(north1, 'attic', 30);
     note(north2, 'cellar', 10);
     tell();

@@ -95,7 +95,7 @@ describe('parseQuery', () => {
     ['top 50 changes(x)', 'changes() tracks only the 20 largest changes.'],
     ['last(x) last 5m', 'last() takes no time range'],
     ['x'.repeat(2_000), 'longer than 1000 characters'],
-  ])('says what is wrong with "%s"', (text, message) => {
+  ])('explains the error in "%s"', (text, message) => {
     expect(() => parseQuery(text)).toThrow(
       expect.objectContaining({ code: 'QUERY_INVALID', message: expect.stringContaining(message) }),
     );

@@ -46,8 +46,8 @@ function settle(...gateways: CountingGateway[]): void {
   for (const gateway of gateways) gateway.gatherer.flush();
 }
 
-describe('a gateway that counts', () => {
-  it('goes on from its own cells after it was killed, with what was in its buffer and not told', async () => {
+describe('a gateway gathering statistics', () => {
+  it('resumes from its own cells after a kill, including unpublished buffered readings', async () => {
     a.owns(nextReading());
     for (let n = 0; n < 10; n++) await a.take(nextReading());
     a.gatherer.flush();
@@ -61,7 +61,7 @@ describe('a gateway that counts', () => {
     expect(countAt(a)).toBe(18);
   });
 
-  it('leaves to its stand-by what it had not told when it died, and nothing else', async () => {
+  it('leaves its standby only what was unpublished when it died', async () => {
     a.owns(nextReading());
     const kept = [];
     for (let n = 0; n < 20; n++) {
@@ -101,7 +101,7 @@ describe('a gateway that counts', () => {
   });
 
   it.each(['goes on', 'is silent'])(
-    'counts nothing that came while it stood still and another took over, when the device %s',
+    'counts nothing from a stall during which another took over, when the device %s',
     async (then) => {
       a.owns(nextReading());
       a.gatherer.start();
@@ -122,7 +122,7 @@ describe('a gateway that counts', () => {
     },
   );
 
-  it('counts what came while it stood still, when nobody took over', async () => {
+  it('counts readings from a stall if nobody took over', async () => {
     a.owns(nextReading());
     a.gatherer.start();
     const waited = Array.from({ length: 15 }, () => nextReading());
@@ -217,7 +217,7 @@ describe('a gateway that counts', () => {
     expect(a.state.sizes.entries - a.state.sizes.removals).toBeLessThan(10);
   });
 
-  it('leaves no more behind the longer a gateway is away that would have to know of what it takes away', async () => {
+  it('does not accumulate state while a gateway that must see its deletions is offline', async () => {
     a.owns(nextReading());
     const entriesAfter = async (hours: number): Promise<number> => {
       for (let minute = 0; minute < hours * 60; minute++) {
@@ -234,7 +234,7 @@ describe('a gateway that counts', () => {
     expect(countAt(a)).toBe(480);
   });
 
-  it('goes on after hours with what it had not put into coarser windows', async () => {
+  it('resumes pending rollups after hours of downtime', async () => {
     a.owns(nextReading());
     for (let minute = 0; minute < 20; minute++) {
       await a.take(nextReading());
@@ -252,7 +252,7 @@ describe('a gateway that counts', () => {
     expect(countAt(a)).toBe(40);
   });
 
-  it('puts what comes late where it belongs, also when that has aged', async () => {
+  it('puts late readings in the right window, even an aged one', async () => {
     a.owns(nextReading());
     const lateMs = clock.wallMs();
     clock.advance(3 * HOUR_MS);
@@ -264,7 +264,7 @@ describe('a gateway that counts', () => {
   });
 });
 
-it('comes to the same at every gateway, in whatever order and however often they hear of each other', () => {
+it('converges on every gateway, regardless of gossip order and repeats', () => {
   const step = fc.oneof(
     fc.record({
       kind: fc.constant('read' as const),

@@ -32,8 +32,8 @@ function merged<T extends { merge(other: T): void }>(into: T, ...others: T[]): T
   return into;
 }
 
-describe('the numbers of a metric', () => {
-  it('tell every quantile within the promised error of the exact one', () => {
+describe('a metric summary', () => {
+  it('estimates every quantile within the error bound', () => {
     fc.assert(
       fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (given, part) => {
         const exact = [...given].sort((one, other) => one - other)[Math.floor(part * (given.length - 1))] as number;
@@ -43,7 +43,7 @@ describe('the numbers of a metric', () => {
     );
   });
 
-  it('come to the same in whatever order and groups they are merged', () => {
+  it('merges to the same result in any order and grouping', () => {
     fc.assert(
       fc.property(values, values, values, (one, other, third) => {
         const whole = numbersOf([...one, ...other, ...third]);
@@ -60,7 +60,7 @@ describe('the numbers of a metric', () => {
     );
   });
 
-  it('are the same after bytes and back, in few of them', () => {
+  it('round-trips through a compact encoding', () => {
     fc.assert(
       fc.property(values, (given) => {
         const bytes = numbersOf(given).encode();
@@ -71,7 +71,7 @@ describe('the numbers of a metric', () => {
     expect(numbersOf(aMinute).encode().length).toBeLessThan(600);
   });
 
-  it('stay bounded, whatever a device says', () => {
+  it('stays bounded for any device input', () => {
     const magnitudes = Array.from({ length: 40_000 }, (_, n) => 10 ** (n / 1_000 - 20));
     const numbers = numbersOf([...magnitudes.flatMap((value) => [value, -value]), Number.MAX_VALUE, Number.MAX_VALUE]);
     for (let doubled = 0; doubled < 10; doubled++) numbers.merge(Numbers.decode(numbers.encode()) as Numbers);
@@ -80,15 +80,15 @@ describe('the numbers of a metric', () => {
   });
 });
 
-describe('the devices that were heard', () => {
-  it('are told apart within a few times the promised error, for small numbers and great ones', () => {
+describe('distinct devices', () => {
+  it('are counted within a few times the error bound, at low and high cardinality', () => {
     for (const count of [0, 1, 10, 100, 1_000, 5_000, 12_000, 100_000]) {
       const told = devicesOf(Array.from({ length: count }, (_, n) => `thermo-${n}`)).distinct();
       expect(Math.abs(told - count)).toBeLessThanOrEqual(Math.max(1, 3 * DISTINCT_ERROR * count));
     }
   });
 
-  it('are no more when they are heard again, or merged in whatever order', () => {
+  it('are not recounted when seen again or merged in any order', () => {
     const names = fc.array(fc.string({ minLength: 1, maxLength: 8 }), { maxLength: 300 });
     fc.assert(
       fc.property(names, names, (one, other) => {
@@ -103,7 +103,7 @@ describe('the devices that were heard', () => {
   });
 });
 
-it('takes nothing that is none for a summary', () => {
+it('rejects an invalid summary', () => {
   const good = [numbersOf([1, 2, 3]).encode(), devicesOf(['a', 'b']).encode()];
   for (const bytes of [...good.map((whole) => whole.subarray(0, -1)), new Uint8Array(), 'text', undefined]) {
     expect([Numbers.decode(bytes), Devices.decode(bytes)]).toEqual([undefined, undefined]);

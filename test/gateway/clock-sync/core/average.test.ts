@@ -13,7 +13,7 @@ describe.each(AVERAGE_NAMES)('the average of %s', (name) => {
     expect(average([5])).toEqual({ offsetMs: 5, accepted: ['g0'], rejected: [] });
   });
 
-  it('leaves out who is far away', () => {
+  it('excludes outliers', () => {
     expect(average([0, 2, 4, 10_000, -3_600_000])).toEqual({
       offsetMs: 2,
       accepted: ['g0', 'g1', 'g2'],
@@ -21,13 +21,13 @@ describe.each(AVERAGE_NAMES)('the average of %s', (name) => {
     });
   });
 
-  it('is none without a majority that agrees, and none of nothing', () => {
+  it('is undefined without an agreeing majority or without input', () => {
     expect(average([0, 1_000, 2_000])).toBeUndefined();
     expect(average([0, 1, 1_000, 1_001])).toBeUndefined();
     expect(average([])).toBeUndefined();
   });
 
-  it('lies within the honest clocks, give or take gamma, whatever a minority says', () => {
+  it('lies within gamma of the honest clocks, whatever a minority reports', () => {
     const honest = fc.double({ min: -5, max: 5, noNaN: true });
     const lie = fc.double({ min: -1e7, max: 1e7, noNaN: true });
     const clocks = fc

@@ -17,7 +17,7 @@ describe('a site of clocks', () => {
     expect(site.get('d').node.status(0).kind).toBe('relative');
   });
 
-  it('takes the middle when no majority agrees, and says so', () => {
+  it('uses the median when no majority agrees, and reports it', () => {
     const site = new Site({ a: 0, b: 60_000, c: -90_000 });
     site.lead('a', 1);
     site.run(1_000);
@@ -34,7 +34,7 @@ describe('a site of clocks', () => {
     expect(site.get('a').node.clock.kind).toBe('none');
   });
 
-  it('keeps its time when a leader takes over that has just started with a clock of its own', () => {
+  it('keeps its time when a newly started leader with its own clock takes over', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.lead('a', 1);
     site.run(20_000);
@@ -47,7 +47,7 @@ describe('a site of clocks', () => {
     expect(site.get('b').node.clock.steps).toBe(1);
   });
 
-  it('is set by a person at its master, and members that were away hear of it later', () => {
+  it('is set manually at its master, and offline members catch up later', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.lead('a', 1);
     site.run(5_000);
@@ -65,7 +65,7 @@ describe('a site of clocks', () => {
     expect(site.at('c').ms).toBeLessThan(WALL_MS + 10_000);
   });
 
-  it('follows another leader before it has heard who leads', () => {
+  it('follows a new leader before learning who leads', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.lead('a', 1);
     site.run(5_000);
@@ -77,7 +77,7 @@ describe('a site of clocks', () => {
     expect(site.notes.map(([, kind]) => kind)).not.toContain('refused');
   });
 
-  it('is followed by all when a person sets it before its first round', () => {
+  it('is followed by all when set manually before its first round', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.lead('a', 1);
     site.do('a', { type: 'set', shownMs: WALL_MS, uncertaintyMs: 0, kind: 'relative' });
@@ -86,7 +86,7 @@ describe('a site of clocks', () => {
     expect(spread(site)).toBeLessThan(0.01);
   });
 
-  it('is set as a whole by a person, whatever its reference says', () => {
+  it('is set manually as a whole, regardless of its reference', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     const atMs = site.nowMs + site.get('a').aheadMs;
     site.do('a', { type: 'reference', atMs, utcMs: WALL_MS + site.nowMs, uncertaintyMs: 5 });
@@ -97,7 +97,7 @@ describe('a site of clocks', () => {
     expect(spread(site)).toBeLessThan(0.1);
   });
 
-  it('takes a member that has slept on to the time of the others', () => {
+  it('brings a member to the site time after a suspend', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.lead('a', 1);
     site.run(5_000);
@@ -108,7 +108,7 @@ describe('a site of clocks', () => {
     expect(spread(site)).toBeLessThan(0.1);
   });
 
-  it('goes on where the reference is when all have slept', () => {
+  it('resumes at the reference time after all were suspended', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     const hearReference = (): void => {
       const atMs = site.nowMs + site.get('a').aheadMs;
@@ -124,7 +124,7 @@ describe('a site of clocks', () => {
     for (const name of ['a', 'b', 'c']) expect(Math.abs(site.at(name).ms - WALL_MS - site.nowMs)).toBeLessThan(10);
   });
 
-  it('follows a reference outside and says so; without it, its uncertainty grows until it is an alarm', () => {
+  it('follows and reports an external reference; without it, uncertainty grows to an alarm', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.do('a', {
       type: 'reference',
@@ -187,7 +187,7 @@ describe('a site of clocks', () => {
   });
 });
 
-describe('what a node refuses', () => {
+describe('a node rejects', () => {
   const adjust = (more: Partial<ClockMessage & { type: 'adjust' }> = {}): ClockMessage => ({
     type: 'adjust',
     term: 1,
@@ -221,7 +221,7 @@ describe('what a node refuses', () => {
     expect(site.get('b').node.clock.stretch).toEqual(before);
   });
 
-  it('nonsense in a message', () => {
+  it('a malformed message', () => {
     const nonsense = [
       'no json',
       '{}',

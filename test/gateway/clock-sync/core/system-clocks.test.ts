@@ -112,11 +112,11 @@ describe('a site of two', () => {
 });
 
 describe('a site that does not know the time', () => {
-  it('says so in 1970', () => {
+  it('reports it in 1970', () => {
     expect(running({ a: -WALL_MS, b: -WALL_MS }).doubts()).toEqual(['implausible', 'implausible']);
   });
 
-  it('says so behind its last recorded time, over restarts, until its clock is set', () => {
+  it('reports it when behind its last recorded time, across restarts, until its clock is set', () => {
     const site = running({ a: 0 });
     restart(site, { a: -3 * HOUR_MS });
     expect(site.doubts()).toEqual(['behind']);
@@ -127,7 +127,7 @@ describe('a site that does not know the time', () => {
     expect([site.errorsS(), site.doubts()]).toEqual([[0], [undefined]]);
   });
 
-  it('believes an operator who vouches for a clock that is behind the record', () => {
+  it('trusts an operator who confirms a clock that is behind the record', () => {
     const site = running({ a: HOUR_MS, b: HOUR_MS, c: HOUR_MS });
     restart(site, { a: 0, b: 0, c: 0 });
     expect(site.doubts()).toEqual(['behind', 'behind', 'behind']);

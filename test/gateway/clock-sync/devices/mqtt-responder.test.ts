@@ -21,7 +21,7 @@ function answers() {
 }
 
 describe('MqttResponder', () => {
-  it('answers on the topic `now` with when the question came and when the answer left', () => {
+  it('replies on the topic `now` with receive and transmit timestamps', () => {
     const { made, clock } = answers();
     const answer = made.answer(topic, asked, clock.monotonicMs() - 3);
     expect(answer?.topic).toBe('mesh/v1/home/pi/now');
@@ -36,7 +36,7 @@ describe('MqttResponder', () => {
     expect(made.counts).toEqual({ answered: 1, malformed: 0, forged: 0, replayed: 0 });
   });
 
-  it('counts what is no question and what came before, and answers neither', () => {
+  it('counts invalid and replayed requests, and answers neither', () => {
     const { made } = answers();
     made.answer(topic, asked, 0);
     expect(made.answer(topic, asked, 0)).toBeUndefined();
@@ -46,7 +46,7 @@ describe('MqttResponder', () => {
     expect(made.counts).toEqual({ answered: 2, malformed: 1, forged: 0, replayed: 1 });
   });
 
-  it('leaves alone what gateways tell each other, and what is no question by its topic', () => {
+  it('ignores inter-gateway messages and non-request topics', () => {
     const { made } = answers();
     for (const other of [
       'mesh/v1/home/pi/state',

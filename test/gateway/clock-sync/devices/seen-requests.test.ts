@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { SeenRequests } from '../../../../gateway/clock-sync/devices/seen-requests.ts';
 
-it('SeenQuestions knows the latest, and forgets the oldest at its bound', () => {
+it('the replay cache keeps recent requests, and evicts the oldest at its limit', () => {
   const seen = new SeenRequests();
   expect(seen.admit('pi', '0')).toBe(true);
   expect(seen.admit('pi', '0')).toBe(false);

@@ -74,7 +74,7 @@ function client(ports: (number | undefined)[], password = passwordOf('pi')): Udp
 }
 
 describe('UdpResponder', () => {
-  it('outlives a question that claims to come from port 0', async () => {
+  it('survives a request from source port 0', async () => {
     const bind = vi.spyOn(Socket.prototype, 'bind');
     const others = await serve();
     const [listening] = bind.mock.contexts as [Socket];
@@ -85,7 +85,7 @@ describe('UdpResponder', () => {
     await others.stop();
   });
 
-  it('answers a device that proves its key, in as many bytes as it was asked with', async () => {
+  it('answers an authenticated device with a response of the request size', async () => {
     const before = systemClock.monotonicMs();
     const bytes = await answerTo(encodeQuestionPacket('pi', { id: idOf(1), t1Ms: before }, keyOf('pi')));
     const decoded = decodeAnswerPacket(bytes, 'pi', keyOf('pi'));
@@ -98,7 +98,7 @@ describe('UdpResponder', () => {
     expect(bytes).toHaveLength(TIME_PACKET_BYTES);
   });
 
-  it('gives no answer to what is forged, malformed or sent again, and counts it', async () => {
+  it('drops and counts forged, malformed and replayed requests', async () => {
     const good = encodeQuestionPacket('pi', { id: idOf(1), t1Ms: 0 }, keyOf('pi'));
     await answerTo(good);
     const heard: Buffer[] = [];
@@ -115,13 +115,13 @@ describe('UdpResponder', () => {
     expect(decodeAnswerPacket(heard[0] as Buffer, 'pi2', keyOf('pi2'))).toHaveProperty('answer');
   });
 
-  it('says that its port is taken', async () => {
+  it('reports that its port is in use', async () => {
     await expect(serve(answers.port)).rejects.toMatchObject({ code: 'PORT_TAKEN' });
   });
 });
 
 describe('UdpTime', () => {
-  it('follows a gateway to within what it says', async () => {
+  it('follows a gateway within its stated uncertainty', async () => {
     const { clock } = client([answers.port]);
     expect(clock.uncertaintyMs()).toBe(Number.POSITIVE_INFINITY);
     expectSameTime(() => clock.wallMs(), Date.now);
@@ -145,7 +145,7 @@ describe('UdpTime', () => {
     dead.close();
   });
 
-  it('believes nobody who does not hold its key, and counts what is sent again or was not asked for', async () => {
+  it('trusts only holders of its key, and counts replayed and unsolicited responses', async () => {
     const liar = createSocket('udp4');
     liar.bind(0, '127.0.0.1');
     await once(liar, 'listening');
@@ -173,7 +173,7 @@ describe('UdpTime', () => {
     onward.close();
   });
 
-  it('is told nothing when its password is not that of its account', async () => {
+  it('gets no response with a wrong password', async () => {
     const { clock } = client([answers.port], passwordOf('other'));
     await eventually(() => expect(answers.counts.forged).toBeGreaterThan(8));
     expect(clock.isSynchronised).toBe(false);

@@ -48,7 +48,7 @@ function packetOf(bytes: Buffer): NtpPacket {
 }
 
 describe('a request', () => {
-  it('tells nothing but a number that nobody can guess', () => {
+  it('reveals only an unguessable nonce', () => {
     const { ask } = exchange({ nonce: () => 0xdead_beef_0bad_cafen });
     expect(ask(123_456)).toEqual({
       leap: 0,
@@ -74,7 +74,7 @@ describe('a request', () => {
   });
 });
 
-describe('an answer', () => {
+describe('a response', () => {
   it('gives offset, delay and root distance', () => {
     const { association, poll } = exchange();
     poll(1_000, { rootDelayMs: 62.5, rootDispersionMs: 31.25 });
@@ -95,7 +95,7 @@ describe('an answer', () => {
     expect(estimate?.uncertaintyMs).toBeGreaterThan(5);
   });
 
-  it('may come late, to a question before the last one', () => {
+  it('may arrive late, for an earlier request', () => {
     const { association, ask, answer } = exchange();
     const first = ask(0);
     ask(100);
@@ -138,14 +138,14 @@ describe('an answer', () => {
     expect(association.receive(bytes, 16_001)).toEqual({ rejected: 'replay' });
   });
 
-  it('is used up by the first reply that carries its number, even one that is refused', () => {
+  it('is consumed by the first reply with its nonce, even a rejected one', () => {
     const { association, ask, answer } = exchange();
     const request = ask(0);
     association.receive(answer(request, 5, { stratum: 16 }), 10);
     expect(association.receive(answer(request, 5), 10)).toEqual({ rejected: 'replay' });
   });
 
-  it('is refused as unsolicited when nothing was asked', () => {
+  it('is refused as unsolicited without a request', () => {
     const { association, ask, answer } = exchange();
     const request = ask(0);
     const other = exchange().association;
@@ -168,7 +168,7 @@ describe('an answer', () => {
     );
   });
 
-  it('with the right number and anything else in it is a sample that is not too far from UTC, or a rejection', () => {
+  it('with the right nonce and arbitrary fields is a sample near UTC or a rejection', () => {
     const byte = fc.integer({ min: 0, max: 255 });
     const near = fc.integer({ min: -4, max: 9 }).map((ms) => stampOfMs(TRUE_OFFSET_MS + ms));
     const stamp = fc.oneof({ weight: 9, arbitrary: near }, fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }));
@@ -205,8 +205,8 @@ describe('an answer', () => {
   });
 });
 
-describe('what is stated', () => {
-  it('holds the truth with any delays, drift and age, if the server tells the truth', () => {
+describe('the stated interval', () => {
+  it('contains the true time for any delay, drift and age, if the server is correct', () => {
     const ms = (max: number) => fc.double({ min: 0, max, noNaN: true });
     const rounds = fc.array(fc.record({ out: ms(80), held: ms(20), back: ms(80), wait: ms(20_000) }), {
       minLength: 1,
@@ -255,7 +255,7 @@ describe('polling', () => {
     expect(waits).toEqual([2_000, 2_000, 2_000, 16_000, 16_000]);
   });
 
-  it('keeps the reach register, and gives up the samples of a server that was silent for eight polls', () => {
+  it('keeps the reach register, and drops the samples of a server silent for eight polls', () => {
     const { association, ask, poll } = exchange();
     poll(0);
     poll(1);
@@ -270,14 +270,14 @@ describe('polling', () => {
     expect(association.estimate(300)).toBeUndefined();
   });
 
-  it('counts a poll that could not be sent as one without an answer', () => {
+  it('counts an unsent poll as unanswered', () => {
     const { association, poll } = exchange();
     poll(0);
     for (let k = 0; k < 8; k++) association.missed();
     expect(association.estimate(1)).toBeUndefined();
   });
 
-  it('forgets why an answer was refused once the server gives none', () => {
+  it('clears the rejection reason once the server is silent', () => {
     const { association, ask, poll } = exchange();
     poll(0, { leap: 3 });
     expect(association.lastRefusal).toBe('unsynchronised');
@@ -312,7 +312,7 @@ describe("a kiss-o'-death", () => {
     expect(association.estimate(30)).toBeUndefined();
   });
 
-  it('that answers no question of ours changes nothing', () => {
+  it('that is unsolicited changes nothing', () => {
     const { association, poll } = exchange();
     poll(0, { stratum: 0, refid: refidOfText('DENY'), origin: 99n });
     expect(association.isEnded).toBe(false);

@@ -32,7 +32,7 @@ describe('the clock filter', () => {
     expect(filter.best(100_000)?.rootDistanceMs).toBeCloseTo(5 + 0.01 + 1 + 1.5, 9);
   });
 
-  it('prefers a fresh sample once the better one has aged by what it was better', () => {
+  it("prefers a fresh sample once ageing cancels the better one's advantage", () => {
     const filter = new ClockFilter(PPM);
     filter.add(sample({ delayMs: 4 }));
     // A 6 ms delay means 1 ms more uncertainty than a 4 ms one, so the older sample wins until it has aged 66.7 s at 15 ppm.
@@ -42,7 +42,7 @@ describe('the clock filter', () => {
     expect(filter.best(70_000)?.sample.atMonotonicMs).toBe(70_000);
   });
 
-  it('forgets the ninth last', () => {
+  it('keeps only eight samples', () => {
     const filter = new ClockFilter(PPM);
     filter.add(sample({ delayMs: 1 }));
     for (let k = 0; k < 7; k++) filter.add(sample({ delayMs: 9 }));
@@ -51,7 +51,7 @@ describe('the clock filter', () => {
     expect(filter.best(0)?.sample.delayMs).toBe(9);
   });
 
-  it('drops older samples that cannot be true if the newest is', () => {
+  it('drops older samples inconsistent with the newest', () => {
     const filter = new ClockFilter(PPM);
     expect(filter.add(sample({ delayMs: 1 }))).toBe(0);
     expect(filter.add(sample({ delayMs: 8, offsetMs: 1_000_004 }))).toBe(0);

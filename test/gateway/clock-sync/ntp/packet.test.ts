@@ -23,7 +23,7 @@ const packets: fc.Arbitrary<NtpPacket> = fc.record({
 });
 
 describe('a packet', () => {
-  it('comes back as it was', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(packets, (packet) => {
         expect(decodePacket(encodePacket(packet))).toEqual({ packet });
@@ -84,7 +84,7 @@ describe('a packet', () => {
     );
   });
 
-  it('is read within the bytes that it was given, not within the buffer that they are cut from', () => {
+  it('is parsed within its slice, not the underlying buffer', () => {
     const pool = new Uint8Array(256).fill(0x24);
     expect(decodePacket(pool.subarray(200, 240))).toEqual({ fault: 'tooShort' });
   });

@@ -4,7 +4,7 @@ import { RateLimit } from '../../../../gateway/clock-sync/ntp/rate-limit.ts';
 describe('the rate limit', () => {
   const limits = { burst: 3, intervalMs: 1_000, addressesMax: 2 };
 
-  it('lets a burst through, tells once, and is silent until there is a token again', () => {
+  it('allows a burst, warns once, and is silent until a token is available', () => {
     const limit = new RateLimit(limits);
     const take = (nowMs: number) => limit.take('a', nowMs);
     expect([0, 0, 0, 0, 0, 999].map(take)).toEqual(['allow', 'allow', 'allow', 'tell', 'drop', 'drop']);
@@ -24,7 +24,7 @@ describe('the rate limit', () => {
     expect(limit.take('b', 0)).toBe('allow');
   });
 
-  it('remembers a bounded number of addresses, and forgets the one that was silent longest', () => {
+  it('tracks a limited number of addresses, and evicts the least recently seen', () => {
     const limit = new RateLimit(limits);
     for (let k = 0; k < 4; k++) limit.take('a', 0);
     limit.take('b', 0);

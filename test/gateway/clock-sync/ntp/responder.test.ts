@@ -39,7 +39,7 @@ function read(reply: Buffer | undefined): NtpPacket {
 }
 
 describe('a reply', () => {
-  it('tells mesh time at receipt and at sending, as a clock on its own when it is relative', () => {
+  it('carries mesh time at receive and transmit, as a local clock when relative', () => {
     expect(read(respond().reply(request(), 'a', 100))).toMatchObject({
       leap: 0,
       version: 4,
@@ -74,13 +74,13 @@ describe('a reply', () => {
     expect(rootDispersionMs).toBeLessThan(2.1);
   });
 
-  it('is of the version that was asked', () => {
+  it('has the version of the request', () => {
     for (const version of [1, 2, 3, 4]) {
       expect(read(respond().reply(request({ version }), 'a', 100)).version).toBe(version);
     }
   });
 
-  it('says that it is not synchronised while there is no mesh time', () => {
+  it('is marked unsynchronised while there is no mesh time', () => {
     const responder = respond(() => ({ kind: 'none' }));
     expect(read(responder.reply(request(), 'a', 100))).toMatchObject({
       leap: 3,
@@ -90,7 +90,7 @@ describe('a reply', () => {
     expect(responder.counters).toMatchObject({ answered: 1, answeredUnsynchronised: 1 });
   });
 
-  it('to one that asks too often is a kiss of RATE, once, and then nothing', () => {
+  it("to a rate-limited client is one RATE kiss-o'-death, then nothing", () => {
     const responder = respond();
     const replies = [0, 1, 2, 3].map((nowMs) => responder.reply(request(), 'a', nowMs));
     const kiss = read(replies[2]);
@@ -102,8 +102,8 @@ describe('a reply', () => {
   });
 });
 
-describe('what is no request', () => {
-  it.each([0, 1, 2, 4, 5, 6, 7])('as one of mode %i, is ignored and counted', (mode) => {
+describe('a non-request packet', () => {
+  it.each([0, 1, 2, 4, 5, 6, 7])('of mode %i is ignored and counted', (mode) => {
     const responder = respond();
     expect(responder.reply(request({ mode }), 'a', 100)).toBeUndefined();
     expect(responder.counters).toMatchObject({ requests: 1, wrongMode: 1, answered: 0 });
@@ -119,7 +119,7 @@ describe('what is no request', () => {
     expect(responder.counters[fault]).toBe(1);
   });
 
-  it('or is one, gives at most one reply that is no longer than it, and is counted once', () => {
+  it('or a request gets at most one reply, no longer than itself, and is counted once', () => {
     const responder = respond();
     let total = 0;
     const anything = fc.oneof(

@@ -62,7 +62,7 @@ describe('the NTP server', () => {
     }
   });
 
-  it('outlives a request that claims to come from port 0', async () => {
+  it('survives a request from source port 0', async () => {
     const bind = vi.spyOn(Socket.prototype, 'bind');
     await serve(ahead);
     const [listening] = bind.mock.contexts as [Socket];
@@ -72,7 +72,7 @@ describe('the NTP server', () => {
     expect(() => listening.emit('message', request, from)).not.toThrow();
   });
 
-  it('says PORT_TAKEN, and can be started once the port is free', async () => {
+  it('reports PORT_TAKEN, and can start once the port is free', async () => {
     const first = await serve(ahead);
     const { port } = first.address;
     const second = new NtpServer({ port, meshAt: ahead, clock: systemClock, log });
@@ -85,8 +85,8 @@ describe('the NTP server', () => {
   });
 });
 
-describeWithPeers('the NTP server, asked by chronyd', ['chronyd'], () => {
-  it('is accepted, and shows the offset that was planted', async () => {
+describeWithPeers('the NTP server, queried by chronyd', ['chronyd'], () => {
+  it('is accepted, and shows the injected offset', async () => {
     const server = await serve(ahead);
     await expectPlanted(() => chronydOffsetMs(server.address.port));
     expect(server.counters).toMatchObject({ sendFailed: 0, socketErrors: 0, kissedRate: 0 });
@@ -100,8 +100,8 @@ describeWithPeers('the NTP server, asked by chronyd', ['chronyd'], () => {
   });
 });
 
-describeWithPeers('the NTP server, asked by ntpdig', ['ntpdig'], () => {
-  it('is accepted, and shows the offset that was planted', async () => {
+describeWithPeers('the NTP server, queried by ntpdig', ['ntpdig'], () => {
+  it('is accepted, and shows the injected offset', async () => {
     const server = await serve(ahead);
     const answer = await ntpdig(server.address.port);
     expect(answer).toMatchObject({ stratum: 10, leap: 'no-leap' });

@@ -4,7 +4,7 @@ import { NO_STAMP, shortOfMs, shortToMs, stampOfMs, stampToMs } from '../../../.
 
 const msFrom = (iso: string): number => Date.parse(iso);
 
-describe('a stamp', () => {
+describe('a timestamp', () => {
   it.each([
     // Values from RFC 5905, figure 4, and the limits of the timestamp range.
     ['1970-01-01T00:00:00Z', 2_208_988_800n << 32n],
@@ -18,7 +18,7 @@ describe('a stamp', () => {
     expect(stampToMs(stamp)).toBe(msFrom(iso));
   });
 
-  it('is never "not known" for a moment that is known', () => {
+  it('never encodes a known time as "unknown"', () => {
     const wrap = msFrom('2036-02-07T06:28:16Z');
     expect(stampOfMs(wrap)).toBe(1n);
     expect(stampOfMs(wrap)).not.toBe(NO_STAMP);
@@ -29,7 +29,7 @@ describe('a stamp', () => {
     expect(stampOfMs(999.999_999_99)).toBe((2_208_988_801n << 32n) + 0n);
   });
 
-  it('gives back every double from 2001 to 2104 as it was', () => {
+  it('round-trips every double from 2001 to 2104', () => {
     const ms = fc.double({ min: msFrom('2001-09-10T00:00:00Z'), max: msFrom('2104-02-26T00:00:00Z'), noNaN: true });
     fc.assert(
       fc.property(ms, (it) => {
@@ -48,7 +48,7 @@ describe('a stamp', () => {
     );
   });
 
-  it('is given back as it was where a double can hold it', () => {
+  it('round-trips where a double can hold it', () => {
     // A double resolves current dates to about 21 fractional bits of a second.
     const stamp = fc.tuple(fc.integer({ min: 0x8000_0000, max: 0xffff_ffff }), fc.integer({ min: 0, max: 2 ** 20 }));
     fc.assert(
@@ -63,8 +63,8 @@ describe('a stamp', () => {
   });
 });
 
-describe('a short', () => {
-  it('is rounded up, so that no uncertainty shrinks on its way', () => {
+describe('an NTP short', () => {
+  it('is rounded up, so encoding never shrinks uncertainty', () => {
     fc.assert(
       fc.property(fc.double({ min: 0, max: 65_000_000, noNaN: true }), (ms) => {
         const told = shortToMs(shortOfMs(ms));
@@ -74,7 +74,7 @@ describe('a short', () => {
     );
   });
 
-  it('comes back as it was', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 32 - 1 }), (short) => {
         expect(shortOfMs(shortToMs(short))).toBe(short);

@@ -27,7 +27,7 @@ describe('probes over the connections between gateways', () => {
     return { a, b, network };
   }
 
-  it('measure, and say by which path', async () => {
+  it('measure, and report the path', async () => {
     const clock = new VirtualClock();
     const { a, b } = await connected(clock);
     const exchanges: Exchange[] = [];
@@ -43,7 +43,7 @@ describe('probes over the connections between gateways', () => {
     expect(b.probes.counters().answered).toBe(2);
   });
 
-  it('know that a peer is away, and do not believe one peer in the name of another', async () => {
+  it('detect an offline peer, and reject one peer impersonating another', async () => {
     const clock = new VirtualClock();
     const { a, b, network } = await connected(clock);
     const probe = probeOf({ sender: { site: 'home', name: 'c' } });
@@ -76,7 +76,7 @@ describe('probes over the connections between gateways', () => {
 });
 
 describe('probes through the brokers', () => {
-  it('go to the topic of the one who is asked, and come back on the own one', () => {
+  it("go to the target's topic, and return on the sender's", () => {
     const clock = new VirtualClock();
     const broker = new EventEmitter();
     const topics: string[] = [];

@@ -59,8 +59,8 @@ class Network {
   }
 }
 
-describe('an end of clock probes', () => {
-  it('paces a burst and tells each exchange with all four stamps', () => {
+describe('a clock probe endpoint', () => {
+  it('paces a burst and reports each exchange with all four timestamps', () => {
     const network = new Network();
     network.clock.advance(1_000);
     network.of('a').probe('b', 3, 10);
@@ -83,7 +83,7 @@ describe('an end of clock probes', () => {
     );
   });
 
-  it('tells who did not answer, and of what was not sent', () => {
+  it('reports unresponsive peers and unsent probes', () => {
     const network = new Network({ limits: { timeoutMs: 50, burstProbesMax: 4 } });
     network.on = () => [];
     network.of('a').probe('b', 9, 5);
@@ -97,7 +97,7 @@ describe('an end of clock probes', () => {
     expect(probes.reduce((sum, each) => sum + each, 0)).toBe(4);
   });
 
-  it('begins another burst in place of the one before', () => {
+  it('replaces the previous burst with a new one', () => {
     const network = new Network();
     network.of('a').probe('b', 10, 10);
     network.clock.advance(15);
@@ -106,7 +106,7 @@ describe('an end of clock probes', () => {
     expect(network.of('a').counters()).toMatchObject({ probesSent: 2 + 2, notSent: 8, exchanges: 4 });
   });
 
-  it('sends nothing more to who is a peer no longer, nor after it was stopped', () => {
+  it('sends nothing to a removed peer, or after stop', () => {
     const network = new Network();
     network.of('a').probe('b', 10, 10);
     network.of('a').probe('c', 10, 10);
@@ -119,7 +119,7 @@ describe('an end of clock probes', () => {
     expect(network.clock.nextDueMs()).toBe(undefined);
   });
 
-  it('counts and names what it refuses, and makes nothing of it', () => {
+  it('counts and names rejected packets, and ignores them', () => {
     const network = new Network();
     const a = network.of('a');
     const b = network.of('b');
@@ -178,7 +178,7 @@ describe('an end of clock probes', () => {
     });
   });
 
-  it('does not take the reply of another gateway for the one that was asked', () => {
+  it('does not accept a reply from the wrong gateway', () => {
     const network = new Network();
     // Redirect b's probes to c, which has the same key.
     network.on = (packet) => [packet.from === 'a' ? { ...packet, to: 'c' } : packet];
@@ -188,7 +188,7 @@ describe('an end of clock probes', () => {
     expect(network.exchanges).toEqual([]);
   });
 
-  it('makes no exchange when either end may have stamped late', () => {
+  it('discards an exchange if either timestamp may be late', () => {
     const network = new Network({ limits: { lagMsMax: 1 } });
     network.waitedMsMax = 1;
     network.of('a').probe('b', 1, 1);
@@ -210,7 +210,7 @@ describe('an end of clock probes', () => {
     expect(network.unanswered).toEqual([]);
   });
 
-  it('numbers its probes above those of an end that was there before in the same process', () => {
+  it('numbers its probes above those of an earlier endpoint in the same process', () => {
     const clock = new VirtualClock();
     const seen: Buffer[] = [];
     const common = { path: 'udp', own: A, boot: BOOTS.a, key: KEY, clock, onExchange() {}, onUnanswered() {} } as const;

@@ -5,7 +5,7 @@ import { LoopLag } from '../../../../gateway/clock-sync/probe/loop-lag.ts';
 const EPSILON_MS = 1e-6;
 
 describe('the lag of the event loop', () => {
-  it('is small after a sleep, and the whole time that the loop was held otherwise', () => {
+  it('is small after a sleep, and otherwise the whole time the loop was blocked', () => {
     const lag = new LoopLag(0);
     expect(lag.enter(100.01, 100)).toBeCloseTo(0.01);
     lag.leave(150);

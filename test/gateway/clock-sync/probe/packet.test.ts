@@ -47,7 +47,7 @@ function sealed(change: (bytes: Buffer) => void, packet: Probe | Reply = probeOf
 }
 
 describe('packets of clock probes', () => {
-  it('come back as they were', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(fc.oneof(anyProbe, anyReply), (packet) => {
         expect(decodePacket(encode(packet), KEY)).toEqual({ packet });
@@ -55,7 +55,7 @@ describe('packets of clock probes', () => {
     );
   });
 
-  it('have one size, so that nobody can be flooded with replies to short probes', () => {
+  it('have a fixed size, to prevent amplification attacks', () => {
     fc.assert(
       fc.property(fc.oneof(anyProbe, anyReply), (packet) => {
         expect(encode(packet)).toHaveLength(PACKET_BYTES);
@@ -65,7 +65,7 @@ describe('packets of clock probes', () => {
     expect(decodePacket(Buffer.concat([encode(probeOf()), Buffer.alloc(1)]), KEY)).toEqual({ fault: 'length' });
   });
 
-  it('are worth nothing once a single bit has changed', () => {
+  it('are rejected if a single bit changes', () => {
     fc.assert(
       fc.property(fc.oneof(anyProbe, anyReply), fc.nat(PACKET_BYTES * 8 - 1), (packet, bit) => {
         const bytes = encode(packet);
@@ -89,7 +89,7 @@ describe('packets of clock probes', () => {
     );
   });
 
-  it('are read to the end even where a peer with the key writes nonsense', () => {
+  it('are fully parsed even if an authenticated peer sends garbage', () => {
     const framed = fc.uint8Array({ minLength: PACKET_BYTES, maxLength: PACKET_BYTES });
     fc.assert(
       fc.property(framed, fc.nat(PACKET_BYTES), (noise, from) => {

@@ -57,7 +57,7 @@ describe('the choice of a path', () => {
     expect(paths.states()[0]).toMatchObject({ peer: 'b', path: 'udp', why: 'preferred path, responding' });
   });
 
-  it('goes on to the next after so many probes in a row without an answer, for that peer alone', () => {
+  it('falls back to the next after consecutive unanswered probes, for that peer only', () => {
     const { paths, udp, tcp, mqtt, pathOf, unanswered } = choosing();
     udp.answers = false;
     paths.probe('b', 8, 1);
@@ -77,7 +77,7 @@ describe('the choice of a path', () => {
     ]);
   });
 
-  it('forgives what is lost now and then', () => {
+  it('tolerates occasional loss', () => {
     const { paths, udp, pathOf } = choosing();
     for (let round = 0; round < 10; round++) {
       udp.answers = round % 3 === 0;
@@ -86,7 +86,7 @@ describe('the choice of a path', () => {
     expect(pathOf('b')).toBe('udp');
   });
 
-  it('tries the better ones now and then, and takes the first that answers', () => {
+  it('periodically retries better paths, and takes the first that answers', () => {
     const { clock, paths, udp, tcp, mqtt, pathOf, unanswered } = choosing();
     udp.answers = false;
     tcp.answers = false;

@@ -36,13 +36,13 @@ describe('the prober', () => {
     expect(prober.nextExpiryMs()).toBe(undefined);
   });
 
-  it('numbers the probes to each peer by themselves', () => {
+  it('numbers probes per peer', () => {
     const prober = newProber();
     const sequences = ['b', 'c', 'b', 'c', 'c'].map((peer) => sendTo(prober, peer, 0).sequence);
     expect(sequences).toEqual([100, 100, 101, 101, 102]);
   });
 
-  it('refuses what it did not ask, by name, and takes the right reply after that', () => {
+  it('rejects unsolicited replies with a reason, then accepts the right one', () => {
     const prober = newProber();
     const probe = sendTo(prober, 'b', 0);
     const reply = replyOf(probe);
@@ -52,7 +52,7 @@ describe('the prober', () => {
     expect(prober.settle(reply, 1)).toHaveProperty('stamps');
   });
 
-  it('refuses stamps that cannot be', () => {
+  it('refuses impossible timestamps', () => {
     const prober = newProber();
     const settle = (t2Ms: number, t3Ms: number) => prober.settle(replyOf(sendTo(prober, 'b', 0), { t2Ms, t3Ms }), 1);
     expect(settle(10, 9)).toEqual({ refusal: 'impossible' });
@@ -62,7 +62,7 @@ describe('the prober', () => {
     expect(settle(10, 10)).toHaveProperty('stamps');
   });
 
-  it('gives up what is not answered in time, and knows the reply that comes later', () => {
+  it('times out unanswered probes, and recognises a late reply', () => {
     const prober = newProber({ timeoutMs: 100 });
     const first = sendTo(prober, 'b', 0);
     const second = sendTo(prober, 'b', 50);
@@ -79,7 +79,7 @@ describe('the prober', () => {
     expect(prober.settle(replyOf(first), 152)).toEqual({ refusal: 'late' });
   });
 
-  it('keeps within its bounds', () => {
+  it('stays within its limits', () => {
     const prober = newProber({ outstandingMax: 3, settledMax: 2 });
     const probes = [0, 1, 2].map((t1Ms) => sendTo(prober, 'b', t1Ms));
     expect(prober.make('b')).toBe(undefined);

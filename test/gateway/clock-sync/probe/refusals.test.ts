@@ -3,7 +3,7 @@ import { Refusals } from '../../../../gateway/clock-sync/probe/refusals.ts';
 import { A, B } from './packets.ts';
 
 describe('the list of refusals', () => {
-  it('counts each reason, and joins what is alike', () => {
+  it('counts each reason, and merges duplicates', () => {
     const refusals = new Refusals(10);
     const forged = { reason: 'forged', detail: '', address: '10.0.0.9:4000', sender: A } as const;
     refusals.add({ ...forged, atMs: 1 });
@@ -16,7 +16,7 @@ describe('the list of refusals', () => {
     ]);
   });
 
-  it('keeps so many kinds, and those that came last', () => {
+  it('keeps a limited number of kinds, the most recent', () => {
     const refusals = new Refusals(2);
     const add = (address: string) => refusals.add({ reason: 'unasked', detail: '', address, sender: B, atMs: 0 });
     for (const address of ['one', 'two', 'one', 'three']) add(address);

@@ -19,7 +19,7 @@ describe('the responder', () => {
     expect(verdicts).toEqual([undefined, undefined, undefined, 'replayed', 'replayed', undefined]);
   });
 
-  it('begins anew with each life of a peer, and keeps peers apart', () => {
+  it('resets for each incarnation of a peer, and keeps peers separate', () => {
     const responder = responderFor(['a', 'b']);
     expect(responder.refusalOf(from('a', 'one', 5), 0)).toBe(undefined);
     expect(responder.refusalOf(from('a', 'two', 5), 0)).toBe(undefined);
@@ -27,14 +27,14 @@ describe('the responder', () => {
     expect(responder.refusalOf(from('a', 'one', 5), 0)).toBe('replayed');
   });
 
-  it('does not know strangers, nor who is a peer no more', () => {
+  it('rejects unknown and removed peers', () => {
     const responder = responderFor(['a']);
     expect(responder.refusalOf(from('c', 'one', 1), 0)).toBe('unknownPeer');
     responder.setPeers(new Set(['b']));
     expect(responder.refusalOf(from('a', 'one', 1), 0)).toBe('unknownPeer');
   });
 
-  it('remembers a bounded number of lives, and those that were heard last', () => {
+  it('tracks a limited number of incarnations, the most recently seen', () => {
     const responder = responderFor(['a'], { replayWindowsMax: 2 });
     const verdicts = ['one', 'two', 'one', 'three', 'one', 'two'].map((boot, sequence) =>
       responder.refusalOf(from('a', boot, boot === 'one' ? 9 : sequence), 0),
@@ -42,7 +42,7 @@ describe('the responder', () => {
     expect(verdicts).toEqual([undefined, undefined, 'replayed', undefined, 'replayed', undefined]);
   });
 
-  it('answers each peer so often a second, and no more for a burst of replays', () => {
+  it('rate-limits replies per peer, also in a burst of replays', () => {
     const responder = responderFor(['a', 'b'], { probesPerSMax: 10 });
     const ask = (name: string, first: number, count: number, nowMs: number) =>
       Array.from({ length: count }, (_, nth) => responder.refusalOf(from(name, 'one', first + nth), nowMs));

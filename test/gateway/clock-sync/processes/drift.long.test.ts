@@ -62,7 +62,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
     await rm(folder, { recursive: true, force: true, maxRetries: 5 });
   });
 
-  it('agree within what they say, and within a millisecond', async () => {
+  it('agree within their stated uncertainty, and within 1 ms', async () => {
     for (const member of [fast, ahead]) {
       await eventually(async () => {
         const { leastMs, mostMs } = tightest(await errorsOf(member, honest));
@@ -73,7 +73,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
     await expectTruthWithin([fast, ahead], honest);
   });
 
-  it('do not mind that a wall clock is set by an hour', async () => {
+  it('tolerate a one-hour wall clock step', async () => {
     const before = await ahead.read();
     expect(Math.abs(before.wallMs - Date.now() - HOUR_MS)).toBeLessThan(60_000);
     await writeFile(wallFile, '+2h');
@@ -90,7 +90,7 @@ describeWithPeers('clocks that really drift', ['faketime'], () => {
     expectNoFaults();
   });
 
-  it('find out how fast the one goes, and make up for it', async () => {
+  it('estimate the drift rate, and compensate for it', async () => {
     // Retry until the drift rate has been estimated. Before that, each correction lags by one round's drift: 200 ppm of 4 s.
     await eventually(async () => {
       const [{ frequencyPpm: honestPpm }, { frequencyPpm: fastPpm }] = [await honest.read(), await fast.read()];

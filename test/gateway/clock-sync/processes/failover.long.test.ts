@@ -51,7 +51,7 @@ describe('the clocks of gateways whose master is killed', () => {
     for (const member of [second, third]) expectSteady(member, startMs);
   });
 
-  it('hand over from one that lives, too', async () => {
+  it('also hand over from a live master', async () => {
     const [second, third] = [site.member('gw-2'), site.member('gw-3')];
     const startMs = systemClock.monotonicMs();
     site.lead('gw-3');

@@ -64,7 +64,7 @@ describeWithPeers('our client with chronyd as a server', ['chronyd'], () => {
   });
 });
 
-describeWithPeers('our client with three chronyds, of which one lies', ['chronyd', 'faketime'], () => {
+describeWithPeers('our client with three chronyds, one a falseticker', ['chronyd', 'faketime'], () => {
   it.each(['+2s', '-1h'])('by %s, names it and follows the others', async (fakeTime) => {
     const [first, liar, second] = await Promise.all([chronyd(), chronyd({ fakeTime }), chronyd()]);
     const reference = ntpReference(first, liar, second);
@@ -79,7 +79,7 @@ describeWithPeers('our client with three chronyds, of which one lies', ['chronyd
   });
 });
 
-describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () => {
+describeWithPeers('the system clock under chronyd', ['chronyd'], () => {
   /** A system reference whose chronyc queries the test's chronyd instead of the system's. */
   function systemReference(kept: Chronyd): SystemReference {
     const asked = ['-h', '127.0.0.1', '-p', String(kept.commandPort)];
@@ -104,7 +104,7 @@ describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () =>
   it.each<[string, ChronydOptions, RegExp]>([
     ['has no server that answers', { server: { port: 9 } }, /chronyd is not synchronised/],
     ['follows its own clock', { localStratum: 5 }, /its local clock/],
-  ])('is none while chronyd %s', async (_, options, reason) => {
+  ])('is no reference while chronyd %s', async (_, options, reason) => {
     const reference = systemReference(await chronyd(options));
     const samples = await begin(reference);
     await eventually(() => expect(reference.state().fault?.code).toBe('TIME_SYSTEM_UNSYNCHRONISED'));
@@ -112,7 +112,7 @@ describeWithPeers('the system’s clock as chronyd keeps it', ['chronyd'], () =>
     expect(samples).toEqual([]);
   });
 
-  it('is none, and says why, where chronyd does not answer', async () => {
+  it('is no reference, with a reason, if chronyd does not respond', async () => {
     const gone = await Chronyd.start();
     await gone.stop();
     const reference = systemReference(gone);

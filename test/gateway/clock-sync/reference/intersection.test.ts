@@ -19,9 +19,9 @@ function agreed(intervals: Interval[]): Extract<Intersection, { kind: 'agreed' }
 }
 
 describe('the intersection', () => {
-  it('of nothing is nothing', () => expect(intersectionOf([])).toEqual({ kind: 'nothing' }));
+  it('of no intervals is empty', () => expect(intersectionOf([])).toEqual({ kind: 'nothing' }));
 
-  it('of one is that one', () => {
+  it('of one interval is that interval', () => {
     expect(agreed([interval('a', 3, 2)])).toEqual({
       kind: 'agreed',
       offsetMs: UTC_MINUS_MONOTONIC_MS + 3,
@@ -31,7 +31,7 @@ describe('the intersection', () => {
     });
   });
 
-  it('of two that meet is where they do', () => {
+  it('of two that overlap is the overlap', () => {
     const { offsetMs, uncertaintyMs, falsetickers } = agreed([interval('a', 0, 2), interval('b', 3, 2)]);
     // The intervals overlap from 1 to 2.
     expect(offsetMs - UTC_MINUS_MONOTONIC_MS).toBeCloseTo(1.5, 3);
@@ -39,7 +39,7 @@ describe('the intersection', () => {
     expect(falsetickers).toEqual([]);
   });
 
-  it('of two that do not meet is a disagreement', () => {
+  it('of two disjoint ones is a disagreement', () => {
     expect(intersectionOf([interval('a', 0, 2), interval('b', 5, 2)])).toEqual({ kind: 'disagreement' });
   });
 
@@ -63,7 +63,7 @@ describe('the intersection', () => {
     }
   });
 
-  it('leans to the surest', () => {
+  it('favours the most precise', () => {
     const { offsetMs, uncertaintyMs } = agreed([
       interval('near', 0, 0.1),
       interval('far', 5, 10),
@@ -74,7 +74,7 @@ describe('the intersection', () => {
     expect(uncertaintyMs).toBeGreaterThanOrEqual(5);
   });
 
-  it('lies where a majority holds it possible, even if the mean does not', () => {
+  it('lies within a majority of intervals, even if the mean does not', () => {
     const { offsetMs, uncertaintyMs } = agreed([
       interval('a', 0, 1),
       interval('b', 0, 1),
@@ -86,7 +86,7 @@ describe('the intersection', () => {
     expect(uncertaintyMs).toBeCloseTo(0.1, 3);
   });
 
-  it('is not moved off the truth by two liars of five that agree with the edge of two others', () => {
+  it('is not skewed by two falsetickers of five that overlap the edge of two others', () => {
     // RFC 5905's algorithm would stop at one falseticker and pick 9 to 10, where four intervals overlap.
     const { offsetMs, uncertaintyMs } = agreed([
       interval('a', 0, 10),
@@ -99,7 +99,7 @@ describe('the intersection', () => {
   });
 });
 
-describe('whatever the liars do', () => {
+describe('with any falsetickers', () => {
   const ms = (max: number) => fc.double({ min: -max, max, noNaN: true });
   const width = fc.double({ min: 0.01, max: 50, noNaN: true });
   const honest = fc.record({ uncertaintyMs: width, wrong: fc.double({ min: -1, max: 1, noNaN: true }) });
@@ -130,7 +130,7 @@ describe('whatever the liars do', () => {
   /** The resolution of a double for current dates, plus a margin. */
   const ROUNDING_MS = 0.001;
 
-  it('the truth lies within what is stated, and no honest source is called wrong', () => {
+  it('the stated interval contains the true time, and no honest source is rejected', () => {
     let withFalsetickers = 0;
     fc.assert(
       fc.property(scenes, ({ told, lied }) => {
@@ -146,7 +146,7 @@ describe('whatever the liars do', () => {
     expect(withFalsetickers).toBeGreaterThan(500);
   });
 
-  it('they cannot push what is stated past those who are honest', () => {
+  it('the stated interval stays within the honest sources', () => {
     fc.assert(
       fc.property(scenes, ({ told, lied }) => {
         const { offsetMs, uncertaintyMs } = agreed([...lied, ...told]);

@@ -139,7 +139,7 @@ describe('one NTP server', () => {
     expect(warnings.map(({ code }) => code)).toEqual(['TIME_REFERENCE_UNREACHABLE']);
   });
 
-  it('that falls silent is looked for again by its name, where it may have moved to', async () => {
+  it('that goes silent is re-resolved, in case it has moved', async () => {
     const first = await fakeServer();
     let host = '127.0.0.1';
     const resolve = async () => ({ address: host, family: 4 });
@@ -158,7 +158,7 @@ describe('one NTP server', () => {
     ['stratumUnsynchronised', { stratum: 16 }],
     ['zeroTransmit', { transmit: 0n }],
     ['rootDistanceTooLarge', { rootDispersionMs: 2_000 }],
-  ])('whose answers are %s is refused, and that is said', async (reason, change) => {
+  ])('whose responses are %s is rejected and reported', async (reason, change) => {
     const fake = await fakeServer();
     fake.answer = () => [change];
     const { reference, samples, server } = await follow([fake.port]);
@@ -169,8 +169,8 @@ describe('one NTP server', () => {
   });
 });
 
-describe('datagrams that are no answer', () => {
-  it('are counted by name and change nothing, before and after the right one', async () => {
+describe('invalid responses', () => {
+  it('are counted by reason and ignored, before and after the valid one', async () => {
     const fake = await fakeServer();
     const liar = { receive: 1n << 63n, transmit: 1n << 63n };
     fake.answer = (request) => [
@@ -191,7 +191,7 @@ describe('datagrams that are no answer', () => {
     }
   });
 
-  it('from another port never reach us, even with the right number in them', async () => {
+  it('from another port are never received, even with the right nonce', async () => {
     const fake = await fakeServer();
     const stranger = createSocket('udp4');
     stranger.bind(0, '127.0.0.1');
@@ -215,7 +215,7 @@ describe('datagrams that are no answer', () => {
 });
 
 describe("a kiss-o'-death", () => {
-  it('of DENY ends it: the server is not asked again', async () => {
+  it('of DENY stops all polling of the server', async () => {
     const fake = await fakeServer();
     fake.answer = () => [{ stratum: 0, leap: 3, refid: refidOfText('DENY') }];
     const other = await fakeServer();
@@ -229,7 +229,7 @@ describe("a kiss-o'-death", () => {
     expect(samples.at(-1)?.source).toBe(`ntp 127.0.0.1:${other.port}`);
   });
 
-  it('of RATE makes us ask half as often, each time', async () => {
+  it('of RATE halves the poll rate each time', async () => {
     const fake = await fakeServer();
     fake.answer = () => (fake.requests.length <= 2 ? [{ stratum: 0, leap: 3, refid: refidOfText('RATE') }] : [{}]);
     const { sampled, server } = await follow([fake.port], { pollMs: 40 });
@@ -238,7 +238,7 @@ describe("a kiss-o'-death", () => {
     expect(server(fake.port)).toMatchObject({ status: 'selected', pollMs: 160, rejected: { kissRate: 2 } });
   });
 
-  it('of RATE holds at once, for the request that was next', async () => {
+  it('of RATE applies at once, to the next request', async () => {
     const fake = await fakeServer();
     fake.answer = () => [{ stratum: 0, leap: 3, refid: refidOfText('RATE') }];
     const clock = new VirtualClock();
@@ -249,7 +249,7 @@ describe("a kiss-o'-death", () => {
 });
 
 describe('several NTP servers', () => {
-  it('outvote the one that lies, and it is named', async () => {
+  it('outvote and name the falseticker', async () => {
     const honest = [await fakeServer(), await fakeServer()];
     const liar = await fakeServer({ aheadMs: 250 });
     const ports = [liar.port, ...honest.map(({ port }) => port)];
@@ -265,7 +265,7 @@ describe('several NTP servers', () => {
     ]);
   });
 
-  it('are all waited for, since the first to answer may be the one that lies', async () => {
+  it('are all awaited, since the first to respond may be a falseticker', async () => {
     const liar = await fakeServer({ aheadMs: 250 });
     const slow = [await fakeServer(), await fakeServer()];
     for (const server of slow) server.answer = () => [];
@@ -279,7 +279,7 @@ describe('several NTP servers', () => {
     for (const sample of samples) expect(errorMs(sample)).toBeLessThanOrEqual(sample.uncertaintyMs);
   });
 
-  it('of which two contradict each other are not followed, and it is said by how much', async () => {
+  it('are not followed if two disagree, and the difference is reported', async () => {
     const [one, other] = [await fakeServer(), await fakeServer({ aheadMs: 250 })];
     const { reference, samples, server, warnings } = await follow([one.port, other.port]);
     await eventually(() => expect(reference.state().fault?.code).toBe('TIME_REFERENCE_DISAGREEMENT'));
@@ -297,7 +297,7 @@ describe('several NTP servers', () => {
     for (const sample of samples) expect(errorMs(sample)).toBeLessThanOrEqual(sample.uncertaintyMs);
   });
 
-  it('are followed only while as many as must be can be used', async () => {
+  it('are followed only while the required minimum is usable', async () => {
     const servers = [await fakeServer(), await fakeServer()];
     servers[1]!.answer = () => [];
     const ports = servers.map(({ port }) => port);
@@ -311,7 +311,7 @@ describe('several NTP servers', () => {
     expect(reference.state()).not.toHaveProperty('fault');
   });
 
-  it('of which one of three alone can be used are not followed, since it may be the one that lies', async () => {
+  it('are not followed if only one of three is usable, since it may be a falseticker', async () => {
     const liar = await fakeServer({ aheadMs: 250 });
     const silent = [await fakeServer(), await fakeServer()];
     for (const server of silent) server.answer = () => [];
@@ -324,7 +324,7 @@ describe('several NTP servers', () => {
 });
 
 describe('a reference that was stopped', () => {
-  it('asks no more, and can be stopped twice', async () => {
+  it('stops polling, and can be stopped twice', async () => {
     const fake = await fakeServer();
     const { reference, samples, sampled } = await follow([fake.port]);
     await sampled(2);

@@ -26,7 +26,7 @@ function observe(run: (file: string) => CommandOutcome) {
 }
 
 describe('the system’s clock', () => {
-  it('is told at the start and at each poll, with the uncertainty of chrony and of the reading', async () => {
+  it('is reported at start and each poll, with the uncertainty of chrony and of the reading', async () => {
     const { clock, reference, samples, unsubscribe } = observe(() => ({ stdout: TRACKING }));
     await reference.start();
     await reference.start();
@@ -56,7 +56,7 @@ describe('the system’s clock', () => {
     await eventually(() => expect(clock.nextDueMs()).toBeUndefined());
   });
 
-  it('is none where neither chrony nor systemd is there; said once, and again when it is found and lost', async () => {
+  it('is no reference without chrony or systemd; reported once, and again when found and lost', async () => {
     let tracking: CommandOutcome = { failed: 'chronyc is not installed' };
     const { clock, reference, samples, warnings } = observe((file) =>
       file === 'chronyc' ? tracking : { failed: `${file} is not installed` },
@@ -85,7 +85,7 @@ describe('the system’s clock', () => {
     await reference.stop();
   });
 
-  it('that was asked for when the reference was stopped is not told', async () => {
+  it('is not reported if the reference stopped during the query', async () => {
     let answer: (outcome: CommandOutcome) => void = () => {};
     const samples: ReferenceSample[] = [];
     const reference = new SystemReference({
@@ -103,7 +103,7 @@ describe('the system’s clock', () => {
   });
 });
 
-describe('a program of the system', () => {
+describe('a system command', () => {
   async function program(script: string): Promise<string> {
     const folder = await mkdtemp(join(tmpdir(), 'lattice-command-'));
     onTestFinished(() => rm(folder, { recursive: true }));
@@ -113,7 +113,7 @@ describe('a program of the system', () => {
     return file;
   }
 
-  it('gives what it prints, in the C locale', async () => {
+  it('returns its output, in the C locale', async () => {
     expect(await runCommand(await program('echo "$LC_ALL $1"'), ['x'])).toEqual({ stdout: 'C x\n' });
   });
 
@@ -123,11 +123,11 @@ describe('a program of the system', () => {
     ['echo first >&2; echo last >&2; exit 1', /failed: last$/],
     ['kill -KILL $$', /failed: Command failed/],
     ['yes | head -c 100000', /maxBuffer/],
-  ])('that does `%s` has failed', async (script, reason) => {
+  ])('that runs `%s` fails', async (script, reason) => {
     expect(await runCommand(await program(script), [])).toHaveProperty('failed', expect.stringMatching(reason));
   });
 
-  it('that is not there is named', async () => {
+  it('that is missing is named', async () => {
     expect(await runCommand('lattice-no-such-program', [])).toEqual({
       failed: 'lattice-no-such-program is not installed',
     });

@@ -66,7 +66,7 @@ describe('timesyncd', () => {
     expect(discipline).toHaveProperty('uncertaintyMs', expect.closeTo(4.077 + 12.021 + 8.322 + 360, 6));
   });
 
-  it('has nothing to say when systemd holds the clock for unsynchronised', async () => {
+  it('gives no sample when systemd reports the clock unsynchronised', async () => {
     const answer = await askTimesyncd(commands({ shown: { stdout: 'no\n' } }), new VirtualClock());
     expect(answer).toHaveProperty('refused');
   });

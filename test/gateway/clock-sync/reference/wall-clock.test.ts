@@ -37,18 +37,18 @@ describe('the wall clock against the monotonic one', () => {
     expect(reading?.uncertaintyMs).toBeLessThan(0.2);
   });
 
-  it('is not read when it was set meanwhile', () => {
+  it('is not read if it was stepped meanwhile', () => {
     const clock = clockWith({ utcMinusMonotonicMs: 1_790_000_000_000.9, readMs: () => 0.01, stepAtMs: 5.02 });
     expect(readWallClock(clock)).toBeUndefined();
   });
 
-  it('is read to half a ms where time stands still', () => {
+  it('is read to half a ms when time is frozen', () => {
     const clock = new VirtualClock(1_700_000_000_000);
     clock.advance(1_234);
     expect(readWallClock(clock)).toEqual({ atMonotonicMs: 1_234, utcMs: 1_700_000_001_234.5, uncertaintyMs: 0.5 });
   });
 
-  it('of this machine stays where it is', () => {
+  it('is stable on this machine', () => {
     const [first, second] = [readWallClock(systemClock), readWallClock(systemClock)];
     const apartMs =
       (second?.utcMs ?? 0) - (second?.atMonotonicMs ?? 0) - (first?.utcMs ?? 0) + (first?.atMonotonicMs ?? 0);

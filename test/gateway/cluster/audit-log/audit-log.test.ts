@@ -81,8 +81,8 @@ async function* inOne(bytes: Uint8Array): AsyncIterable<Uint8Array> {
   yield bytes;
 }
 
-describe('a ledger', () => {
-  it('holds together, in the group, as entries and as a file', async () => {
+describe('an audit log', () => {
+  it('verifies in the cluster, as entries and as a file', async () => {
     const { group, lines, entries } = await written();
     const whole = { ok: true, count: 20, headHash: entries.at(-1)!.hash };
     expect(await verifyAuditLogOf(group, TRUST)).toEqual(whole);
@@ -99,7 +99,7 @@ describe('a ledger', () => {
     }
   });
 
-  it('shows every changed byte, and the first bad entry', async () => {
+  it('detects any changed byte, and names the first bad entry', async () => {
     const { lines } = await written(8);
     const bytes = Buffer.from(lines.map((line) => `${line}\n`).join(''));
     const random = seededRandom('flip');
@@ -115,7 +115,7 @@ describe('a ledger', () => {
     expect(place).toBe(9);
   });
 
-  it('shows a changed byte whatever the chunks are in which it comes', async () => {
+  it('detects a changed byte regardless of chunking', async () => {
     const { lines } = await written();
     const bytes = Buffer.from(lines.map((line) => `${line}\n`).join(''));
     async function* bytewise(): AsyncIterable<Uint8Array> {
@@ -125,7 +125,7 @@ describe('a ledger', () => {
     expect(await verifyAuditLogBytes(inOne(bytes.subarray(0, -1)), TRUST)).toMatchObject({ bad: { place: 20 } });
   });
 
-  it('shows a member that was added by the name of __proto__, which parsers leave out', async () => {
+  it('detects an added __proto__ property, which parsers omit', async () => {
     const { lines } = await written();
     for (const text of ['"details":{', '"details":{"__proto__":{"by":"eve"},']) {
       const changed = lines.with(4, lines[4]!.replace('"details":{', text));
@@ -134,7 +134,7 @@ describe('a ledger', () => {
     }
   });
 
-  it('does not take an append with such a member from somebody else', async () => {
+  it('rejects an external append with such a property', async () => {
     const append = await appended();
     expect(checkedAppend(append).success).toEqual(append.success);
     const [entry, ...others] = append.success;
@@ -143,14 +143,14 @@ describe('a ledger', () => {
     expect(() => checkedAppend(changed)).toThrow('Invalid audit log entry');
   });
 
-  it('does not take an entry from somebody else that would go with a lease', async () => {
+  it('rejects an external entry attached to a lease', async () => {
     const append = await appended();
     const [entry, ...others] = append.success;
     const leased = { ...entry, leaseId: '1' } as typeof entry & object;
     expect(() => checkedAppend({ ...append, success: [leased, ...others] })).toThrow('unexpected operations');
   });
 
-  it('shows that its end is missing when the newest hash is known', async () => {
+  it('detects truncation when the newest hash is known', async () => {
     const { entries } = await written();
     const cut = entries.slice(0, 15);
     expect(verifyAuditLog(cut, TRUST)).toMatchObject({ ok: true, count: 15 });
@@ -159,7 +159,7 @@ describe('a ledger', () => {
     expect(verifyAuditLog([], TRUST)).toMatchObject({ ok: false, bad: { place: 1, reason: 'genesis' } });
   });
 
-  it('shows entries left out, doubled and moved', async () => {
+  it('detects omitted, duplicated and moved entries', async () => {
     const { entries } = await written();
     expect(verifyAuditLog(entries.toSpliced(6, 1), TRUST)).toMatchObject({ bad: { place: 7, reason: 'gap' } });
     expect(verifyAuditLog(entries.toSpliced(6, 0, entries[5]!), TRUST)).toMatchObject({
@@ -169,7 +169,7 @@ describe('a ledger', () => {
     expect(verifyAuditLog(moved, TRUST)).toMatchObject({ bad: { place: 7, reason: 'gap' } });
   });
 
-  it('shows another root, a stranger and a forged signature, and names the entry in its error', async () => {
+  it('detects a wrong root, an unknown author and a forged signature, and names the entry', async () => {
     const { entries } = await written();
     const other = createSigningKey();
     expect(verifyAuditLog(entries, { rootKey: other.publicKey })).toMatchObject({ bad: { place: 1 } });
@@ -184,7 +184,7 @@ describe('a ledger', () => {
     expect(error).toMatchObject({ code: 'LEDGER_INVALID', message: expect.stringContaining('Entry 20') });
   });
 
-  it('refuses a revoked author, and shows an entry of one', async () => {
+  it('refuses a revoked author, and detects its entries', async () => {
     const { options, anna, group, entries } = await written();
     expect(await revokeAuditAuthor(options, 'anna')).toMatchObject({ succeeded: true });
     expect(await revokeAuditAuthor(options, 'anna')).toEqual({ succeeded: false });
@@ -225,7 +225,7 @@ describe('appending', () => {
     expect(store.range({ prefix: 'k' })).toHaveLength(40);
   });
 
-  it('enters once what was carried out though the answer was lost', async () => {
+  it('records an operation once if the response was lost', async () => {
     const { store, options } = site();
     await beginAuditLog(options);
     let lost = 3;
@@ -248,7 +248,7 @@ describe('appending', () => {
     expect(await verifyAuditLogOf(plain, TRUST)).toMatchObject({ ok: true, count: 2 });
   });
 
-  it('enters nothing when a comparison does not hold', async () => {
+  it('records nothing when a comparison fails', async () => {
     const { store, group, options } = site();
     await beginAuditLog(options);
     const compare = [{ key: 'k', target: 'version', op: '>', value: 0 } as const];
@@ -259,7 +259,7 @@ describe('appending', () => {
     expect(await verifyAuditLogOf(group, TRUST)).toMatchObject({ ok: true, count: 1 });
   });
 
-  it('refuses before there is a ledger, from strangers, and what is no act', async () => {
+  it('refuses a missing audit log, unknown authors and invalid events', async () => {
     const { options, anna } = site();
     const rejected = { code: 'COORDINATION_REJECTED' };
     await expect(auditedTransaction(options, { act: 'set', details: {} })).rejects.toMatchObject(rejected);

@@ -18,7 +18,7 @@ function author(name: string) {
   return { name, key: createSigningKey() };
 }
 
-test('authors who hold the site key enrol in any order, also twice, and their acts verify by the root of that key alone', async () => {
+test("authors with the site key enrol in any order, even twice, and their events verify only against that key's root", async () => {
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   const authors = [author('gateway-1'), author('gateway-2'), author('operator')];
   await Promise.all([...authors, ...authors].map((one) => enrolAuthor(options, SITE_KEY, one)));
@@ -30,7 +30,7 @@ test('authors who hold the site key enrol in any order, also twice, and their ac
   expect(foreign).toMatchObject({ ok: false, count: 0 });
 });
 
-test('who holds another site key cannot enrol', async () => {
+test('another site key cannot enrol', async () => {
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   await enrolAuthor(options, SITE_KEY, author('gateway-1'));
   await expect(enrolAuthor(options, 'another key', author('stranger'))).rejects.toMatchObject({
@@ -38,7 +38,7 @@ test('who holds another site key cannot enrol', async () => {
   });
 });
 
-test('nobody takes the place of the root, or takes it away, so that others can always enrol', async () => {
+test('the root cannot be replaced or removed, so others can always enrol', async () => {
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   const operator = author('operator');
   await enrolAuthor(options, SITE_KEY, operator);
@@ -48,7 +48,7 @@ test('nobody takes the place of the root, or takes it away, so that others can a
   await enrolAuthor(options, SITE_KEY, author('gateway-9'));
 });
 
-test('who was revoked cannot enrol again with the same key, and can with a new one', async () => {
+test('a revoked author can re-enrol only with a new key', async () => {
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   const [stolen, operator] = [author('gateway-1'), author('operator')];
   for (const one of [stolen, operator]) await enrolAuthor(options, SITE_KEY, one);
@@ -65,7 +65,7 @@ test('who was revoked cannot enrol again with the same key, and can with a new o
   });
 });
 
-test('a key that was revoked signs nothing more, under whatever other name it is known', async () => {
+test('a revoked key cannot sign, even under another name', async () => {
   const options = { group: memoryCoordinator(new MemorySite()), clock: new VirtualClock() };
   const [anna, operator] = [author('anna'), author('operator')];
   // A second author with the same key, as when a data folder's account was renamed.

@@ -11,7 +11,7 @@ const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 20; turn++) await Promise.resolve();
 };
 
-it('tells and learns addresses, warns once while they cannot be had, and not when it ends', async () => {
+it('publishes and learns addresses, warns once while they are unavailable, and not on stop', async () => {
   const told = new Map([['lattice/gateways/b', '10.0.0.2:8281']]);
   const peers: unknown[] = [];
   const warned: string[] = [];

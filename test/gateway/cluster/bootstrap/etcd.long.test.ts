@@ -9,7 +9,7 @@ import { describeWithPeers } from '../../../support/peers.ts';
 import { startEtcd } from '../coordination/etcd-server.ts';
 import { open, SITE_KEY } from './open.ts';
 
-describeWithPeers('gateways that agree through etcd', ['etcd'], () => {
+describeWithPeers('gateways coordinated by etcd', ['etcd'], () => {
   it('have one leader, and another with a greater token once that one stops', async () => {
     const etcd = await startEtcd();
     const config = { driver: 'etcd', endpoints: [etcd.url] };
@@ -31,7 +31,7 @@ describeWithPeers('gateways that agree through etcd', ['etcd'], () => {
     await etcd.stop();
   });
 
-  it('find each other by nothing but the address of etcd, and again when one comes back at another port', async () => {
+  it('discover each other through etcd alone, also when one returns on another port', async () => {
     const etcd = await startEtcd();
     const names = ['g1', 'g2'];
     const start = async (name: string) => {

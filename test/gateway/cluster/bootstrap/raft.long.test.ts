@@ -41,7 +41,7 @@ const add = (name: Name): Promise<unknown> => {
   return eventually(() => gateways.g1.changeMembers([change], 1_000));
 };
 
-it('a gateway is taken out by another, says that it waits, and takes part again once it is added', async () => {
+it('a gateway removed by another reports that it is waiting, and rejoins once added', async () => {
   const { g1, g3 } = gateways;
   const members: string[][] = [];
   g3.onMembers((names) => members.push(names));
@@ -55,7 +55,7 @@ it('a gateway is taken out by another, says that it waits, and takes part again 
   await eventually(() => expect(members.at(-1)).toEqual(['g1', 'g2', 'g3']));
 });
 
-it('one whose disk was emptied says so, and takes part again once it was taken out and added', async () => {
+it('one with a wiped disk reports it, and rejoins once removed and re-added', async () => {
   const lost = async (): Promise<void> => {
     await gateways.g3.stop();
     rmSync(join(folder, 'g3'), { recursive: true });

@@ -83,7 +83,7 @@ async function measureBlocked(socket: ProbeSocket, peer: string, wanted: number)
 }
 
 describe('a socket for clock probes', () => {
-  it('measures an offset of nothing between two threads, though the main thread is blocked half of the time', async () => {
+  it('measures zero offset between two threads, with the main thread blocked half the time', async () => {
     const { a, b } = await pair();
     const exchanges = await measureBlocked(a, 'b', 160);
     expectNoOffset(exchanges);
@@ -100,7 +100,7 @@ describe('a socket for clock probes', () => {
     });
   });
 
-  it('measures an offset of nothing to another process, both main threads blocked half of the time', async () => {
+  it('measures zero offset to another process, with both main threads blocked half the time', async () => {
     const a = openSocket('a');
     const { port } = await a.start();
     const child = fork(fileURLToPath(new URL('socket-process.ts', import.meta.url)), [String(port)]);
@@ -120,7 +120,7 @@ describe('a socket for clock probes', () => {
     });
   });
 
-  it('answers a good probe with as many bytes, and nothing else at all', async () => {
+  it('answers only a valid probe, with a reply of the same size', async () => {
     const { b, portB } = await pair();
     const stranger = createSocket('udp4');
     const replies: Buffer[] = [];
@@ -150,7 +150,7 @@ describe('a socket for clock probes', () => {
     stranger.close();
   });
 
-  it('says that its port is taken, or cannot be had', async () => {
+  it('reports a port that is in use or unavailable', async () => {
     const other = createSocket('udp4').bind(0, '127.0.0.1');
     await once(other, 'listening');
     const { port } = other.address() as AddressInfo;
@@ -168,7 +168,7 @@ describe('a socket for clock probes', () => {
     });
   });
 
-  it('starts its thread again on the same port, and goes on with all that was counted', async () => {
+  it('restarts its thread on the same port, and keeps its counters', async () => {
     // Cold threads often lag on a busy machine. This test is not about lag, so raise the limit.
     const { a, b, portB } = await pair({ lagMsMax: 1_000 });
     const exchanges = collect(a);
@@ -194,7 +194,7 @@ describe('a socket for clock probes', () => {
     expect(new Set(exchanges.map(({ boot }) => boot)).size).toBe(1);
   });
 
-  it('says at once that nothing goes out while there is no thread, and is stopped twice', async () => {
+  it('fails sends at once while there is no thread, and can be stopped twice', async () => {
     const { a } = await pair();
     const unanswered: Unanswered[] = [];
     a.onUnanswered((each) => unanswered.push(each));
@@ -205,7 +205,7 @@ describe('a socket for clock probes', () => {
     expect(a.counters().notSent).toBe(5);
   });
 
-  it('outlives a peer that cannot be sent to', async () => {
+  it('survives a send failure to a peer', async () => {
     const { a } = await pair();
     const unanswered: Unanswered[] = [];
     a.onUnanswered((each) => unanswered.push(each));

@@ -58,7 +58,7 @@ const CODECS = [
 }[];
 
 describe.each(CODECS)('$name', ({ values, encode, decode }) => {
-  it('comes back as it was', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(values, (value) => {
         expect(decode(encode(value))).toEqual(value);
@@ -66,7 +66,7 @@ describe.each(CODECS)('$name', ({ values, encode, decode }) => {
     );
   });
 
-  it('that is cut short anywhere, or goes on, is PEER_FRAME_INVALID', () => {
+  it('that is truncated or has trailing bytes is PEER_FRAME_INVALID', () => {
     fc.assert(
       fc.property(values, (value) => {
         const bytes = encode(value);
@@ -101,7 +101,7 @@ describe('the codec of messages', () => {
     expect(encodeMessage(HEARTBEAT)).toHaveLength(11);
   });
 
-  it('takes no memory for what is claimed and not there', () => {
+  it('does not allocate for a claimed length that is not there', () => {
     // A heartbeat ends with its entry count. Claim 2^53 - 1 for both the count and an entry's length.
     const most = [255, 255, 255, 255, 255, 255, 255, 15];
     const claims = Buffer.concat([encodeMessage(HEARTBEAT).subarray(0, -1), Buffer.from([...most, 0, 1, 1, ...most])]);

@@ -5,7 +5,7 @@ const ASKER = { disk: 'new', id: 1 };
 const UNKNOWN: BootResponse = { kind: 'boot-answer', hasBegun: false, memberId: 1 };
 
 describe('a member with an empty disk', () => {
-  test.each([1, 2, 3, 4, 5, 6, 7])('of a group of %i begins once no majority can have counted on it', (members) => {
+  test.each([1, 2, 3, 4, 5, 6, 7])('of a group of %i starts once no majority can have relied on it', (members) => {
     const majority = Math.floor(members / 2) + 1;
     for (let answers = 0; answers < members; answers++) {
       const verdict = bootVerdict(Array(answers).fill(UNKNOWN), { ...ASKER, voters: members });
@@ -15,7 +15,7 @@ describe('a member with an empty disk', () => {
     }
   });
 
-  test('has lost its disk when one of the others knows it by another, and waits when it was removed', () => {
+  test('has lost its disk if a peer knows it by another disk, and waits if removed', () => {
     const knowing: BootResponse = { ...UNKNOWN, hasBegun: true, knownDisk: 'old' };
     expect(bootVerdict([UNKNOWN, knowing], { ...ASKER, voters: 3 })).toEqual({ lostDisk: 'old' });
     const without: BootResponse = { kind: 'boot-answer', hasBegun: true };

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { Calls } from '../../../../../gateway/cluster/consensus/node/calls.ts';
 
-test('each call ends with its own answer, once', async () => {
+test('each call settles once, with its own response', async () => {
   const calls = new Calls();
   const [one, other] = [calls.wait('1'), calls.wait('2')];
   calls.answer('2', 'b');
@@ -13,7 +13,7 @@ test('each call ends with its own answer, once', async () => {
   expect(await one.catch(codeOf)).toBe('COORDINATION_TIMEOUT');
 });
 
-test('all that wait are refused at the end', async () => {
+test('pending calls are rejected on close', async () => {
   const calls = new Calls();
   const waiting = ['1', '2'].map((id) => calls.wait(id).catch(codeOf));
   calls.refuseAll('COORDINATION_UNAVAILABLE', 'It stops.');

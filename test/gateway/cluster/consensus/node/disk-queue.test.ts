@@ -32,7 +32,7 @@ function open() {
   return { clock, queue, writes, told };
 }
 
-test('what comes during a write goes together in the next, in order, and each batch is told of', async () => {
+test('batches arriving during a write share the next, in order, and each is acknowledged', async () => {
   const { queue, writes, told } = open();
   for (const index of [1, 2, 3]) queue.write(batchOf(index));
   writes[0]!.end.resolve();
@@ -61,7 +61,7 @@ test('a snapshot begins a write of its own', async () => {
   ]);
 });
 
-test('a full disk is tried again until there is room, and nothing overtakes', async () => {
+test('a full disk is retried until there is space, preserving order', async () => {
   const { clock, queue, writes, told } = open();
   queue.write(batchOf(1));
   queue.write(batchOf(2));
@@ -76,7 +76,7 @@ test('a full disk is tried again until there is room, and nothing overtakes', as
   expect(told).toEqual(['full', 'room', 'persisted']);
 });
 
-test('a disk that failed is told once, and nothing is written any more', async () => {
+test('a disk failure is reported once, and writes stop', async () => {
   const { queue, writes, told } = open();
   queue.write(batchOf(1));
   writes[0]!.end.reject(new LatticeError('DISK_FAILED', 'Broken.'));
@@ -87,7 +87,7 @@ test('a disk that failed is told once, and nothing is written any more', async (
   expect(writes).toHaveLength(1);
 });
 
-test('a disk that stays full is told of again each minute, since the lead may not have gone to another at once', async () => {
+test('a disk that stays full is reported every minute, since leadership may not have moved at once', async () => {
   const { clock, queue, writes, told } = open();
   queue.write(batchOf(1));
   for (let nth = 0; nth < 300; nth++) {

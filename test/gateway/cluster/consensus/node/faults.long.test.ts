@@ -13,7 +13,7 @@ const pause = (durationMs: number): Promise<void> => new Promise((resolve) => se
 
 const onWrite = (code: string) => (operation: string) => (operation === 'write' ? code : undefined);
 
-test('a leader whose disk is full leaves the lead to another, and catches up when there is room', async () => {
+test('a leader with a full disk hands over leadership, and catches up when there is space', async () => {
   const disks = new Map<string, FailingDisk>();
   site = await RaftSite.start(3, {
     fsOf: (name) => {
@@ -36,7 +36,7 @@ test('a leader whose disk is full leaves the lead to another, and catches up whe
   });
 });
 
-test('gateways whose disks have failed for a moment, all at once, go on by themselves', async () => {
+test('gateways recover by themselves after all their disks fail briefly at once', async () => {
   const disks: FailingDisk[] = [];
   site = await RaftSite.start(3, {
     fsOf: () => {

@@ -54,7 +54,7 @@ describe('a group of three gateways', () => {
     expect(leader.group.status?.term).toBe(term);
   });
 
-  test('refuses in time what no majority can confirm', async () => {
+  test('times out a request that no majority can confirm', async () => {
     const leader = await start(3);
     await leader.coordinator.put('a', '1');
     for (const member of others(leader)) await member.kill();
@@ -63,7 +63,7 @@ describe('a group of three gateways', () => {
     expect(await leader.coordinator.get('a', { timeoutMs: 300 }).catch(codeOf)).toBe('COORDINATION_TIMEOUT');
   });
 
-  test('makes every change of hundreds that are asked for at once, though a message is lost', async () => {
+  test('applies hundreds of concurrent changes despite a lost message', async () => {
     const leader = await start(3);
     await leader.coordinator.put('a', '1');
     const [follower] = others(leader) as [SiteMember];
@@ -91,7 +91,7 @@ describe('a group of three gateways', () => {
     for (let n = 0; n < 20; n++) expect(await valueAt(one, `k${n}`)).toBe(String(n));
   });
 
-  test('hands the lead over to the one that is asked for', async () => {
+  test('transfers leadership to the requested member', async () => {
     const leader = await start(3);
     await leader.coordinator.put('a', '1');
     const [follower] = others(leader) as [SiteMember];
@@ -101,7 +101,7 @@ describe('a group of three gateways', () => {
     expect(await valueAt(follower, 'a')).toBe('2');
   });
 
-  test('answers what is asked from within its own events, in order', async () => {
+  test('answers requests from its own event handlers, in order', async () => {
     const leader = await start(3);
     const asked: Promise<unknown>[] = [];
     leader.group.on('changed', (index) => {
@@ -115,7 +115,7 @@ describe('a group of three gateways', () => {
 });
 
 describe('the members', () => {
-  test('a fourth is taken in, and what it knows outlives the others of before', async () => {
+  test('a fourth joins, and its data outlives the original members', async () => {
     const leader = await start(3);
     await leader.coordinator.put('a', '1');
     const fourth = await site.startMember('gateway-4');
@@ -159,25 +159,28 @@ describe('the members', () => {
     expect(successor.group.status?.members.map(({ name }) => name)).not.toContain(leader.name);
   });
 
-  test.each(['a follower', 'the leader'])('%s that is removed hears of it, and is taken in as another', async (who) => {
-    const leader = await start(3);
-    await leader.coordinator.put('a', '1');
-    const removed = who === 'the leader' ? leader : (others(leader)[0] as SiteMember);
-    const members = new Promise((resolve) => removed.group.on('members', (now) => now.length === 2 && resolve(now)));
-    const asked = others(removed)[0] as SiteMember;
-    await asked.group.changeMembers([{ change: 'remove', name: removed.name }], 5_000);
-    expect(await members).not.toContainEqual(expect.objectContaining({ name: removed.name }));
-    await eventually(() => expect(removed.group.status).toBeUndefined());
-    await add(asked, removed.name);
-    expect(await eventually(() => valueAt(removed, 'a'))).toBe('1');
-    expect(removed.group.status?.id).toBe(4);
-    await removed.kill();
-    const again = await site.startMember(removed.name);
-    expect(await eventually(() => valueAt(again, 'a'))).toBe('1');
-    expect(again.group.status?.id).toBe(4);
-  });
+  test.each(['a follower', 'the leader'])(
+    '%s that is removed learns of it, and rejoins as a new member',
+    async (who) => {
+      const leader = await start(3);
+      await leader.coordinator.put('a', '1');
+      const removed = who === 'the leader' ? leader : (others(leader)[0] as SiteMember);
+      const members = new Promise((resolve) => removed.group.on('members', (now) => now.length === 2 && resolve(now)));
+      const asked = others(removed)[0] as SiteMember;
+      await asked.group.changeMembers([{ change: 'remove', name: removed.name }], 5_000);
+      expect(await members).not.toContainEqual(expect.objectContaining({ name: removed.name }));
+      await eventually(() => expect(removed.group.status).toBeUndefined());
+      await add(asked, removed.name);
+      expect(await eventually(() => valueAt(removed, 'a'))).toBe('1');
+      expect(removed.group.status?.id).toBe(4);
+      await removed.kill();
+      const again = await site.startMember(removed.name);
+      expect(await eventually(() => valueAt(again, 'a'))).toBe('1');
+      expect(again.group.status?.id).toBe(4);
+    },
+  );
 
-  test('one that is killed before it has its first snapshot stays who it is', async () => {
+  test('one killed before its first snapshot keeps its identity', async () => {
     const leader = await start(3);
     const [removed] = others(leader) as [SiteMember];
     await leader.group.changeMembers([{ change: 'remove', name: removed.name }], 5_000);
@@ -201,7 +204,7 @@ describe('the members', () => {
     expect(await eventually(() => valueAt(back, 'a'))).toBe('1');
   });
 
-  test('one that was removed does not begin anew as who it was, whoever has not heard of it yet', async () => {
+  test('a removed one does not restart under its old identity, even if peers are unaware', async () => {
     const leader = await start(5);
     const [removed, late, ...cutOff] = others(leader) as [SiteMember, SiteMember, SiteMember, SiteMember];
     for (const member of site.all) await site.registerDisk(member);
@@ -227,7 +230,7 @@ describe('the members', () => {
     expect([seen, removed.group.status]).toEqual([[], undefined]);
   });
 
-  test('one that was removed while it was away is taken in as another, with the disk that it had', async () => {
+  test('one removed while offline rejoins as a new member, with its old disk', async () => {
     const leader = await start(3);
     const [away] = others(leader) as [SiteMember];
     await away.kill();
@@ -239,7 +242,7 @@ describe('the members', () => {
     expect(back.group.status?.id).toBe(4);
   });
 
-  test('one that was removed and has an empty disk is taken in as another member, not as the one that it was', async () => {
+  test('a removed one with an empty disk rejoins as a new member, not under its old identity', async () => {
     const leader = await start(3);
     await leader.coordinator.put('a', '1');
     const [follower] = others(leader) as [SiteMember];
@@ -258,7 +261,7 @@ describe('the members', () => {
     expect(back.group.status?.id).not.toBe(oldId);
   });
 
-  test('one that has lost its disk does not take part as who it was', async () => {
+  test('one that lost its disk does not rejoin under its old identity', async () => {
     const leader = await start(3);
     for (const member of site.all) await site.registerDisk(member);
     const [follower] = others(leader) as [SiteMember];
@@ -275,7 +278,7 @@ describe('the members', () => {
     expect(back.group.status?.id).toBe(4);
   });
 
-  test('nor one that came later', async () => {
+  test('nor does one that joined later', async () => {
     const leader = await start(2);
     const third = await site.startMember('gateway-3');
     await add(leader, third.name);
@@ -288,7 +291,7 @@ describe('the members', () => {
     expect(back.group.status).toBeUndefined();
   });
 
-  test('nor with one that was away since the beginning and does not know it: what was acknowledged stays', async () => {
+  test('nor via a peer offline since bootstrap that does not know it: acknowledged writes survive', async () => {
     const leader = await start(3);
     const [away, lost] = others(leader) as [SiteMember, SiteMember];
     await away.kill();
@@ -308,7 +311,7 @@ describe('the members', () => {
 });
 
 describe('a watch', () => {
-  test('loses and repeats nothing while the lead changes and its member goes on', async () => {
+  test('loses and repeats nothing across leader changes while its member runs', async () => {
     const leader = await start(3);
     const [watching] = others(leader) as [SiteMember];
     const seen: WatchBatch[] = [];
@@ -330,7 +333,7 @@ describe('a watch', () => {
   });
 });
 
-describe('a member that was away for long', () => {
+describe('a member offline for long', () => {
   test('gets a snapshot, and its watches go on', async () => {
     const leader = await start(3, { checkpointEntries: 2_000 });
     const [away] = others(leader) as [SiteMember];

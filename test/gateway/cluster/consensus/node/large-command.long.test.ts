@@ -8,7 +8,7 @@ const MIB = 1024 * 1024;
 let site: RaftSite;
 afterEach(() => site?.stop());
 
-test('a command that fits into no message is refused, and the largest one that is taken does not stop what comes behind it', async () => {
+test('a command too large for a message is refused, and the largest accepted one does not block later ones', async () => {
   site = await RaftSite.start(3);
   const leader = await site.leader();
   const follower = site.all.find((each) => each !== leader) as SiteMember;

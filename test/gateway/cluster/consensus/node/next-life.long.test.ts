@@ -39,8 +39,8 @@ function follow({ coordinator }: SiteMember, fromRevision: number): string[] {
   return seen;
 }
 
-describe('a member whose disk has failed begins anew in the same process', () => {
-  test('and takes no answer to a read for its own that was asked before', async () => {
+describe('a member whose disk failed restarts in the same process', () => {
+  test('and ignores responses to reads from before the restart', async () => {
     const leader = await start(3);
     const [follower] = othersThan(leader) as [SiteMember];
     await leader.coordinator.put('a', 'old');
@@ -102,7 +102,7 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     expect(seen).toEqual(['meanwhile', 'after']);
   });
 
-  test('also when the disk was read-only, so that it could not give its folder back', async () => {
+  test('also when the disk was read-only, so it could not release its folder', async () => {
     const leader = await start(3);
     const [follower] = othersThan(leader) as [SiteMember];
     const outside = once(follower.group, 'outside');
@@ -118,7 +118,7 @@ describe('a member whose disk has failed begins anew in the same process', () =>
     await eventually(() => expect(follower.group.status?.leader).toBeDefined());
   });
 
-  test('and does not begin the group once more, alone, when the disk comes back empty', async () => {
+  test('and does not re-bootstrap the group alone when the disk comes back empty', async () => {
     const only = await start(1);
     for (let n = 0; n < 20; n++) await only.coordinator.put('a', String(n));
     const broken: unknown[] = [];

@@ -59,12 +59,12 @@ class Follower {
 
 const CONFIGURED_MS = TICK_MS * ELECTION_TICKS;
 
-describe('the pace of a follower', () => {
-  test('is that of the configuration while its leader is heard of often', () => {
+describe('follower timing', () => {
+  test('is as configured while the leader is heard from often', () => {
     expect(new Follower().hearsOften(1_000).electionMs).toBe(CONFIGURED_MS);
   });
 
-  test('leaves three times the second longest silence of a leader that lived before an election', () => {
+  test('waits three times the second longest silence of a live leader before an election', () => {
     const { electionMs } = new Follower().hears(0).hears(100).hears(130);
     expect(Math.abs(electionMs - 300)).toBeLessThan(10);
   });
@@ -89,7 +89,7 @@ describe('the pace of a follower', () => {
     expect(follower.electionMs).toBe(CONFIGURED_MS);
   });
 
-  test('does not count the time for which it was held up itself', () => {
+  test('does not count its own stalls', () => {
     const follower = new Follower().hears(0);
     for (let nth = 0; nth < 20; nth++) follower.stalls(400).hears(HEARTBEAT_MS);
     expect(follower.electionMs).toBe(CONFIGURED_MS);
@@ -119,7 +119,7 @@ describe('the pace of a follower', () => {
   });
 });
 
-describe('the pace of a leader', () => {
+describe('leader timing', () => {
   /** A leader whose two followers respond alternately, each every `silenceMs`. */
   function leaderAnsweredEvery(silenceMs: number): { pace: Pace; nowMs: number } {
     const pace = new Pace(TICK_MS, ELECTION_TICKS);
@@ -131,12 +131,12 @@ describe('the pace of a leader', () => {
     return { pace, nowMs };
   }
 
-  test('is that of the configuration while its followers answer often', () => {
+  test('is as configured while followers respond often', () => {
     const { pace, nowMs } = leaderAnsweredEvery(2 * TICK_MS);
     expect(pace.beginTick(true, nowMs)).toEqual({ lengthMs: TICK_MS, electionTicks: 1 });
   });
 
-  test('has it wait for a quorum three times as long as single followers are silent, and send heartbeats as often', () => {
+  test("waits three times a follower's silence for a quorum, and keeps the heartbeat rate", () => {
     const { pace, nowMs } = leaderAnsweredEvery(20 * TICK_MS);
     const { lengthMs, electionTicks } = pace.beginTick(true, nowMs);
     expect(lengthMs).toBe(TICK_MS);

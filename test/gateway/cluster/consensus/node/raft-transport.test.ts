@@ -5,7 +5,7 @@ import { RaftTransport } from '../../../../../gateway/cluster/consensus/node/raf
 import { newMessage } from '../../../../../gateway/cluster/consensus/raft/message.ts';
 import type { Peer, Transport } from '../../../../../gateway/cluster/transport/index.ts';
 
-it('members are reached where they are by now, and else where the group has agreed on', () => {
+it('members are reached at their current address, else at the committed one', () => {
   const peers: Peer[] = [];
   const transport = { setPeer: (peer: Peer) => peers.push(peer) } as unknown as Transport;
   const nothing = (): void => {};

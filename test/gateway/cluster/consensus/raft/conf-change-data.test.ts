@@ -23,7 +23,7 @@ const one = fc.record({ type, nodeId, context });
 const many = fc.record({ transition, changes: fc.array(fc.record({ type, nodeId })), context });
 
 describe('membership changes as data of entries', () => {
-  it('come back as they were', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(fc.oneof(one, many), (change) => {
         expect(decodeConfChange({ term: 1, index: 1, ...encodeConfChange(change) })).toEqual(change);
@@ -31,12 +31,12 @@ describe('membership changes as data of entries', () => {
     );
   });
 
-  it('leaving a joint configuration weighs nothing', () => {
+  it('leaving a joint configuration has size zero', () => {
     const leave = { transition: 'ConfChangeTransitionAuto' as const, changes: [], context: new Uint8Array(0) };
     expect(encodeConfChange(leave)).toEqual({ type: 'EntryConfChangeV2', data: new Uint8Array(0) });
   });
 
-  it('what is none is refused, cut at any byte', () => {
+  it('invalid or truncated data is refused', () => {
     const { type: entryType, data } = encodeConfChange({
       transition: 'ConfChangeTransitionAuto',
       changes: [

@@ -28,7 +28,7 @@ describe('pre-votes (thesis, section 9.6)', () => {
     expect([member.role, member.term, member.vote]).toEqual(['StatePreCandidate', 3, 2]);
   });
 
-  it('a voter grants a pre-vote for a term to come, and forgets that it has', () => {
+  it('a voter grants a pre-vote for a future term without recording it', () => {
     const voter = new Member(1, { preVote: true, hardState: { term: 3, vote: 2, commit: 0 } });
     const [granted] = voter.receive(message('MsgPreVote', 3, 1, { term: 4 }));
     expect(granted).toMatchObject({ type: 'MsgPreVoteResp', term: 4, reject: false });
@@ -78,7 +78,7 @@ describe('pre-votes (thesis, section 9.6)', () => {
     expect([network.at(3).term, network.at(3).appliedTexts]).toEqual([1, ['meanwhile']]);
   });
 
-  it('without pre-votes it ends the term', () => {
+  it('without pre-votes it forces a new term', () => {
     const network = Network.of(3).campaign(1).isolate(3);
     network.tick(3, 5 * ELECTION_TICK).recover();
     network.tick(3, 2 * ELECTION_TICK);
@@ -167,7 +167,7 @@ describe('CheckQuorum', () => {
 });
 
 describe('campaigns', () => {
-  it('a learner, a stranger and a leader do not campaign', () => {
+  it('a learner, a non-member and a leader do not campaign', () => {
     const learner = new Member(3, { voters: [1, 2], learners: [3] });
     const stranger = new Member(9, { voters: [1, 2] });
     const leader = new Member(1).lead();
@@ -179,20 +179,20 @@ describe('campaigns', () => {
     }
   });
 
-  it('a learner votes, since whoever asks may know that it is a voter by now', () => {
+  it('a learner votes, since the candidate may know it was promoted', () => {
     const learner = new Member(3, { voters: [1, 2], learners: [3] });
     expect(learner.receive(message('MsgVote', 1, 3, { term: 1 }))).toMatchObject([
       { type: 'MsgVoteResp', reject: false },
     ]);
   });
 
-  it('alone it is leader at once', () => {
+  it('a single member leads at once', () => {
     const alone = new Member(1, { voters: [1] });
     alone.tick(2 * ELECTION_TICK);
     expect([alone.role, alone.commit]).toEqual(['StateLeader', 1]);
   });
 
-  it('a vote is sent only with the ready() that has it written down', () => {
+  it('a vote is sent only with the ready() that persists it', () => {
     const voter = new Member(1);
     voter.node.step(message('MsgVote', 2, 1, { term: 1 }));
     expect(voter.node.ready()).toMatchObject({

@@ -16,7 +16,7 @@ function sentTo2(messages: readonly { type: string; to: number; entries: unknown
 }
 
 describe('flow control', () => {
-  it('a probe is one append, and heartbeats let out one more', () => {
+  it('a probe is one append, and heartbeats release one more', () => {
     const leader = new Member(1, { voters: [1, 2] }).lead();
     expect(leader.progressOf(2).state).toBe('StateProbe');
     for (let at = 0; at < 3; at++) expect(sentTo2(leader.propose('x'))).toEqual([]);
@@ -24,7 +24,7 @@ describe('flow control', () => {
     expect(sentTo2(leader.propose('x'))).toEqual([]);
   });
 
-  it('it streams until the window is full, and an answer opens it', () => {
+  it('it streams until the window is full, and a response frees it', () => {
     const leader = streaming({ maxInflightMsgs: 3 });
     for (let at = 0; at < 3; at++) expect(sentTo2(leader.propose('x'))).toEqual([1]);
     expect(leader.progressOf(2).isPaused).toBe(true);
@@ -34,14 +34,14 @@ describe('flow control', () => {
     expect(leader.progressOf(2).isPaused).toBe(true);
   });
 
-  it('an old answer opens nothing', () => {
+  it('a stale response frees nothing', () => {
     const leader = streaming({ maxInflightMsgs: 2 });
     for (let at = 0; at < 3; at++) leader.propose('x');
     leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 3 }));
     expect(sentTo2(leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 2 })))).toEqual([]);
   });
 
-  it('with a full window a heartbeat lets out an empty append, so that a loss of all is found out', () => {
+  it('with a full window a heartbeat releases an empty append, to detect total loss', () => {
     const leader = streaming({ maxInflightMsgs: 2 });
     for (let at = 0; at < 3; at++) leader.propose('x');
     const sent = leader.receive(message('MsgHeartbeatResp', 2, 1, { term: 1 }));
@@ -72,7 +72,7 @@ describe('flow control', () => {
     expect(leader.progressOf(2)).toMatchObject({ state: 'StateProbe', next: 2 });
   });
 
-  it('what is uncommitted is bounded, but one proposal and empty ones always pass', () => {
+  it('uncommitted entries are limited, but one proposal and empty ones always pass', () => {
     const leader = streaming({ maxUncommittedEntriesSize: 5 });
     leader.propose('1234567');
     expect(() => leader.propose('1')).toThrow(RaftError);
@@ -99,19 +99,19 @@ describe('flow control', () => {
 });
 
 describe('proposals', () => {
-  it('a follower hands them to its leader, and drops them without one', () => {
+  it('a follower forwards them to its leader, and drops them without one', () => {
     const network = Network.of(3).campaign(1);
     network.propose(2, 'from two');
     expect(network.at(3).appliedTexts).toEqual(['from two']);
     expect(() => new Member(1).propose('x')).toThrow('dropped');
   });
 
-  it('unless it is told not to', () => {
+  it('unless forwarding is disabled', () => {
     const network = Network.of(3, { disableProposalForwarding: true }).campaign(1);
     expect(() => network.at(2).propose('x')).toThrow('dropped');
   });
 
-  it('a proposal that the network brings twice is two entries, and the message stays as it was', () => {
+  it('a proposal delivered twice is two entries, and the message is unchanged', () => {
     const leader = new Member(1, { voters: [1] }).lead();
     const proposal = message('MsgProp', 2, 1, { entries: [entry(0, 0, 'twice')] });
     leader.receive(proposal);

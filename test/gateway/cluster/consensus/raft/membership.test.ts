@@ -75,7 +75,7 @@ describe('a change of one member', () => {
     expect([first!.type, second!.type, second!.data.length]).toEqual(['EntryConfChangeV2', 'EntryNormal', 0]);
   });
 
-  it('unless it is told not to check', () => {
+  it('unless the check is disabled', () => {
     const leader = group({ disableConfChangeValidation: true }).at(1);
     leader.node.proposeConfChange(changeOf([add(3)]));
     leader.node.proposeConfChange(changeOf([add(4)]));
@@ -111,7 +111,7 @@ describe('a change of one member', () => {
     expect(network.at(2).role).toBe('StateLeader');
   });
 
-  it('with fewer to agree, what waited is committed', () => {
+  it('a smaller quorum commits pending entries', () => {
     const network = Network.of(3).campaign(1).isolate(3).cut(1, 2);
     network.propose(1, 'waits');
     const before = network.at(1).commit;
@@ -120,21 +120,21 @@ describe('a change of one member', () => {
     expect(network.at(1).commit).toBe(before + 1);
   });
 
-  it('one that does not fit the members is refused, and nothing is changed', () => {
+  it('an invalid one is refused, and changes nothing', () => {
     const member = new Member(1, { voters: [1] });
     expect(() => member.node.applyConfChange(changeOf([remove(1)]))).toThrow('removed all voters');
     expect(() => member.node.applyConfChange(LEAVE)).toThrow("can't leave a non-joint config");
     expect(members(member)).toBe('(1)');
   });
 
-  it('ends a transfer to whom it removes', () => {
+  it('aborts a transfer to the removed member', () => {
     const network = Network.of(3).campaign(1).isolate(3);
     network.at(1).node.transferLeader(3);
     network.at(1).node.applyConfChange(changeOf([remove(3)]));
     expect(network.at(1).node.basicStatus().leadTransferee).toBe(0);
   });
 
-  it('answers of whoever is no member are refused', () => {
+  it('responses from non-members are refused', () => {
     const leader = new Member(1).lead();
     expect(() => leader.receive(message('MsgAppResp', 9, 1, { term: 1, index: 1 }))).toThrow('no member');
     expect(() => leader.receive(message('MsgHup', 2, 1))).toThrow('MsgHup came from 2');

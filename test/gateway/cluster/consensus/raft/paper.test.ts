@@ -153,7 +153,7 @@ describe('section 5.3: log replication', () => {
     expect([leader.log, leader.commit]).toEqual([['1/1', '1/2'], 1]);
   });
 
-  it('an entry that a majority has is committed, applied, and the others are told', () => {
+  it('an entry on a majority is committed and applied, and followers are notified', () => {
     const leader = Network.of(3).campaign(1).at(1);
     leader.propose('some data');
     const told = leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 2 }));

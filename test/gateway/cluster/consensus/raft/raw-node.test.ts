@@ -12,7 +12,7 @@ import {
 import { ELECTION_TICK, entry, Member, type MemberOptions, message } from './member.ts';
 
 describe('ready and advance', () => {
-  it('a member that has nothing to say has nothing ready', () => {
+  it('an idle member has nothing ready', () => {
     const member = new Member(1);
     expect(member.node.hasReady()).toBe(false);
     expect(describeReady(member.node.ready())).toBe('<empty Ready>');
@@ -36,7 +36,7 @@ describe('ready and advance', () => {
     expect(leader.lastReady).toMatchObject({ mustSync: false });
   });
 
-  it('goes on after a restart where it was', () => {
+  it('resumes its state after a restart', () => {
     const member = new Member(1, { voters: [1] }).lead();
     member.propose('before');
     const { hardState } = member.storage.initialState();
@@ -61,7 +61,7 @@ describe('ready and advance', () => {
     ]);
   });
 
-  it('what makes no sense from outside is dropped, and does no harm', () => {
+  it('invalid external input is dropped harmlessly', () => {
     const leader = new Member(1).lead();
     expect(() => leader.receive(message('MsgProp', 2, 1))).toThrow('dropped');
     expect(() => leader.receive(message('MsgBeat', 2, 1))).toThrow(RaftError);
@@ -69,7 +69,7 @@ describe('ready and advance', () => {
     expect(follower.receive(message('MsgSnap', 2, 1, { term: 1 }))).toMatchObject([{ type: 'MsgAppResp', index: 0 }]);
   });
 
-  it('builds no text for a log that nobody reads, and gives it to who does', () => {
+  it('builds log text only when there is a logger', () => {
     const lines: string[] = [];
     const member = new Member(1, { voters: [1], onLog: (level, line) => lines.push(`${level} ${line}`) });
     member.lead();
@@ -114,7 +114,7 @@ describe('asynchronous storage', () => {
     expect(member.node.basicStatus().applied).toBe(1);
   });
 
-  it('what was overwritten while it was being written is not taken for stable', () => {
+  it('entries overwritten during a write are not treated as stable', () => {
     const follower = asyncMember({ voters: [1, 2, 3] });
     const appendOf = (term: number, from: number): Message => {
       follower.node.step(message('MsgApp', from, 1, { term, entries: [entry(term, 1)] }));
@@ -160,7 +160,7 @@ describe('configuration', () => {
     expect(() => new Member(1, options)).toThrow(named);
   });
 
-  it('an id has to be one', () => {
+  it('an id must be valid', () => {
     expect(() => new Member(0)).toThrow('id must be 1 or more');
     expect(() => new Member(Number.MAX_SAFE_INTEGER)).toThrow('id must be 1 or more');
   });

@@ -16,7 +16,7 @@ describe('ReadIndex (thesis, section 6.4)', () => {
   it.each([
     ['safe', {}],
     ['lease based', LEASE],
-  ])('%s: leader and followers read at the commit index of when they asked', (_, options) => {
+  ])('%s: leader and followers read at the commit index as of the request', (_, options) => {
     const network = Network.of(3, options).campaign(1).propose(1, 'x');
     for (const id of [1, 2, 3]) {
       network.at(id).node.readIndex(bytes(`from ${id}`));
@@ -50,7 +50,7 @@ describe('ReadIndex (thesis, section 6.4)', () => {
     expect(leader.tick()[0]!.context).toBeUndefined();
   });
 
-  it('an answer without a context, or with another one, confirms nothing', () => {
+  it('a response with a missing or different context confirms nothing', () => {
     const leader = Network.of(3).campaign(1).at(1);
     leader.node.readIndex(bytes('a'));
     leader.flush();
@@ -72,7 +72,7 @@ describe('ReadIndex (thesis, section 6.4)', () => {
     expect(readsOf(leader)).toEqual(['early@1']);
   });
 
-  it('alone it reads at once, and a follower without a leader not at all', () => {
+  it('a single member reads at once, and a leaderless follower not at all', () => {
     const alone = new Member(1, { voters: [1] }).lead();
     alone.node.readIndex(bytes('r'));
     alone.flush();
@@ -93,7 +93,7 @@ describe('ReadIndex (thesis, section 6.4)', () => {
     expect(readsOf(leader)).toEqual(['r@1']);
   });
 
-  it('reads that wait are bounded, and what is dropped is counted', () => {
+  it('pending reads are limited, and drops are counted', () => {
     const leader = new Member(1, { maxPendingReads: 2 }).lead();
     for (const word of ['a', 'b', 'c']) leader.node.readIndex(bytes(word));
     leader.receive(message('MsgAppResp', 2, 1, { term: 1, index: 1 }));

@@ -30,7 +30,7 @@ describe('a leader', () => {
   it.each([
     ['has arrived', true, 12],
     ['has failed', false, 1],
-  ])('probes on when it is told that it %s', (_, isDelivered, next) => {
+  ])('resumes probing on a report that it %s', (_, isDelivered, next) => {
     const leader = compactedLeader();
     leader.receive(message('MsgAppResp', 2, 1, { term: 2, index: 11, reject: true, rejectHint: 0 }));
     leader.node.reportSnapshot(2, isDelivered);
@@ -49,7 +49,7 @@ describe('a leader', () => {
     expect(leader.progressOf(2)).toMatchObject({ state: 'StateReplicate', match: 11 });
   });
 
-  it('waits on when the member answers from before the log that is left', () => {
+  it('keeps waiting when the member responds from before the retained log', () => {
     const leader = compactedLeader();
     leader.receive(message('MsgAppResp', 2, 1, { term: 2, index: 11, reject: true, rejectHint: 0 }));
     // No second snapshot is sent while the first is in flight.
@@ -57,7 +57,7 @@ describe('a leader', () => {
     expect(leader.progressOf(2)).toMatchObject({ state: 'StateSnapshot', match: 5, pendingSnapshot: 11 });
   });
 
-  it('does not send one to a member that is not heard of, nor when there is none at the moment', () => {
+  it('sends none to an inactive member, or while none is available', () => {
     class Busy extends MemoryStorage {
       isBusy = false;
       override snapshot(): Snapshot {
@@ -77,7 +77,7 @@ describe('a leader', () => {
 });
 
 describe('a follower', () => {
-  it('begins anew with a snapshot, its members included', () => {
+  it('restores from a snapshot, including its members', () => {
     const follower = new Member(1, { terms: [1, 1] });
     const answer = follower.receive(message('MsgSnap', 2, 1, { term: 2, snapshot: snapshotAt(11, 2, [1, 2, 4]) }));
     expect(answer).toMatchObject([{ type: 'MsgAppResp', to: 2, index: 11, reject: false }]);
@@ -120,7 +120,7 @@ describe('a follower', () => {
   });
 });
 
-it('a member that was away while the log was compacted catches up by a snapshot and what follows', () => {
+it('a member offline during compaction catches up from a snapshot and later entries', () => {
   const network = Network.of(3).campaign(1).isolate(3);
   for (let at = 0; at < 20; at++) network.propose(1, `entry ${at}`);
   const { storage, commit } = network.at(1);

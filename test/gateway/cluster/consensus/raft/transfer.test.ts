@@ -36,7 +36,7 @@ describe('leadership transfer (thesis, section 3.10)', () => {
     expect(leader.appliedTexts).toEqual(['x']);
   });
 
-  it('to itself, to a learner or to a stranger it is nothing', () => {
+  it('to itself, a learner or a non-member is a no-op', () => {
     const leader = new Member(1, { voters: [1, 2], learners: [3] }).lead();
     for (const id of [1, 3, 9]) {
       leader.node.transferLeader(id);

@@ -15,7 +15,7 @@ const machine = (): StateMachine => ({
   restore: () => {},
 });
 
-test('disks that take longer for what is asked than a proposal waits before it is made again go on answering', () => {
+test('disks slower than the proposal retry timeout keep responding', () => {
   // With 2 MiB in flight and disks that write 5 MB/s, the group can handle 160 requests per second.
   const group = new TimedGroup({ syncMs: 10, diskBytesPerMs: 5_243, machine });
   group.step(1, { type: 'stand' });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Bench, TICK_MS } from './bench.ts';
 
 test.each(['before', 'after'])(
-  'a successor whose process ends %s it is asked to take over keeps nobody waiting for long',
+  'a successor whose process exits %s it is asked to take over causes no long delay',
   (when) => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);

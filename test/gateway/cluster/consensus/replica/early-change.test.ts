@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Bench } from './bench.ts';
 
 test.each([2, 3])(
-  'a change of the members that member %i was asked for while nobody led is made by the next leader',
+  'a membership change requested of member %i with no leader is applied by the next leader',
   (asked) => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);

@@ -3,7 +3,7 @@ import { TimedGroup } from './timed-group.ts';
 
 const WRITE_EVERY_MS = 20;
 
-test.each([80, 150])('members that are %i ms away from each other agree', (tripMs) => {
+test.each([80, 150])('members %i ms apart reach consensus', (tripMs) => {
   const group = new TimedGroup({ tripMsOf: () => tripMs });
   group.clock.advance(10_000);
   const { leader } = group;
@@ -18,7 +18,7 @@ test.each([80, 150])('members that are %i ms away from each other agree', (tripM
   expect(group.leader).toBe(leader);
 });
 
-test.each([1, 100, 200, 400])('the lead is handed over under load with disks that take %i ms for a sync', (syncMs) => {
+test.each([1, 100, 200, 400])('leadership transfers under load with disks that take %i ms per sync', (syncMs) => {
   const group = new TimedGroup({ syncMs });
   group.step(1, { type: 'stand' });
   group.clock.advance(3_000);

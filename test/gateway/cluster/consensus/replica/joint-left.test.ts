@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Bench, NOTHING } from './bench.ts';
 
-test('a joint configuration is left though the leader was handing over when it took effect, and nobody writes anything', () => {
+test('a joint configuration that took effect during a leadership transfer is left without further writes', () => {
   const bench = new Bench([1, 2, 3]);
   bench.elect(1);
   bench.start(4, NOTHING);

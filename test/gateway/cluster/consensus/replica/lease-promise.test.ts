@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Message } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { Bench } from './bench.ts';
 
-test('a member that has answered a leader keeps to its lease, though a late answer tells it of a higher term', () => {
+test('a member that answered a leader honours its lease, even if a late response has a higher term', () => {
   const bench = new Bench([1, 2, 3], { leaseReads: true });
   bench.tick(10);
   bench.elect(1);

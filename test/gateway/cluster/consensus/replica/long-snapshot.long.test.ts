@@ -32,12 +32,12 @@ function comesBack(snapshotMs: number, seconds: number, { trailingEntries = 10, 
 const CAUGHT_UP = { snapshots: 1, behind: expect.toSatisfy((entries) => entries < 20) };
 
 test.each([10, 600, 2_000])(
-  'a member that was away is sent one snapshot, though the state is written out every 500 ms and it takes %i ms to arrive',
+  'a member that was offline gets one snapshot, with checkpoints every 500 ms and a transfer of %i ms',
   (snapshotMs) => {
     expect(comesBack(snapshotMs, 10)).toEqual(CAUGHT_UP);
   },
 );
 
-test('the same when what is agreed on is large', () => {
+test('the same with large committed data', () => {
   expect(comesBack(1_500, 5, { trailingEntries: 1_000, textBytes: 256 * 1024 })).toEqual(CAUGHT_UP);
 });

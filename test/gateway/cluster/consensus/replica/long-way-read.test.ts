@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Message } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { Bench, TICK_MS } from './bench.ts';
 
-test('a read is answered though the way to the leader and back takes longer than a question is waited for', () => {
+test('a read is answered though the round trip to the leader exceeds the request timeout', () => {
   const bench = new Bench([1, 2, 3]);
   bench.elect(1);
   const underWay: { message: Message; atMs: number }[] = [];

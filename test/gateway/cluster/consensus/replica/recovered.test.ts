@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Bench } from './bench.ts';
 
-test('a member has recovered though some of what was on its disk was never agreed on, and less came in its place', () => {
+test('a member recovers though uncommitted entries on its disk were replaced by fewer', () => {
   const bench = new Bench([1, 2, 3]);
   bench.elect(1);
   bench.tick(5);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Message } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { Bench } from './bench.ts';
 
-test('what was answered to an earlier heartbeat confirms no read, though the question that it carried comes again', () => {
+test('a response to an earlier heartbeat confirms no read, even if its request is repeated', () => {
   const bench = new Bench([1, 2, 3, 4, 5]);
   bench.elect(1);
   bench.tick(5);

@@ -13,7 +13,7 @@ function withLeases(): Bench {
 const TEXTS_OF = (bench: Bench): string[][] => [...bench.members.values()].map(({ machine }) => machine.texts);
 
 describe('proposals', () => {
-  test('are answered once, where they were asked, and applied everywhere', () => {
+  test('are answered once, where submitted, and applied everywhere', () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
     bench.propose(2, 'r1', 'a');
@@ -24,7 +24,7 @@ describe('proposals', () => {
     expect(TEXTS_OF(bench)).toEqual([['a'], ['a'], ['a']]);
   });
 
-  test('of one event go to the others in one message, and each has its answer', () => {
+  test('of one event are replicated in one message, and each gets a response', () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
     const sent: string[][] = [];
@@ -54,7 +54,7 @@ describe('proposals', () => {
     expect(bench.member(2).machine.texts).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('beyond the most that may be under way are refused, the others taken', () => {
+  test('beyond the in-flight limit are refused, the rest accepted', () => {
     const bench = new Bench([1, 2, 3], { requestsMax: 2 });
     bench.elect(1);
     bench.proposeAll(1, [
@@ -114,7 +114,7 @@ describe('proposals', () => {
     expect(bench.member(1).machine.texts).toEqual(['b']);
   });
 
-  test('beyond the bound are refused, and taken again when there is room', () => {
+  test('beyond the limit are refused, and accepted again when there is room', () => {
     const bench = new Bench([1, 2, 3], { requestsMax: 2 });
     bench.elect(1);
     bench.isLost = ({ type }) => type === 'MsgApp';
@@ -142,7 +142,7 @@ describe('proposals', () => {
 });
 
 describe('reads', () => {
-  test('that come while a round is under way share the next', () => {
+  test('that arrive while a round is in flight share the next', () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
     let rounds = 0;
@@ -181,7 +181,7 @@ describe('reads', () => {
     expect(bench.member(1).answersTo('q1')).toMatchObject([{ type: 'refuse', code: 'COORDINATION_TIMEOUT' }]);
   });
 
-  test('go on when question or answer was lost', () => {
+  test('survive a lost request or response', () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
     bench.isLost = ({ type }) => type === 'MsgReadIndexResp';
@@ -199,7 +199,7 @@ describe('lease reads', () => {
     return bench.member(id).answersTo(request).length === 1;
   };
 
-  test('ask the others unless the option is on', () => {
+  test('query the peers unless the option is on', () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
     bench.tick(5);
@@ -217,7 +217,7 @@ describe('lease reads', () => {
     expect(isAnsweredAtOnce(bench, 1, 'q3')).toBe(false);
   });
 
-  test('are not while a successor is asked for, nor when that came to nothing', () => {
+  test('are disabled during a leadership transfer, and after a failed one', () => {
     const bench = withLeases();
     bench.elect(1);
     bench.tick(5);
@@ -238,7 +238,7 @@ describe('lease reads', () => {
     expect(isAnsweredAtOnce(bench, bench.leader.replica.id, 'q3')).toBe(true);
   });
 
-  test('count on a member that begins anew as well: it gives no vote before what it may have promised is over', () => {
+  test('hold across a member restart: it does not vote until any lease it granted has expired', () => {
     const bench = withLeases();
     bench.elect(1);
     bench.propose(1, 'r1', 'old');
@@ -273,7 +273,7 @@ describe('a candidate', () => {
   });
 });
 
-describe('the end of a leader', () => {
+describe('the loss of a leader', () => {
   test('whose process has died is followed by an election at once, without waiting for the time-out', () => {
     const bench = new Bench([1, 2, 3], { electionTicks: 100 });
     bench.elect(1);
@@ -284,7 +284,7 @@ describe('the end of a leader', () => {
     expect(bench.leader.replica.id).toBe(2);
   });
 
-  test('is believed of the leader alone, and not with lease reads', () => {
+  test('is accepted only for the leader, and not with lease reads', () => {
     for (const [peer, leaseReads] of [
       [3, false],
       [1, true],
@@ -299,7 +299,7 @@ describe('the end of a leader', () => {
     }
   });
 
-  test('ends its duties, and those of the next begin when it has applied what was agreed on', () => {
+  test("ends its duties, and the next leader's begin once it has applied committed entries", () => {
     const bench = new Bench([1, 2, 3]);
     bench.elect(1);
     expect(bench.member(1).dutyCalls).toEqual(['begin']);
@@ -312,7 +312,7 @@ describe('the end of a leader', () => {
 });
 
 describe('checkpoints', () => {
-  test('cut the log behind them, and a member that was away gets one and has its state replaced', () => {
+  test('truncate the log, and replace the state of a member that was offline', () => {
     const bench = new Bench([1, 2, 3], { checkpointEntries: 20, trailingEntries: 5 });
     const leader = bench.elect(1);
     bench.isLost = ({ from, to }) => from === 3 || to === 3;
@@ -340,7 +340,7 @@ describe('checkpoints', () => {
     expect(one.checkpointing).toHaveLength(1);
   });
 
-  test('of a large state are taken a little with each tick, and are of the moment at which they began', () => {
+  test('of a large state are taken incrementally, as of the moment they began', () => {
     const bench = new Bench([1], { checkpointEntries: 5, trailingEntries: 0 });
     const one = bench.elect(1);
     one.machine.pieces = 100;
@@ -468,7 +468,7 @@ describe('the members', () => {
 });
 
 describe('a restart', () => {
-  test('from what is on disk after any batch gives a member that knows all that it had confirmed', () => {
+  test('from disk after any batch keeps everything the member had acknowledged', () => {
     const bench = new Bench([1, 2, 3], { checkpointEntries: 7, trailingEntries: 2 });
     const leader = bench.elect(1);
     for (let n = 0; n < 30; n++) {

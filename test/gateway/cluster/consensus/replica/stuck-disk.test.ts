@@ -3,7 +3,7 @@ import { Bench } from './bench.ts';
 
 const MINUTE_TICKS = 4_000;
 
-test('a member whose disk is full for long does not gather the same answers all the while', () => {
+test('a member whose disk stays full does not accumulate duplicate responses', () => {
   const bench = new Bench([1, 2, 3]);
   bench.elect(1);
   bench.tick(5);

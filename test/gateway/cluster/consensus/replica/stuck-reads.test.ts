@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Reads } from '../../../../../gateway/cluster/consensus/replica/reads.ts';
 
-test('nothing is left of reads that were refused while nothing could be applied', () => {
+test('reads refused while apply was stalled leave no state behind', () => {
   const reads = new Reads(1, 20, () => {});
   const refused: string[] = [];
   let looks = 0;

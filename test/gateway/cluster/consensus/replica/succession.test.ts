@@ -8,17 +8,17 @@ function turnsOf(id: number, leader: number, voters: number[]): number[] {
   return Array.from({ length: 20 }, (_, nth) => 101 + nth).filter((tick) => succession.isDue(tick));
 }
 
-test('the voters stand one after the other, each once', () => {
+test('the voters campaign in turn, each once', () => {
   expect(turnsOf(1, 2, [1, 2, 3, 4])).toEqual([101]);
   expect(turnsOf(3, 2, [1, 2, 3, 4])).toEqual([103]);
   expect(turnsOf(4, 2, [1, 2, 3, 4])).toEqual([105]);
 });
 
-test('one that does not vote does not stand', () => {
+test('a non-voter does not campaign', () => {
   expect(turnsOf(5, 2, [1, 2, 3])).toEqual([]);
 });
 
-test('nobody stands once there is a leader again', () => {
+test('nobody campaigns once there is a leader', () => {
   const succession = new Succession(1);
   succession.leaderDied(2, [1, 2, 3], 100);
   succession.settled();

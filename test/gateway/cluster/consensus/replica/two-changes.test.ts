@@ -10,7 +10,7 @@ function group(): Bench {
   return bench;
 }
 
-test.each([1, 2])('of two changes of the members at once, asked of member %i, the second is refused', (asked) => {
+test.each([1, 2])('of two concurrent membership changes at member %i, the second is refused', (asked) => {
   const bench = group();
   bench.changeMembers(asked, 'first', [add(4)]);
   bench.changeMembers(asked, 'second', [{ change: 'remove', name: 'g3' }]);
@@ -23,7 +23,7 @@ test.each([1, 2])('of two changes of the members at once, asked of member %i, th
   expect(bench.member(asked).answerTo('third')).toBeDefined();
 });
 
-test('a change of the members is refused while the slow disk of the leader still writes the one before', () => {
+test("a membership change is refused while the leader's slow disk is writing the previous one", () => {
   const bench = group();
   bench.member(1).isDiskStuck = true;
   bench.changeMembers(2, 'first', [add(4)]);
@@ -36,21 +36,18 @@ test('a change of the members is refused while the slow disk of the leader still
   expect(bench.member(2).refusalOf('second')).toBe('MEMBER_CHANGE_REFUSED');
 });
 
-test.each([true, false])(
-  'a change of the members is made that comes while the lead is handed over (lost: %s)',
-  (isLost) => {
-    const bench = group();
-    bench.isLost = ({ type }) => type === 'MsgTimeoutNow';
-    bench.step(1, { type: 'transfer', to: 2 });
-    bench.changeMembers(3, 'change', [add(4)]);
-    bench.settle();
-    bench.isLost = () => false;
-    if (!isLost) bench.step(2, { type: 'message', message: timeoutNow(bench) });
-    bench.tick(200);
-    expect(bench.leader.replica.id).toBe(isLost ? 1 : 2);
-    expect(bench.member(3).answerTo('change')).toBeDefined();
-  },
-);
+test.each([true, false])('a membership change during a leadership transfer is applied (lost: %s)', (isLost) => {
+  const bench = group();
+  bench.isLost = ({ type }) => type === 'MsgTimeoutNow';
+  bench.step(1, { type: 'transfer', to: 2 });
+  bench.changeMembers(3, 'change', [add(4)]);
+  bench.settle();
+  bench.isLost = () => false;
+  if (!isLost) bench.step(2, { type: 'message', message: timeoutNow(bench) });
+  bench.tick(200);
+  expect(bench.leader.replica.id).toBe(isLost ? 1 : 2);
+  expect(bench.member(3).answerTo('change')).toBeDefined();
+});
 
 function timeoutNow(bench: Bench) {
   const { term } = bench.member(1).replica;

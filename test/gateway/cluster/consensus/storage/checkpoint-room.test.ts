@@ -3,7 +3,7 @@ import { codeOf } from '../../../../../core/errors/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
 import { entryAt, openOn, snapshotAt } from './script.ts';
 
-test('a checkpoint for which there is no room leaves the log what room there is', async () => {
+test('a checkpoint that runs out of space leaves the remaining space to the log', async () => {
   const fs = new PowerCutFs();
   const storage = await openOn(fs);
   const hardState = { term: 1, vote: 0, commit: 1 };
@@ -16,7 +16,7 @@ test('a checkpoint for which there is no room leaves the log what room there is'
   expect(await storage.persist({ snapshot: undefined, hardState, entries }).catch(codeOf)).toBeUndefined();
 });
 
-test("a leader's snapshot for which the quota has no room waits for it like all that a full disk refuses", async () => {
+test("a leader's snapshot over the quota waits for space, like any write to a full disk", async () => {
   const fs = new PowerCutFs();
   const storage = await openOn(fs);
   const open = fs.open.bind(fs);

@@ -41,14 +41,14 @@ describe('a disk that was damaged', () => {
     }
   }
 
-  test('is there to be damaged: a snapshot, a log, and the mark of its end', () => {
+  test('has files to damage: a snapshot, a log, and its end marker', () => {
     expect(paths.map((path) => path.split('/').at(-1))).toEqual(
       expect.arrayContaining(['snapshot', 'end-mark', expect.stringMatching(/\.log$/)]),
     );
     expect(confirmed.terms.size).toBeGreaterThan(0);
   });
 
-  test('by one bit of any byte is as it was, or refuses', async () => {
+  test('by a bit flip in any byte reads intact, or refuses', async () => {
     for (const path of paths) {
       for (let bit = 0; bit < disk.contentOf(path).length * 8; bit += 5) {
         const found = await outcome((copy) => copy.flipBit(path, bit));
@@ -58,7 +58,7 @@ describe('a disk that was damaged', () => {
     }
   });
 
-  test('by being cut short anywhere is as it was, or refuses', async () => {
+  test('by truncation anywhere reads intact, or refuses', async () => {
     for (const path of paths) {
       const content = disk.contentOf(path);
       for (let bytes = 0; bytes < content.length; bytes++) {
@@ -69,7 +69,7 @@ describe('a disk that was damaged', () => {
     }
   });
 
-  test('by the loss of any one file is as it was, or refuses', async () => {
+  test('by the loss of any one file reads intact, or refuses', async () => {
     for (const path of paths) {
       const found = await outcome((copy) => copy.remove(path));
       if ('code' in found) expect(KNOWN_CODES, path).toContain(found.code);
@@ -84,7 +84,7 @@ describe('a disk that was damaged', () => {
     expect(found).toEqual({ code: 'RAFT_STORAGE_DAMAGED' });
   });
 
-  test('after a crash loses of its end no more than what was not known to be agreed on', async () => {
+  test('after a crash loses only tail entries not known to be committed', async () => {
     for (const path of paths.filter((each) => each.endsWith('.log'))) {
       const content = disk.contentOf(path);
       for (let bytes = 0; bytes < content.length; bytes++) {
@@ -112,7 +112,7 @@ describe('a record', () => {
     entries: fc.array(entry, { maxLength: 5 }),
   });
 
-  test('comes back as it was written', () => {
+  test('round-trips', () => {
     fc.assert(
       fc.property(record, (written) => {
         expect(decodeRecord(encodeRecord(written))).toEqual(written);

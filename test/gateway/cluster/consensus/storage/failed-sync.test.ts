@@ -24,7 +24,7 @@ const indexesOn = (fs: PowerCutFs): Promise<unknown> =>
 
 const powerCut = (fs: PowerCutFs): PowerCutFs => fs.cutAfter(fs.journal.length, 'lost', seededRandom(1));
 
-test('what is read back after a sync that failed, and was never on disk, survives a power cut from then on', async () => {
+test('unsynced data read back after a failed sync survives a later power cut', async () => {
   const fs = new PowerCutFs();
   const storage = await begin(fs);
   fs.failing.syncs = 1;
@@ -40,7 +40,7 @@ test('what is read back after a sync that failed, and was never on disk, survive
   expect(await indexesOn(powerCut(fs))).toEqual([...found, next]);
 });
 
-test('what a killed process has left in memory alone is not counted on while the disk does not take it', async () => {
+test('unsynced data from a killed process is not relied on while the disk refuses it', async () => {
   const fs = new PowerCutFs();
   const storage = await begin(fs);
   const steps = fs.journal.length;

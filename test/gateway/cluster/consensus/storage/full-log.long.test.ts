@@ -31,7 +31,7 @@ function hollow(disk: PowerCutFs): LogFs {
 /** The payload size of the last entries. Small enough that the full log has no room left even for a record without entries. */
 const SIZE = 60;
 
-test('a log that has grown to its bound, since no checkpoint could be written, takes entries again after one', async () => {
+test('a log at its size limit after failed checkpoints accepts entries again after one succeeds', async () => {
   const storage = await openRaftStorage(DIRECTORY, { clock: new VirtualClock(), fs: hollow(new PowerCutFs()) });
   const hardState = { term: 1, vote: 0, commit: 1 };
   await storage.persist({ snapshot: snapshotAt(1, 1), hardState, entries: [] });

@@ -12,7 +12,7 @@ const LARGE = 'x'.repeat(700_000);
 const ids = (entries: readonly Entry[]): string[] => entries.map(({ index, term }) => `${term}/${index}`);
 const inTerm = (term: number, commit: number): HardState => ({ term, vote: 0, commit });
 
-test("what was confirmed after a power cut between a leader's snapshot and its record is there after the next start", async () => {
+test("writes acknowledged after a power cut between a leader's snapshot and its record survive a restart", async () => {
   const fs = new PowerCutFs();
   const storage = await openOn(fs);
   await storage.persist({ snapshot: snapshotAt(1, 1), hardState: inTerm(1, 1), entries: [] });
@@ -44,27 +44,24 @@ test.each([
     'in which others are replaced that nobody had agreed on',
     [entryAt(2, 2, LARGE), entryAt(3, 2), entryAt(2, 3, LARGE), entryAt(3, 3), entryAt(4, 3, LARGE)],
   ],
-])(
-  'a large batch %s that a full disk refused half way is written again without a moment in which less is there',
-  async (_, entries) => {
-    const fs = new PowerCutFs();
-    const storage = await openOn(fs);
-    await storage.persist({ snapshot: snapshotAt(1, 1), hardState: inTerm(1, 1), entries: [] });
-    const batch = { snapshot: undefined, hardState: inTerm(3, 4), entries };
-    fs.bytesMax = fs.usedBytes + 2 * LARGE.length + 50_000;
-    expect(await storage.persist(batch).catch(codeOf)).toBe('DISK_FULL');
-    fs.bytesMax = Number.POSITIVE_INFINITY;
-    const before = fs.journal.length;
-    await storage.persist(batch);
-    for (let step = before; step <= fs.journal.length; step++) {
-      const { recovered } = await openOn(fs.cutAfter(step, 'lost', seededRandom(step)));
-      const agreed = recovered.entries.filter(({ index }) => index <= recovered.hardState.commit);
-      expect(ids(agreed).filter((id) => id.startsWith('2/'))).toEqual([]);
-    }
-  },
-);
+])('a large batch %s that a full disk refused halfway is rewritten without ever losing data', async (_, entries) => {
+  const fs = new PowerCutFs();
+  const storage = await openOn(fs);
+  await storage.persist({ snapshot: snapshotAt(1, 1), hardState: inTerm(1, 1), entries: [] });
+  const batch = { snapshot: undefined, hardState: inTerm(3, 4), entries };
+  fs.bytesMax = fs.usedBytes + 2 * LARGE.length + 50_000;
+  expect(await storage.persist(batch).catch(codeOf)).toBe('DISK_FULL');
+  fs.bytesMax = Number.POSITIVE_INFINITY;
+  const before = fs.journal.length;
+  await storage.persist(batch);
+  for (let step = before; step <= fs.journal.length; step++) {
+    const { recovered } = await openOn(fs.cutAfter(step, 'lost', seededRandom(step)));
+    const agreed = recovered.entries.filter(({ index }) => index <= recovered.hardState.commit);
+    expect(ids(agreed).filter((id) => id.startsWith('2/'))).toEqual([]);
+  }
+});
 
-test('a block that cannot be read for a moment does not cost what was confirmed', async () => {
+test('a transient block read error loses no acknowledged data', async () => {
   const fs = new PowerCutFs();
   const storage = await openOn(fs);
   await storage.persist({ snapshot: snapshotAt(1, 1), hardState: inTerm(1, 1), entries: [] });
@@ -119,7 +116,7 @@ test('a block that cannot be read for a moment does not cost what was confirmed'
   expect(await open()).toBe(second);
 });
 
-test('a checkpoint beside a batch is not in one write with it, of which a power cut could leave the second half alone', async () => {
+test('a checkpoint and a batch do not share a write, of which a power cut could leave only the second half', async () => {
   const large = 'x'.repeat(1_000_000);
   for (let turns = 0; turns < 40; turns++) {
     const fs = new PowerCutFs();

@@ -38,7 +38,7 @@ describe('a power cut', () => {
     },
   );
 
-  test('between the first snapshot and its record leaves a member that can begin again', async () => {
+  test('between the first snapshot and its record leaves a member that can restart', async () => {
     const fs = new PowerCutFs();
     const storage = await openOn(fs);
     const opened = fs.journal.length;
@@ -75,7 +75,7 @@ test('a checkpoint beside a vote does not undo it', async () => {
   expect(again.recovered.hardState).toMatchObject({ term: 7, vote: 3 });
 });
 
-test('a batch that a full disk has refused is there once there is room, and no more is claimed before', async () => {
+test('a batch refused by a full disk is written once there is space, and not acknowledged before', async () => {
   const fs = new PowerCutFs();
   const storage = await openOn(fs);
   await storage.persist({ snapshot: snapshotAt(1, 1), hardState: { term: 1, vote: 0, commit: 1 }, entries: [] });

@@ -12,7 +12,7 @@ const record = (commit: number, ...indexes: number[]) => ({
 });
 
 describe('replay', () => {
-  it('goes on behind a snapshot of the leader whose record was lost in a power cut', () => {
+  it("continues after a leader's snapshot whose record was lost in a power cut", () => {
     const replay = new Replay(snapshotAt(6));
     replay.add(record(4, 2, 3, 4));
     replay.add(record(7, 7));
@@ -22,7 +22,7 @@ describe('replay', () => {
     expect(hardState.commit).toBe(8);
   });
 
-  it('does not forget that something was agreed on when a record says less that was written beside a newer one', () => {
+  it('keeps the commit index when a record written alongside a newer one has a lower index', () => {
     const replay = new Replay(snapshotAt(5));
     replay.add(record(7, 6, 7, 8));
     replay.add(record(5));

@@ -4,7 +4,7 @@ import { seededRandom } from '../../../../../core/random/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
 import { entryAt, openOn, snapshotAt } from './script.ts';
 
-test("a leader's snapshot that a killed process had only just put in its place is there after a power cut", async () => {
+test("a leader's snapshot just renamed into place by a killed process survives a power cut", async () => {
   const fs = new PowerCutFs();
   const storage = await openOn(fs);
   await storage.persist({ snapshot: snapshotAt(1, 1), hardState: { term: 1, vote: 0, commit: 1 }, entries: [] });

@@ -105,7 +105,7 @@ describeWithPeers('etcd with authentication and TLS', ['etcd'], () => {
     expect(await (await open([secure], client)).get('b')).toBeUndefined();
   });
 
-  test('a PEM file that is missing or does not fit is named', async () => {
+  test('a missing or invalid PEM file is named', async () => {
     const files = await certificates(generateKeys().privateKey, 'one');
     const other = await certificates(generateKeys().privateKey, 'other');
     for (const [key, path] of [

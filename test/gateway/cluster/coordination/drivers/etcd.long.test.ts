@@ -39,14 +39,14 @@ describe('configuration of the etcd driver', () => {
     return parsed.error?.issues.map(({ path }) => path.join('.')) ?? [];
   };
 
-  test('takes one line, or everything', () => {
+  test('accepts one line, or full options', () => {
     expect(etcdDriverSchema.parse({ driver: 'etcd', endpoints: ['http://etcd:2379'] }).prefix).toBe('lattice/');
     expect(
       faults({ username: 'u', password: 'p', caFile: 'ca', certFile: 'cert', keyFile: 'key', prefix: 'x/' }),
     ).toEqual([]);
   });
 
-  test('names what does not fit', () => {
+  test('names the invalid setting', () => {
     expect(faults({ endpoints: [] })).toEqual(['endpoints']);
     expect(faults({ endpoints: ['etcd:2379'] })).toEqual(['endpoints.0']);
     expect(faults({ endpoints: ['http://a:1', 'https://b:1'] })).toEqual(['endpoints']);
@@ -57,7 +57,7 @@ describe('configuration of the etcd driver', () => {
   });
 });
 
-describe('etcd that is away', () => {
+describe('unreachable etcd', () => {
   test('is COORDINATION_UNAVAILABLE: nothing was changed', async () => {
     const store = await open(['http://127.0.0.1:9']);
     expect(await code(store.put('a', '1', { timeoutMs: 2_000 }))).toBe('COORDINATION_UNAVAILABLE');
@@ -90,7 +90,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       await Promise.all([one.close(), two.close()]);
     }));
 
-  test('members that are away are passed over', () =>
+  test('unreachable members are skipped', () =>
     withEtcd(async ({ url }) => {
       const store = await open(['http://127.0.0.1:9', 'http://127.0.0.1:10', url]);
       for (let n = 0; n < 20; n++) await store.put('a', String(n));
@@ -99,7 +99,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       await store.close();
     }));
 
-  test('a write whose connection breaks is not repeated behind the caller’s back', () =>
+  test('a write whose connection breaks is not silently retried', () =>
     withEtcd(async ({ url }) => {
       const proxy = new FaultyProxy(url);
       await proxy.start();
@@ -117,7 +117,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       await proxy.stop();
     }));
 
-  test('a watch goes on over connections that break, and loses and repeats nothing', () =>
+  test('a watch survives broken connections, and loses and repeats nothing', () =>
     withEtcd(async ({ url }) => {
       const proxy = new FaultyProxy(url);
       await proxy.start();
@@ -145,7 +145,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       await proxy.stop();
     }));
 
-  test('a user without the right password is turned away, and says so', () =>
+  test('a wrong password is rejected and reported', () =>
     withEtcd(async ({ url }) => {
       await protect(url);
       const right = await open([url], USER);
@@ -161,7 +161,7 @@ describeWithPeers('etcd driver', ['etcd'], () => {
       await Promise.all([right.close(), wrong.close(), nobody.close()]);
     }));
 
-  test('a watch of a user lives through a restart of etcd, which knows its token no more then', () =>
+  test('an authenticated watch survives an etcd restart that invalidates its token', () =>
     withEtcd(async (server) => {
       const { url } = server;
       await protect(url);

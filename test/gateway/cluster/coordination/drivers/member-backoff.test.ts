@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../../../core/time/index.ts';
 import { MemberBackoff } from '../../../../../gateway/cluster/coordination/drivers/etcd/member-backoff.ts';
 
-test('a member of etcd that has failed is left alone while there are others, and asked again when all have', async () => {
+test('a failed etcd member is skipped while others remain, and retried when all have failed', async () => {
   const clock = new VirtualClock();
   const resting = new MemberBackoff(clock);
   const [a, b] = [resting.policyOf('a'), resting.policyOf('b')];

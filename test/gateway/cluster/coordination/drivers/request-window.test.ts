@@ -31,7 +31,7 @@ class Asked {
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('the window of requests', () => {
-  test('lets no more through than the state remembers, though all ask in one turn', async () => {
+  test('admits no more than the state remembers, even if all arrive in one tick', async () => {
     const asked = new Asked();
     const answers = Array.from({ length: 10 }, () => asked.ask());
     expect([...asked.underWay.keys()]).toEqual([1, 2, 3, 4]);
@@ -54,7 +54,7 @@ describe('the window of requests', () => {
     expect(asked.leftMs).toBe(300);
   });
 
-  test('gives no number to one that is given up in the moment in which it would have its turn', async () => {
+  test('assigns no number to one aborted just as its turn comes', async () => {
     const window = new RequestWindow(1, new VirtualClock());
     const caller = new AbortController();
     const untilAborted = (): Promise<void> =>
@@ -66,7 +66,7 @@ describe('the window of requests', () => {
     expect(await window.run(TIMES, async () => 'asked')).toBe('asked');
   });
 
-  test('ends the wait with the time of a request, or when it is given up, and takes no number for it', async () => {
+  test('ends the wait on timeout or abort, without using a number', async () => {
     const asked = new Asked();
     for (let nth = 0; nth < SIZE_MAX; nth++) void asked.ask({ timeoutMs: 10_000 });
     const late = asked.ask().catch(codeOf);

@@ -58,7 +58,7 @@ describe('fence', () => {
     expect(await fence.run(5, disk.operation('five'))).toBe('five');
   });
 
-  test('no operation of an older holder is under way when one of a newer begins', async () => {
+  test("no operation of an older holder is in flight when a newer one's begins", async () => {
     const disk = new Disk();
     const fence = await Fence.open(disk);
     const slow = Promise.withResolvers<void>();
@@ -74,7 +74,7 @@ describe('fence', () => {
     expect(disk.log).toEqual(['save 1', 'old is done', 'save 2', 'new']);
   });
 
-  test('an operation that fails holds up nobody', async () => {
+  test('a failed operation blocks no others', async () => {
     const disk = new Disk();
     const fence = await Fence.open(disk);
     const failed = fence.run(1, () => Promise.reject(new LatticeError('STORE_UNREACHABLE', 'away')));
@@ -83,7 +83,7 @@ describe('fence', () => {
     expect(await next).toBe('next');
   });
 
-  test('turns operations away when too many wait', async () => {
+  test('rejects operations when too many wait', async () => {
     const disk = new Disk();
     const fence = await Fence.open(disk, { waitingMax: 2 });
     const slow = Promise.withResolvers<void>();

@@ -3,7 +3,7 @@ import { seededRandom } from '../../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../../core/time/index.ts';
 import { type Coordinator, Session } from '../../../../../gateway/cluster/coordination/index.ts';
 
-test('a session whose lease was long in coming, as during an election, is renewed in time', async () => {
+test('a session whose lease grant was slow, as during an election, is renewed in time', async () => {
   const clock = new VirtualClock();
   const lease = { id: '1', ttlMs: 1_000 };
   const granted = Promise.withResolvers<typeof lease>();

@@ -19,7 +19,7 @@ function makeRequests(limits: Partial<typeof STATE_LIMITS> = {}) {
 }
 
 describe('AppliedRequests', () => {
-  it('knows a request that came before one with a lower number, and not one that did not come', () => {
+  it('recognises a request that arrived out of order, but not one that never arrived', () => {
     const { requests, add } = makeRequests();
     add('a', 5);
     add('a', 3);
@@ -41,7 +41,7 @@ describe('AppliedRequests', () => {
     expect(requests.find({ client: 'a', sequence: 3 })).toBeUndefined();
   });
 
-  it('forgets the client that was silent longest', () => {
+  it('evicts the least recently seen client', () => {
     const { requests, add } = makeRequests({ clientsMax: 2 });
     add('a', 1);
     add('b', 1);
@@ -51,7 +51,7 @@ describe('AppliedRequests', () => {
     expect(requests.find({ client: 'a', sequence: 1 })).toEqual(answer(1));
   });
 
-  it('drops the oldest answers beyond their bytes, but not that the request was applied', () => {
+  it('drops the oldest responses over the byte limit, but remembers the request was applied', () => {
     const { requests, add } = makeRequests({ answerBytesMax: 500 });
     for (let sequence = 1; sequence <= 3; sequence++) add('a', sequence);
     expect(requests.find({ client: 'a', sequence: 1 })).toMatchObject({ type: 'error', code: 'COORDINATION_TIMEOUT' });

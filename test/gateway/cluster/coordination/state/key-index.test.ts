@@ -18,7 +18,7 @@ describe('the order of keys', () => {
     );
   });
 
-  it('puts the end of a range outside, and its begin inside', () => {
+  it("makes a range's end exclusive and its start inclusive", () => {
     expect(['a', 'b', 'b\u{1f600}', 'c'].filter((key) => rangeIncludes({ from: 'b', to: 'c' }, key))).toEqual([
       'b',
       'b\u{1f600}',
@@ -50,7 +50,7 @@ describe('KeyIndex', () => {
     );
   });
 
-  it('keeps 2,000 keys that come in order, and loses them again', () => {
+  it('stores 2,000 sequential keys, and deletes them again', () => {
     const index = new KeyIndex<{ key: string }>();
     const keys = Array.from({ length: 2_000 }, (_, at) => `key-${String(at).padStart(4, '0')}`);
     for (const key of keys) index.add({ key });

@@ -5,7 +5,7 @@ import { Lessor } from '../../../../../gateway/cluster/coordination/state/index.
 const LEASE = { id: 'l', ttlMs: 1_000 };
 
 describe('Lessor', () => {
-  it('ends a lease its time to live after the last renewal, not before', () => {
+  it('expires a lease one TTL after the last renewal, not before', () => {
     const lessor = new Lessor();
     lessor.becameLeader([], 0);
     lessor.granted(LEASE, 100);
@@ -14,7 +14,7 @@ describe('Lessor', () => {
     expect(lessor.tick(1_600)).toEqual(['l']);
   });
 
-  it('tells a lease again until the log has revoked it', () => {
+  it('keeps reporting a lease until the log revokes it', () => {
     const lessor = new Lessor();
     lessor.becameLeader([LEASE], 0);
     expect(lessor.tick(1_000)).toEqual(['l']);
@@ -24,7 +24,7 @@ describe('Lessor', () => {
     expect(lessor.tick(9_000)).toEqual([]);
   });
 
-  it('gives a lease its whole time again when a renewal stood in the log before its revocation', () => {
+  it("resets a lease's TTL when a renewal precedes its revocation in the log", () => {
     const lessor = new Lessor();
     lessor.becameLeader([LEASE], 0);
     expect(lessor.tick(1_000)).toEqual(['l']);
@@ -33,7 +33,7 @@ describe('Lessor', () => {
     expect(lessor.tick(2_200)).toEqual(['l']);
   });
 
-  it('gives every lease its whole time again when it takes over', () => {
+  it("resets every lease's TTL when it takes over", () => {
     const lessor = new Lessor();
     lessor.becameLeader([LEASE], 0);
     lessor.resigned();
@@ -50,7 +50,7 @@ describe('Lessor', () => {
     expect(lessor.tick(10_000)).toEqual([]);
   });
 
-  it('ends exactly what a list of end times ends, whatever happens in between', () => {
+  it('expires exactly what a model list of deadlines does, for any operations', () => {
     const step = fc.record({
       waitMs: fc.integer({ min: 0, max: 900 }),
       what: fc.constantFrom('grant', 'renew', 'revoke', 'tick'),

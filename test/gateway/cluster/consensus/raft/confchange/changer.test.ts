@@ -24,7 +24,7 @@ const change = fc.record<ConfChangeSingle>({
 const changes = fc.array(change, { maxLength: 9 });
 
 describe('Changer', () => {
-  it('comes to the same members at once, by a joint configuration, as one change after the other', () => {
+  it('reaches the same members by joint consensus as by sequential changes', () => {
     fc.assert(
       fc.property(changes, changes, fc.boolean(), (before, then, autoLeave) => {
         const [one, other] = [groupOf(before), groupOf(before)];
@@ -46,7 +46,7 @@ describe('Changer', () => {
     expect(textOf(tracker)).toBe(before);
   });
 
-  it('shares the messages on their way with the members before, since they still are', () => {
+  it('shares in-flight messages with the previous configuration', () => {
     const tracker = groupOf(parseConfChanges('v2'));
     tracker.progress.get(2)!.becomeReplicate();
     tracker.progress.get(2)!.sentEntries(1, 1);

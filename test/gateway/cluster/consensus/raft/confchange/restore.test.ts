@@ -19,7 +19,7 @@ const change = fc.record<ConfChangeSingle>({
 });
 
 describe('restore', () => {
-  it('leads to the members of whatever state a group can get into, joint or not', () => {
+  it('reproduces the members of any reachable state, joint or not', () => {
     fc.assert(
       fc.property(
         fc.array(change, { maxLength: 8 }),
@@ -53,7 +53,7 @@ describe('restore', () => {
 });
 
 describe('the notation of changes', () => {
-  it('is read as it is written', () => {
+  it('round-trips', () => {
     expect(formatConfChanges(parseConfChanges(' v1 l20\nr3  u4 '))).toBe('v1 l20 r3 u4');
     expect(parseConfChanges('')).toEqual([]);
   });

@@ -16,7 +16,7 @@ function terms(storage: MemoryStorage): number[] {
 }
 
 describe('MemoryStorage', () => {
-  it('knows the term of what is compacted last, and no earlier one', () => {
+  it('knows the term of the last compacted entry, and no earlier one', () => {
     const storage = compacted();
     expect([storage.firstIndex(), storage.lastIndex()]).toEqual([4, 5]);
     expect([3, 4, 5].map((index) => storage.term(index))).toEqual([3, 4, 5]);
@@ -24,7 +24,7 @@ describe('MemoryStorage', () => {
     expect(() => storage.term(6)).toThrow('unavailable');
   });
 
-  it('gives entries within the bytes, but at least one', () => {
+  it('returns entries within the byte limit, but at least one', () => {
     const storage = compacted();
     const one = entryBytes(entry(4, 4));
     const indexes = (bytesMax: number): number[] => storage.entries(4, 6, bytesMax).map(({ index }) => index);

@@ -55,13 +55,13 @@ describe('RaftLog', () => {
     }
   });
 
-  it('what was appended in vain leaves an end that was not sent, if nothing conflicts', () => {
+  it('a redundant append keeps the unsent tail if nothing conflicts', () => {
     const log = logOf([1, 2, 3], { committed: 1 });
     log.maybeAppend(0, 0, entriesOf([1, 2]), 2);
     expect(termsOf(log)).toEqual([1, 2, 3]);
   });
 
-  it('a conflict with what is committed must stop the process', () => {
+  it('a conflict with a committed entry must stop the process', () => {
     const log = logOf([1, 2, 3], { committed: 2 });
     expect(() => log.maybeAppend(1, 1, entriesOf([4], 2), 2)).toThrow(RaftInvariantError);
     expect(() => log.append([entry(4, 2)])).toThrow(RaftInvariantError);
@@ -78,11 +78,11 @@ describe('RaftLog', () => {
     [[2, 2, 5, 5, 5], 5, 1, { index: 0, term: 0 }],
     [[2, 2, 5, 5, 5], 1, 2, { index: 1, term: 2 }],
     [[2, 2, 5, 5, 5], 0, 0, { index: 0, term: 0 }],
-  ])('in a log of terms %o, from %i with term %i the logs may part at %o', (terms, index, term, expected) => {
+  ])('in a log of terms %o, from %i with term %i the logs may diverge at %o', (terms, index, term, expected) => {
     for (const stable of [0, 3, 5]) expect(logOf(terms, { stable }).findConflictByTerm(index, term)).toEqual(expected);
   });
 
-  it('commits what is of the term only, and never goes back', () => {
+  it('commits only entries of the term, and never goes back', () => {
     const log = logOf([1, 2], { stable: 1, committed: 1 });
     expect([log.maybeCommit(2, 1), log.maybeCommit(2, 3), log.maybeCommit(3, 2), log.maybeCommit(2, 0)]).toEqual([
       false,
@@ -93,7 +93,7 @@ describe('RaftLog', () => {
     expect([log.maybeCommit(2, 2), log.maybeCommit(1, 1), log.committed]).toEqual([true, false, 2]);
   });
 
-  it('gives slices across what is stable and what is not, within the bytes but at least one', () => {
+  it('slices across stable and unstable entries, within the byte limit but at least one', () => {
     const terms = [1, 1, 1, 1, 1, 1];
     const one = entryBytes(entry(1, 1));
     for (const stable of [0, 1, 3, 5, 6]) {
@@ -132,7 +132,7 @@ describe('RaftLog', () => {
     expect(() => log.appliedTo(4, 0)).toThrow(RaftInvariantError);
   });
 
-  it('stops at the bound of what is applied and not confirmed', () => {
+  it('stops at the limit of applied but unconfirmed entries', () => {
     const one = entryBytes(entry(1, 1));
     const log = logOf([1, 1, 1, 1], { committed: 4, applyingBytesMax: 2 * one });
     const first = log.nextCommittedEntries(true);
@@ -143,7 +143,7 @@ describe('RaftLog', () => {
     expect(log.nextCommittedEntries(true).map(({ index }) => index)).toEqual([3]);
   });
 
-  it('takes in a snapshot, and hands out nothing behind it until it is applied', () => {
+  it('restores a snapshot, and returns no later entries until it is applied', () => {
     const log = logOf([1, 1], { stable: 2, committed: 1 });
     log.restore({ metadata: { index: 9, term: 3, confState: confState([1]) }, data: new Uint8Array(0) });
     log.append([entry(3, 10)]);

@@ -87,7 +87,7 @@ describe('Unstable', () => {
     expect(() => unstable(5, [1]).slice(5, 7)).toThrow('out of');
   });
 
-  it('what was handed out does not change when the log does', () => {
+  it('returned entries do not change when the log does', () => {
     const log = unstable(5, [1, 1]);
     const handed = log.nextEntries();
     log.truncateAndAppend(entriesOf([2], 6));

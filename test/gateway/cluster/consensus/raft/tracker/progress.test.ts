@@ -93,7 +93,7 @@ describe('Progress', () => {
     },
   );
 
-  it('tells a commit index that the follower can use and was not told', () => {
+  it('sends a commit index that is new and usable to the follower', () => {
     const one = progress(5, 8);
     expect(one.canBumpCommit(6)).toBe(true);
     one.sentCommit(6);

@@ -28,8 +28,8 @@ function apply(command: Command): CommandResult {
   return applyBytes(encodeRequest({ id: { client: 'holder', sequence: ++sequence }, command }));
 }
 
-describe('leases in the hands of the leader', () => {
-  test('end with their keys a time to live after the last renewal was applied', () => {
+describe('leases managed by the leader', () => {
+  test('expire with their keys one TTL after the last renewal was applied', () => {
     machine.begin(0);
     apply(LEASE);
     apply({ type: 'put', key: 'k', value: 'v', leaseId: 'l' });
@@ -43,7 +43,7 @@ describe('leases in the hands of the leader', () => {
     expect(machine.due(9_000)).toEqual([]);
   });
 
-  test('live on when a renewal stands in the log before the revocation', () => {
+  test('survive when a renewal precedes the revocation in the log', () => {
     machine.begin(0);
     apply(LEASE);
     machine.due(0);
@@ -57,7 +57,7 @@ describe('leases in the hands of the leader', () => {
     expect(machine.due(2_100)).toHaveLength(1);
   });
 
-  test('are gone for a renewal that stands behind the revocation', () => {
+  test('are gone for a renewal that follows the revocation', () => {
     machine.begin(0);
     apply(LEASE);
     machine.due(0);
@@ -66,7 +66,7 @@ describe('leases in the hands of the leader', () => {
     expect(apply(RENEWAL)).toMatchObject({ type: 'error', code: 'LEASE_NOT_FOUND' });
   });
 
-  test('are ended once, though the revocation was handed out twice', () => {
+  test('are revoked once, though the revocation was issued twice', () => {
     machine.begin(0);
     apply(LEASE);
     machine.due(0);
@@ -77,7 +77,7 @@ describe('leases in the hands of the leader', () => {
     expect(machine.due(9_000)).toEqual([]);
   });
 
-  test('have their whole time again under a new leader, and a deposed one ends none', () => {
+  test('get their full TTL again under a new leader, and a deposed one expires none', () => {
     machine.begin(0);
     apply(LEASE);
     machine.due(0);
@@ -89,7 +89,7 @@ describe('leases in the hands of the leader', () => {
   });
 });
 
-test('a leader forgets old history in time, and asks for that no more once it is forgotten', () => {
+test('a leader compacts old history in time, and does not request it again afterwards', () => {
   machine.begin(0);
   for (let n = 0; n <= 20_001; n++) apply({ type: 'put', key: 'k', value: String(n) });
   const [compaction, ...more] = machine.due(0);
@@ -108,7 +108,7 @@ describe('a leader with large values', () => {
     for (let due = machine.due(0); due.length > 0; due = machine.due(0)) for (const command of due) applyBytes(command);
   }
 
-  test('forgets what was replaced before the store is full of it, and keeps the newest of it', () => {
+  test('compacts replaced values before they fill the KV store, and keeps the newest', () => {
     machine.begin(0);
     for (let n = 0; n < 3_000; n++) {
       expect(apply({ type: 'put', key: `k${n % 3}`, value: LARGE })).toMatchObject({ type: 'transaction' });
@@ -118,7 +118,7 @@ describe('a leader with large values', () => {
     expect(machine.state.revision - machine.state.compactedRevision).toBeGreaterThan(20);
   });
 
-  test('forgets at once what many small changes stand before', () => {
+  test('compacts at once even behind many small changes', () => {
     machine.begin(0);
     for (let n = 0; n < 100; n++) apply({ type: 'put', key: `large ${n}`, value: LARGE });
     for (let n = 0; n < 5_000; n++) apply({ type: 'put', key: `small ${n}`, value: '' });
