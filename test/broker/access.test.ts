@@ -5,7 +5,7 @@ import { eventually } from '../support/eventually.ts';
 import { connect, credentials, itOfOneBroker, OPERATOR, SITE_KEY, startBroker } from './support/harness.ts';
 import { MemoryLog } from './support/memory-log.ts';
 
-describe('who may connect', () => {
+describe('client authentication', () => {
   itOfOneBroker('refuses anonymous clients, wrong passwords and throttled addresses, each with its code', async () => {
     const { port, codes } = await startBroker();
     const anonymous = connect(port, { username: undefined as never, password: undefined as never });
@@ -22,7 +22,7 @@ describe('who may connect', () => {
     await connect(port, credentials('device', 'd1'));
   });
 
-  it('locks out the passwords of a device that were issued before the second that an operator names', async () => {
+  it('revokes the device passwords issued before the second that an operator specifies', async () => {
     const { port } = await startBroker();
     const operator = await connect(port);
     const login = (password: string) => connect(port, { username: 'd1', password, clientId: 'd1' });
@@ -82,7 +82,7 @@ describe('who may connect', () => {
     expect(JSON.stringify(log)).not.toMatch(/hunter2|correct horse/);
   });
 
-  it('refuses a will outside of the rights', async () => {
+  it('refuses a will outside the ACL', async () => {
     const { port, codes } = await startBroker();
     const will = {
       topic: 'mesh/v1/home/d2/availability',
@@ -95,8 +95,8 @@ describe('who may connect', () => {
   });
 });
 
-describe('who may publish and subscribe where', () => {
-  it('cuts off a device that publishes outside of its topics, without PUBACK, and leaves a dead letter', async () => {
+describe('publish and subscribe permissions', () => {
+  it('disconnects a device that publishes outside its topics, without PUBACK, and records a dead letter', async () => {
     const { port, codes } = await startBroker();
     const operator = await connect(port);
     await operator.mqtt.subscribeAsync('mesh/v1/+/+/deadletter');
@@ -150,7 +150,7 @@ describe('who may publish and subscribe where', () => {
     await eventually(() => expect(back.payloads()).toEqual(['for d1']));
   });
 
-  it('refuses topics and filters that are too long, and goes on', async () => {
+  it('refuses topics and filters that are too long, and continues', async () => {
     const { port, codes } = await startBroker();
     const gateway = await connect(port, { ...credentials('gateway', 'g1'), clean: false });
     await gateway.mqtt.subscribeAsync('$shard/+/mesh/v1/#', { qos: 1 });

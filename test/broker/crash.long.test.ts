@@ -29,7 +29,7 @@ function firstArrivals(received: Received[], topic: string): number[] {
 }
 
 describe('SIGKILL', () => {
-  it('under load loses no acknowledged QoS 1 message to kept sessions, away or connected, and keeps the order by topic', async () => {
+  it('under load loses no acknowledged QoS 1 message to persistent sessions, offline or online, and keeps per-topic order', async () => {
     const folder = await newFolder();
     let broker = await startProcess(folder);
     const away = await connect(broker.port, { ...KEPT, clientId: 'away' });
@@ -102,8 +102,8 @@ describe('SIGKILL', () => {
   });
 });
 
-describe('a restart in order', () => {
-  it('keeps sessions, subscriptions, retained messages and what waits for clients that are away', async () => {
+describe('a graceful restart', () => {
+  it('keeps sessions, subscriptions, retained messages and the queues of offline clients', async () => {
     const folder = await newFolder();
     let broker = await startProcess(folder);
     const client = await connect(broker.port, KEPT);

@@ -13,7 +13,7 @@ function numbered(count: number): string[] {
 }
 
 describe('acknowledged is durable', () => {
-  it('sends no PUBACK, no PUBREC and no SUBACK of a kept session before the journal has synced', async () => {
+  it('sends no PUBACK, PUBREC or SUBACK of a persistent session before the journal has synced', async () => {
     const journal = new MemoryLog();
     const { port } = await startBroker({}, { openJournal: async () => journal });
     const publisher = await connect(port, { clientId: 'publisher' });
@@ -36,7 +36,7 @@ describe('acknowledged is durable', () => {
     expect(done.sort()).toEqual(['puback', 'pubcomp', 'suback']);
   });
 
-  it('gives no PUBACK while the disk is full, says so, and goes on by itself', async () => {
+  it('sends no PUBACK while the disk is full, reports it, and recovers', async () => {
     const journal = new MemoryLog();
     const { port, codes } = await startBroker({}, { openJournal: async () => journal });
     const subscriber = await connect(port, { clientId: 's' });
@@ -95,7 +95,7 @@ describe('nothing is lost to reordering', () => {
     expect(subscriber.payloads(TOPIC)).toEqual(numbered(200));
   });
 
-  it('lets no QoS 0 message overtake one that waits behind what others have published', async () => {
+  it("lets no QoS 0 message overtake one queued behind other clients' messages", async () => {
     const syncs: (() => void)[] = [];
     let stepsLeft = 0;
     class SteppedLog extends MemoryLog {
@@ -195,7 +195,7 @@ describe('retained messages', () => {
     expect(client.payloads()).toEqual(['there']);
   });
 
-  it('of QoS 2 are done with when they came twice, since two filters of one SUBSCRIBE match them', async () => {
+  it('of QoS 2 complete when delivered twice because two filters of one SUBSCRIBE match them', async () => {
     const { port } = await startBroker();
     const publisher = await connect(port);
     await publisher.mqtt.publishAsync(TOPIC, 'retained', { qos: 2, retain: true });

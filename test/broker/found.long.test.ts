@@ -33,7 +33,7 @@ async function pair(ofA: Parts = {}, ofB: Parts = {}) {
 const stateOf = (device: string): string => `mesh/v1/home/${device}/state`;
 const device = (name: string) => ({ ...credentials('device', name), clientId: name });
 
-describe('a stream between two brokers goes on', () => {
+describe('a stream between two brokers continues', () => {
   it('when a message matches more shared subscriptions than a frame takes', async () => {
     const { a, b } = await pair();
     const watch = await connect(b.port);
@@ -54,7 +54,7 @@ describe('a stream between two brokers goes on', () => {
     await eventually(() => expect(watch.payloads()).toEqual(['before', 'to all', 'after']));
   });
 
-  it('when one of them takes larger packets than the other', async () => {
+  it('when one of them accepts larger packets than the other', async () => {
     const { a, b } = await pair({ limits: { packetBytesMax: 1_024 * 1_024 } });
     const watch = await connect(b.port);
     await watch.mqtt.subscribeAsync(stateOf('+'), { qos: 1 });
@@ -64,7 +64,7 @@ describe('a stream between two brokers goes on', () => {
     await eventually(() => expect(watch.payloads(stateOf('d2'))).toEqual(['after']));
   });
 
-  it('with messages that are to be retained where no more can be', async () => {
+  it('with retained messages when the retained store is full', async () => {
     const { a, b } = await pair({}, { limits: { retainedMessagesMax: 3 } });
     const watch = await connect(b.port);
     await watch.mqtt.subscribeAsync(stateOf('+'), { qos: 1 });
@@ -111,14 +111,14 @@ describe('a stream between two brokers goes on', () => {
   });
 });
 
-describe('an account that may only read', () => {
+describe('a read-only account', () => {
   const reader = { username: 'rita', password: 'the word of a reader' };
   const start = async () => {
     const passwordHash = await hashPassword(reader.password);
     return startBroker({ accounts: [{ username: reader.username, passwordHash, role: 'reader' }] });
   };
 
-  it('takes no part in shared subscriptions, and has no endless client id', async () => {
+  it('cannot join shared subscriptions or use an overlong client id', async () => {
     const { port } = await start();
     await expect(connect(port, { ...reader, clientId: 'x'.repeat(50_000) })).rejects.toThrow();
     const client = await connect(port, reader);
@@ -139,7 +139,7 @@ describe('an account that may only read', () => {
 describe('the will of a client whose broker was killed', () => {
   const will = { payload: Buffer.from('offline'), qos: 1 as const };
 
-  it('does not count more than what the client has said at another broker since', async () => {
+  it('does not override what the client has since published at another broker', async () => {
     const { a, b } = await linked();
     const other = await startBroker(b);
     const folder = await newFolder();

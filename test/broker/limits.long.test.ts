@@ -18,8 +18,8 @@ async function rawSocket(port: number): Promise<net.Socket> {
   return socket;
 }
 
-describe('what a client may not do to the others', () => {
-  it('cuts off garbage and a payload of 2 MiB with their codes, and disturbs nobody else', async () => {
+describe('client isolation', () => {
+  it('disconnects on garbage and a 2 MiB payload with their codes, and affects no other client', async () => {
     const { port, codes } = await startBroker();
     const subscriber = await connect(port);
     await subscriber.mqtt.subscribeAsync(TOPIC, { qos: 1 });
@@ -117,8 +117,8 @@ describe('what a client may not do to the others', () => {
   });
 });
 
-describe('strangers', () => {
-  it('take no more places than are set aside for them, and none of those of clients', async () => {
+describe('unauthenticated connections', () => {
+  it("use only the slots reserved for them, and none of the clients'", async () => {
     const { port, codes } = await startBroker({ limits: { strangersMax: 2 } });
     for (let each = 0; each < 4; each++) await connect(port);
     const silent = [await rawSocket(port), await rawSocket(port)];
@@ -130,7 +130,7 @@ describe('strangers', () => {
     await eventually(() => connect(port));
   });
 
-  it('and clients with forbidden filters by the thousand get one line', async () => {
+  it('and clients with thousands of forbidden filters get one log line', async () => {
     const { port, log } = await startBroker();
     const client = await connect(port, credentials('device', 'd1'));
     const filters = Array.from({ length: 5_000 }, (_, number) => `x/${number}`);
@@ -153,8 +153,8 @@ describe('strangers', () => {
   });
 });
 
-describe('the queue of a session that is away', () => {
-  it('drops the oldest at its bound, says so, and memory does not grow with it', async () => {
+describe('the queue of an offline session', () => {
+  it('drops the oldest at its limit, reports it, and keeps memory flat', async () => {
     const journal = new MemoryLog();
     const limits = { sessionQueueMessagesMax: 100 };
     const { port, codes } = await startBroker({ limits }, { openJournal: async () => journal });
@@ -177,8 +177,8 @@ describe('the queue of a session that is away', () => {
   });
 });
 
-describe('a journal that is not as it was written', () => {
-  it('is told of with positions, once, and costs no more than what is lost', async () => {
+describe('a corrupted journal', () => {
+  it('is reported with positions, once, and costs only the lost records', async () => {
     class DamagedLog extends MemoryLog {
       override readonly gaps = [{ fromPosition: 3, toPosition: 5, cause: 'damaged' } as const];
     }
@@ -232,7 +232,7 @@ describe('last wills', () => {
     await starting;
   });
 
-  it('fire when a connection is lost, not when it ends in order', async () => {
+  it('fire when a connection is lost, not on a clean disconnect', async () => {
     const { port } = await startBroker();
     const watcher = await connect(port);
     await watcher.mqtt.subscribeAsync('mesh/v1/home/+/availability', { qos: 1 });

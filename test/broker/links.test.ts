@@ -16,7 +16,7 @@ async function startPair(dataDirs: { a?: string; b?: string } = {}): Promise<{ a
 }
 
 describe('two brokers', () => {
-  it('exchange what the clients of the other want, each message once, and retained messages', async () => {
+  it('exchange subscribed messages, each once, and retained messages', async () => {
     const { a, b } = await startPair();
     const atA = await connect(a.port);
     const atB = await connect(b.port);
@@ -41,7 +41,7 @@ describe('two brokers', () => {
     await eventually(() => expect(late.received).toMatchObject([{ payload: 'retained at b', retain: true }]));
   });
 
-  it('lose nothing while one of them is away', async () => {
+  it('lose nothing while one of them is down', async () => {
     const { a, b } = await startPair();
     const kept = await connect(b.port, { clientId: 'kept', clean: false });
     await kept.mqtt.subscribeAsync('mesh/v1/#', { qos: 1 });

@@ -35,7 +35,7 @@ it('speaks MQTT over WebSocket, subprotocol mqtt only', async () => {
   }
 });
 
-it('takes packets that together are larger than one may be in a single WebSocket message, as MQTT.js sends them', async () => {
+it('accepts packets in one WebSocket message that together exceed the packet limit, as MQTT.js sends them', async () => {
   const { broker } = await startBroker({ listen: { port: 0, wsPort: 0 } });
   const socket = new WebSocket(`ws://127.0.0.1:${broker.addresses.wsPort}`, 'mqtt');
   cleanup(() => socket.terminate());
@@ -86,7 +86,7 @@ it('stops without waiting for idle sockets to time out', async () => {
   await eventually(() => expect(sockets.map(({ closed }) => closed)).toEqual([true, true]));
 });
 
-it('names a port that is taken', async () => {
+it('names a port that is in use', async () => {
   const { port } = await startBroker();
   for (const listen of [{ port }, { port: 0, wsPort: port }]) {
     await expect(startBroker({ listen })).rejects.toMatchObject({
@@ -102,7 +102,7 @@ it('refuses a second process on the same folder', async () => {
   await expect(startProcess(folder)).rejects.toThrow('DATA_LOCKED');
 });
 
-it('reports every fault of a configuration, with its path', async () => {
+it('reports every configuration error, with its path', async () => {
   const faulty = {
     ...(await testConfig('/tmp/x')),
     id: 'a/b',
@@ -134,7 +134,7 @@ itOfOneBroker('publishes its health, retained, with true figures', async () => {
 });
 
 describeWithPeers('with the clients of Mosquitto', ['mosquitto_pub', 'mosquitto_sub'], () => {
-  it('delivers each QoS, and what waited for a kept session', async () => {
+  it("delivers each QoS, and a persistent session's queue", async () => {
     const { port } = await startBroker();
     const account = ['-h', '127.0.0.1', '-p', String(port), '-u', OPERATOR.username, '-P', OPERATOR.password];
     const kept = [...account, '-i', 'kept', '-c', '-q', '2', '-t', 'mesh/v1/home/+/state'];

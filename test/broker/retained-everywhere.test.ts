@@ -8,7 +8,7 @@ const TOPICS = 300;
 const SEED = 'retained everywhere';
 
 describe('a retained message that was acknowledged at one broker', () => {
-  it('reaches whoever subscribes at another, 0 to 1,000 ms later: 300 of 300', async () => {
+  it('reaches any subscriber at another, 0 to 1,000 ms later: 300 of 300', async () => {
     const brokers = await startChain(3);
     const [first, , last] = brokers as [TestBroker, TestBroker, TestBroker];
     const random = seededRandom(SEED);

@@ -59,8 +59,8 @@ function publishes(packets: Packet[]): IPublishPacket[] {
   return packets.filter((packet) => packet.cmd === 'publish');
 }
 
-describe('a kept session', () => {
-  it('sends what was not acknowledged again, first, flagged and under the same packet id', async () => {
+describe('a persistent session', () => {
+  it('resends unacknowledged messages first, flagged and under the same packet id', async () => {
     const { port } = await startBroker({ limits: { inflightMessagesMax: 2 } });
     const first = await rawClient(port, 'kept');
     first.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: TOPIC, qos: 1 }] });
@@ -164,8 +164,8 @@ describe('a kept session', () => {
   });
 });
 
-describe('the end of a kept session', () => {
-  it('comes when its client has been away for too long, and not while it is connected', async () => {
+describe('the end of a persistent session', () => {
+  it('comes when its client has been offline too long, and not while it is connected', async () => {
     const clock = new VirtualClock();
     const { port } = await startBroker({ limits: { sessionExpiryMs: 600_000 } }, { clock });
     const here = await connect(port, { ...KEPT, clientId: 'here' });
@@ -185,8 +185,8 @@ describe('the end of a kept session', () => {
   });
 });
 
-describe('the clock of a computer that has none of its own', () => {
-  it('may leap by decades without ending a session', async () => {
+describe('the clock of a computer without an RTC', () => {
+  it('may jump by decades without ending a session', async () => {
     const clock = new VirtualClock();
     let leapMs = 0;
     const leaping: Clock = {
@@ -206,7 +206,7 @@ describe('the clock of a computer that has none of its own', () => {
 });
 
 describe('a session that is in use', () => {
-  it('takes a QoS 2 message once, even if it is sent again over a new connection before it is synced', async () => {
+  it('accepts a QoS 2 message once, even if it is resent over a new connection before it is synced', async () => {
     const journal = new MemoryLog();
     const { port } = await startBroker({}, { openJournal: async () => journal });
     const watcher = await connect(port);
@@ -230,7 +230,7 @@ describe('a session that is in use', () => {
     expect(health).toBeGreaterThan(before);
   });
 
-  it('gives a packet id of QoS 2 back only when the journal has it, so that the next message under it is not lost', async () => {
+  it('releases a QoS 2 packet id only once journaled, so that the next message under it is not lost', async () => {
     const journal = new MemoryLog();
     const { port } = await startBroker({}, { openJournal: async () => journal });
     const watcher = await connect(port);
@@ -254,7 +254,7 @@ describe('a session that is in use', () => {
     await eventually(() => expect(watcher.payloads()).toEqual(['one', 'two', 'end']));
   });
 
-  it('takes another message of QoS 2 under a packet id that its client has forgotten with a restart', async () => {
+  it('accepts a new QoS 2 message under a packet id that its client forgot in a restart', async () => {
     const { port } = await startBroker();
     const watcher = await connect(port);
     await watcher.mqtt.subscribeAsync(TOPIC, { qos: 1 });
@@ -272,7 +272,7 @@ describe('a session that is in use', () => {
     expect(watcher.payloads()).toEqual(['before', 'after', 'end']);
   });
 
-  it('is not made by a clean client that publishes with QoS 2 and goes', async () => {
+  it('is not created by a clean client that publishes with QoS 2 and leaves', async () => {
     const journal = new MemoryLog();
     const { port, broker } = await startBroker({}, { openJournal: async () => journal });
     const client = await connect(port, { clientId: 'gone', clean: true });
@@ -290,7 +290,7 @@ describe('a session that is in use', () => {
     expect(kinds).not.toContain('incoming');
   });
 
-  it('has no more filters than allowed, whatever way they come', async () => {
+  it('has no more filters than allowed, however they are added', async () => {
     const { port } = await startBroker({ limits: { subscriptionsPerClientMax: 2 } });
     const filter = (number: number): string => `mesh/v1/home/d1/f${number}`;
     const publisher = await connect(port);
@@ -307,7 +307,7 @@ describe('a session that is in use', () => {
     }
   });
 
-  it('keeps the will of the newer connection when the older one is thrown out', async () => {
+  it('keeps the will of the newer connection when the older one is evicted', async () => {
     const folder = await newFolder();
     const first = await startBroker({}, {}, folder);
     const will = {
@@ -329,7 +329,7 @@ describe('a session that is in use', () => {
     await eventually(() => expect(watcher.payloads()).toEqual(['newer']));
   });
 
-  it('forgets a will with the DISCONNECT', async () => {
+  it('discards a will on DISCONNECT', async () => {
     const journal = new MemoryLog();
     const { port } = await startBroker({}, { openJournal: async () => journal });
     const will = { topic: 'mesh/v1/home/d1/availability', payload: Buffer.from('x'), qos: 1, retain: true } as const;
@@ -340,7 +340,7 @@ describe('a session that is in use', () => {
     });
   });
 
-  it('does not stay registered when the client goes while its will is being stored', async () => {
+  it('does not stay registered when the client leaves while its will is being stored', async () => {
     const journal = new MemoryLog();
     const { port } = await startBroker({}, { openJournal: async () => journal });
     journal.hold();
@@ -363,7 +363,7 @@ describe('a session that is in use', () => {
   });
 });
 
-describe('the bound of kept sessions', () => {
+describe('the persistent session limit', () => {
   itOfOneBroker('holds for each account too', async () => {
     const { port, codes } = await startBroker({ limits: { sessionsPerAccountMax: 1, sessionsPerMachineMax: 1 } });
     for (const [id, account] of [

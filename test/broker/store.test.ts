@@ -32,7 +32,7 @@ async function withSession() {
 }
 
 describe('the store', () => {
-  it('trims the journal to the checkpoint, and comes back from both', async () => {
+  it('trims the journal to the checkpoint, and recovers from both', async () => {
     const { log, folder, store } = await withSession();
     await store.close();
     expect(log.records).toEqual([]);
@@ -44,7 +44,7 @@ describe('the store', () => {
     expect(texts()).toEqual(['one', 'two', 'three', 'four']);
   });
 
-  it('does not deliver again what was acknowledged, after a crash a moment later', async () => {
+  it('does not redeliver acknowledged messages after a crash a moment later', async () => {
     const { log, folder, store } = await withSession();
     const delivery = store.state.sessions.get('c')?.queue.take(1);
     store.state.sessions.get('c')?.queue.acknowledge(1);
@@ -57,7 +57,7 @@ describe('the store', () => {
     expect(waiting.map(({ message }) => message.payload.toString())).toEqual(['two', 'three', 'four']);
   });
 
-  it('throws a damaged checkpoint away and goes on with what the journal holds', async () => {
+  it('discards a damaged checkpoint and continues from the journal', async () => {
     const { log, folder, store } = await withSession();
     const records = [...log.records];
     await store.close();
@@ -72,7 +72,7 @@ describe('the store', () => {
     await again.close();
   });
 
-  it('puts no checkpoint in place of the last one that the disk has taken in part only', async () => {
+  it('does not replace the last checkpoint with a partially written one', async () => {
     const folder = await newFolder();
     const script = `
       import { writeCheckpoint } from '${new URL('../../broker/persistence/journal/checkpoint-file.ts', import.meta.url)}';
@@ -88,7 +88,7 @@ describe('the store', () => {
     expect(await readdir(folder)).toEqual([]);
   });
 
-  it('writes many acknowledgements in several records, none of them near its bound', async () => {
+  it('writes many acknowledgements in several records, none near the size limit', async () => {
     const { log, store } = await withSession();
     const before = log.records.length;
     for (let id = 1_000_000; id < 1_100_000; id++) store.acknowledged('c', id);
@@ -97,7 +97,7 @@ describe('the store', () => {
     expect(Math.max(...sizes)).toBeLessThan(512 * 1_024);
   });
 
-  it('names what waits anew when the journal begins anew, so that acknowledgements mean one message only', async () => {
+  it('renumbers queued messages when the journal is reset, so that acknowledgements are unambiguous', async () => {
     const { folder, store } = await withSession();
     await store.close();
     const again = await openStore(new MemoryLog(), folder);
@@ -107,7 +107,7 @@ describe('the store', () => {
     expect(new Set(ids).size).toBe(6);
   });
 
-  it('has all that came since the journal began anew, when it dies before its next checkpoint is due', async () => {
+  it('keeps everything since a journal reset, after a crash before its next checkpoint is due', async () => {
     const { folder, store } = await withSession();
     await store.close();
     const log = new MemoryLog();
@@ -119,7 +119,7 @@ describe('the store', () => {
     expect(waiting.map(({ message }) => message.payload.toString())).toEqual(['one', 'two', 'three', ...texts]);
   });
 
-  it('takes no more records once half of the journal hangs on a checkpoint that fails, and goes on when it succeeds', async () => {
+  it('refuses records once half of the journal depends on a failing checkpoint, and resumes when it succeeds', async () => {
     const log = new MemoryLog();
     const folder = await newFolder();
     const clock = new VirtualClock();
@@ -158,7 +158,7 @@ describe('the store', () => {
   });
 });
 
-describe('stamps of a time when the clock was ahead', () => {
+describe('timestamps from when the clock was ahead', () => {
   const HOUR_MS = 3_600_000;
   const TICK_MS = 1 / HLC_COUNTS;
   const retain = async (store: BrokerStore, topic: string, text: string): Promise<void> => {
@@ -180,26 +180,23 @@ describe('stamps of a time when the clock was ahead', () => {
     return { log, clock, rightMs, open, store: await open() };
   };
 
-  it.each(['crashed', 'stopped'])(
-    'on disk are moved back once, and what is written then wins: the broker %s',
-    async (how) => {
-      const { clock, rightMs, open, store } = await create();
-      await retain(store, 'a', 'one');
-      clock.advance(10_000);
-      await retain(store, 'b', 'two');
-      if (how === 'stopped') await store.close();
-      clock.setWallMs(rightMs + 10_000);
-      const right = await open();
-      expect(retained(right)).toEqual({ a: ['one', rightMs + TICK_MS], b: ['two', rightMs + 10_000] });
-      await retain(right, 'a', 'three');
-      if (how === 'stopped') await right.close();
-      clock.advance(2 * HOUR_MS);
-      const again = await open();
-      expect(retained(again)).toEqual({ a: ['three', rightMs + 10_000 + 2 * TICK_MS], b: ['two', rightMs + 10_000] });
-    },
-  );
+  it.each(['crashed', 'stopped'])('on disk are moved back once, and later writes win: the broker %s', async (how) => {
+    const { clock, rightMs, open, store } = await create();
+    await retain(store, 'a', 'one');
+    clock.advance(10_000);
+    await retain(store, 'b', 'two');
+    if (how === 'stopped') await store.close();
+    clock.setWallMs(rightMs + 10_000);
+    const right = await open();
+    expect(retained(right)).toEqual({ a: ['one', rightMs + TICK_MS], b: ['two', rightMs + 10_000] });
+    await retain(right, 'a', 'three');
+    if (how === 'stopped') await right.close();
+    clock.advance(2 * HOUR_MS);
+    const again = await open();
+    expect(retained(again)).toEqual({ a: ['three', rightMs + 10_000 + 2 * TICK_MS], b: ['two', rightMs + 10_000] });
+  });
 
-  it('that are still on their way to the disk are moved back too, before what is written then', async () => {
+  it('not yet on disk are moved back too, before later writes', async () => {
     const { log, clock, rightMs, open, store } = await create();
     log.hold();
     const first = retain(store, 'a', 'one');
@@ -211,7 +208,7 @@ describe('stamps of a time when the clock was ahead', () => {
     expect(retained(await open())).toEqual(retained(store));
   });
 
-  it('are moved back as soon as the disk takes it', async () => {
+  it('are moved back as soon as the disk accepts writes', async () => {
     const { log, clock, rightMs, store } = await create();
     await retain(store, 'a', 'one');
     clock.setWallMs(rightMs);
@@ -224,7 +221,7 @@ describe('stamps of a time when the clock was ahead', () => {
     });
   });
 
-  it('within the bound are believed, and the clock goes on above them', async () => {
+  it('within the limit are accepted, and the clock continues above them', async () => {
     const { clock, rightMs, open, store } = await create();
     await retain(store, 'a', 'one');
     clock.setWallMs(rightMs + HOUR_MS - 60_000);
@@ -235,7 +232,7 @@ describe('stamps of a time when the clock was ahead', () => {
 });
 
 describe('the incarnation', () => {
-  it('stays with its journal, and is another one when the journal is gone', async () => {
+  it('stays with its journal, and changes when the journal is gone', async () => {
     const folder = await newFolder();
     const random = systemRandom();
     const first = await openIncarnation(folder, random, true);

@@ -63,7 +63,7 @@ const retain = (client: TestClient, topic: string, payload: string) =>
   client.mqtt.publishAsync(topic, payload, { qos: 1, retain: true });
 
 describe('a broker whose clock is an hour ahead', () => {
-  it('is not believed by the others, which deliver what it has; put right while it runs, it comes to the same as they', async () => {
+  it('is not trusted by the others, which deliver its messages; corrected while running, it converges with them', async () => {
     const startMs = Date.now();
     const { clock, right, wrong } = await startPair(HOUR_MS);
     const atWrong = await connect(wrong.port);
@@ -108,7 +108,7 @@ describe('a broker whose clock is an hour ahead', () => {
     }
   });
 
-  it('comes to the same as they when it is put right while it is away, and keeps it so', async () => {
+  it('converges with the others when corrected while it is down, and stays so', async () => {
     const { clock, right, wrong, startWrong } = await startPair(HOUR_MS);
     const atWrong = await connect(wrong.port);
     await retain(atWrong, BOTH, 'from the future');
@@ -133,7 +133,7 @@ describe('a broker whose clock is an hour ahead', () => {
     }
   });
 
-  it('is believed by one that does not know the time any better', async () => {
+  it('is trusted by one that has no better time', async () => {
     const { right, wrong } = await startPair(HOUR_MS, 2 * HOUR_MS);
     await retain(await connect(wrong.port), HERE, 'from there');
     await eventually(async () => expect(await retainedAt(right)).toEqual({ [HERE]: 'from there' }));
@@ -141,7 +141,7 @@ describe('a broker whose clock is an hour ahead', () => {
     expect(right.codes()).not.toContain('HLC_STAMP_FUTURE');
   });
 
-  it('lets clients in, which move to it and from it with what waits for them', async () => {
+  it('admits clients, which move to and from it with their queues', async () => {
     const { right, wrong } = await startPair(HOUR_MS);
     const kept = { clientId: 'kept', clean: false };
     const filter = 'mesh/v1/home/+/state';
@@ -160,7 +160,7 @@ describe('a broker whose clock is an hour ahead', () => {
     await closed;
   });
 
-  it('keeps nothing from a client that was there while the others were away', async () => {
+  it('withholds nothing from a client that was there while the others were down', async () => {
     const { right, startRight, wrong } = await startPair(HOUR_MS);
     await right.stop();
     await eventually(() => expect(wrong.broker.reachable()).toEqual([]));
@@ -178,7 +178,7 @@ describe('a broker whose clock is an hour ahead', () => {
 });
 
 describe('a broker whose clock is an hour behind', () => {
-  it('refuses what others have, and takes it when it is put right', async () => {
+  it("refuses the others' data, and accepts it once corrected", async () => {
     const { clock, right, wrong } = await startPair(-HOUR_MS);
     const atWrong = await connect(wrong.port);
     await retain(await connect(right.port), BOTH, 'from the present');

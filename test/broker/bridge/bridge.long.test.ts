@@ -233,7 +233,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     });
   });
 
-  it('says clearly that the password is wrong, once, and never the password; takes a new one from its file', async () => {
+  it('logs a wrong password once, without the password; reloads a new one from its file', async () => {
     const folder = await newFolder();
     const passwords = join(folder, 'passwords');
     spawnSync('mosquitto_passwd', ['-b', '-c', passwords, 'lattice', 'the right one']);
@@ -250,7 +250,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     expect(JSON.stringify(ours.log)).not.toMatch(/the (right|wrong) one/);
   });
 
-  it('keeps its clients served, sheds QoS 0 and drops at the bound while the other broker is away, and counts', async () => {
+  it('serves its clients, sheds QoS 0 and counts drops at the limit while the remote broker is down', async () => {
     const parts = { queueMessagesMax: 10 };
     const port = await freePort();
     const ours = await startBroker(bridgeTo({ url: `mqtt://127.0.0.1:${port}` }, parts));
@@ -263,7 +263,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     expect(ours.codes()).toContain('SESSION_QUEUE_FULL');
   });
 
-  it('brings what waited across a restart of this broker, with its retain flag and in order', async () => {
+  it('delivers its backlog after a restart of this broker, with retain flags and in order', async () => {
     const port = await freePort();
     const folder = await newFolder();
     const away = bridgeTo({ url: `mqtt://127.0.0.1:${port}` });
@@ -282,7 +282,7 @@ describeWithPeers('a bridge to Mosquitto', ['mosquitto', 'openssl'], () => {
     await eventually(() => expect(there.received.at(-1)).toMatchObject({ payload: 'kept', retain: true }));
   });
 
-  it('speaks TLS, and does not connect to a broker whose certificate nobody signed that it knows', async () => {
+  it('uses TLS, and does not connect to a broker with an untrusted certificate', async () => {
     const folder = await newFolder();
     const [keyFile, certFile] = [join(folder, 'key.pem'), join(folder, 'cert.pem')];
     const request = [

@@ -39,7 +39,7 @@ function setUp() {
   return { inbox, published, counters, settle: (error?: Error) => settle(error) };
 }
 
-describe('what the other broker sends', () => {
+describe('a message from the remote broker', () => {
   it('may be acknowledged once it is durable, and not before', async () => {
     const { inbox, published, counters, settle } = setUp();
     let isTaken = false;
@@ -54,7 +54,7 @@ describe('what the other broker sends', () => {
     expect(counters.received).toBe(1);
   });
 
-  it('is to be sent again when the disk did not take it', async () => {
+  it('must be resent when the disk write fails', async () => {
     const { inbox, counters, settle } = setUp();
     const taking = inbox.take(MESSAGE, undefined);
     settle(new Error('the disk is full'));
@@ -76,7 +76,7 @@ describe('what the other broker sends', () => {
     expect(counters).toMatchObject({ received: 0, loop: 0, invalid: 0, [cause]: 1 });
   });
 
-  it('is taken for an echo once for each time that it was sent', async () => {
+  it('is treated as an echo once for each time it was sent', async () => {
     const { inbox, published, counters, settle } = setUp();
     const echoes = new EchoMemory();
     echoes.sent('far/a', 'on', 0);

@@ -8,8 +8,8 @@ import {
 } from '../../../broker/bridge/loop-guard.ts';
 import { formatPath, PATH_PROPERTY, parsePath } from '../../../broker/bridge/path.ts';
 
-describe('the memory of echoes', () => {
-  it('knows each message that was sent once, by topic and payload', () => {
+describe('the echo cache', () => {
+  it('recognizes each sent message once, by topic and payload', () => {
     const memory = new EchoMemory();
     memory.sent('a', 'on', 0);
     memory.sent('a', Buffer.from('on'), 1);
@@ -18,13 +18,13 @@ describe('the memory of echoes', () => {
     expect([1, 2, 3].map(() => memory.isEcho('a', 'on', 2))).toEqual([true, true, false]);
   });
 
-  it('takes nothing for an echo after a minute', () => {
+  it('treats nothing as an echo after a minute', () => {
     const memory = new EchoMemory();
     memory.sent('a', 'on', 0);
     expect(memory.isEcho('a', 'on', 60_001)).toBe(false);
   });
 
-  it('is bounded: the oldest is forgotten', () => {
+  it('is bounded: the oldest is evicted', () => {
     const memory = new EchoMemory();
     for (let number = 0; number <= 10_000; number++) memory.sent('a', String(number), 0);
     expect(memory.isEcho('a', '0', 0)).toBe(false);
@@ -32,7 +32,7 @@ describe('the memory of echoes', () => {
   });
 });
 
-describe('the breaker of loops', () => {
+describe('the loop breaker', () => {
   const plain = { topic: 'a', payload: 'on', retain: false, mayFlood: true };
 
   /** Counts how many of `tries` outgoing messages pass. With `comesIn`, the same message arrives before each try. */
@@ -45,20 +45,20 @@ describe('the breaker of loops', () => {
     return count;
   }
 
-  it('lets the same message leave as often as it likes when it is published here and does not come in', () => {
+  it('lets a locally published message out any number of times if it does not come back', () => {
     expect(left(new LoopBreaker(), 500, {}, false)).toBe(500);
   });
 
-  it('stops what goes out and comes in again and again', () => {
+  it('blocks a message that repeatedly goes out and comes back', () => {
     expect(left(new LoopBreaker(), 500, {}, true)).toBe(LOOP_PASSES);
   });
 
-  it('stops a retained message that goes out again and again, and one that came over a link at a higher bound', () => {
+  it('blocks a retained message that goes out repeatedly, and one from a link at a higher limit', () => {
     expect(left(new LoopBreaker(), 500, { retain: true }, false)).toBe(LOOP_PASSES);
     expect(left(new LoopBreaker(), 500, { mayFlood: false }, false)).toBe(FLOOD_PASSES);
   });
 
-  it('keeps it stopped as long as it keeps coming, and forgets when it is over', () => {
+  it('blocks it as long as it keeps coming, and resets afterwards', () => {
     const breaker = new LoopBreaker();
     left(breaker, 20, {}, true, 0);
     expect(left(breaker, 1, {}, true, LOOP_WINDOW_MS)).toBe(0);
@@ -68,7 +68,7 @@ describe('the breaker of loops', () => {
 });
 
 describe('the path of a message', () => {
-  it('comes back as it was written, from one property or several, and is bounded', () => {
+  it('round-trips, from one property or several, and is bounded', () => {
     expect(parsePath(formatPath(['m/a', 'm/b']))).toEqual(['m/a', 'm/b']);
     expect(parsePath({ [PATH_PROPERTY]: ['m/a', 'm/b  m/c'] })).toEqual(['m/a', 'm/b', 'm/c']);
     expect(parsePath(undefined)).toEqual([]);

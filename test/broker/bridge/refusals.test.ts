@@ -14,8 +14,8 @@ async function bridged(other: { port: number }, parts: Record<string, unknown>, 
   return startBroker({ id: 'b2', siteKey: 'the key of another mesh', bridges: [bridge] }, {}, dataDir);
 }
 
-describe('a bridge to a broker that does not give it everything', () => {
-  it('says that MQTT 5 is not spoken there, and what to do', async () => {
+describe('a bridge to a broker with restrictions', () => {
+  it('reports that the remote lacks MQTT 5, and what to do', async () => {
     // An MQTT 3.1.1 broker responds with return code 1.
     const old = createServer((socket) =>
       socket.on('error', () => {}).once('data', () => socket.end(Buffer.of(0x20, 2, 0, 1))),
@@ -28,7 +28,7 @@ describe('a bridge to a broker that does not give it everything', () => {
     expect(ours.codes()).toContain('BRIDGE_REFUSED');
   });
 
-  it('says which subscriptions it was refused, and works with the others', async () => {
+  it('reports refused subscriptions, and works with the others', async () => {
     const other = await startBroker({ acl: [{ deny: 'secret/#' }] });
     const routes = [
       { direction: 'in', filter: 'secret/#' },
@@ -44,7 +44,7 @@ describe('a bridge to a broker that does not give it everything', () => {
     await eventually(() => expect(here.payloads(TOPIC)).toEqual(['over']));
   });
 
-  it('cannot be taken over by a client that calls itself like its session', async () => {
+  it("cannot be taken over by a client that uses its session's name", async () => {
     const other = await startBroker();
     const ours = await bridged(other, {});
     await eventually(() => expect(ours.broker.bridges()[0]).toMatchObject({ state: 'up' }));
@@ -59,7 +59,7 @@ describe('a bridge to a broker that does not give it everything', () => {
     }
   });
 
-  it('ends with its session when it is configured no more', async () => {
+  it('ends with its session when it is no longer configured', async () => {
     const folder = await newFolder();
     const other = await startBroker();
     const ours = await bridged(other, {}, folder);

@@ -10,7 +10,7 @@ function routes(...parts: object[]): Routes {
 }
 
 describe('routes of a bridge', () => {
-  it('put the prefix of the other end in place of their own', () => {
+  it('replace their prefix with that of the other end', () => {
     const both = routes({
       direction: 'both',
       filter: '+/state',
@@ -25,7 +25,7 @@ describe('routes of a bridge', () => {
     expect(both.comesIn('cloud/8/d1/state')).toBe(false);
   });
 
-  it('go one way only when told so, and the first that fits decides', () => {
+  it('are one-way if so configured, and the first match wins', () => {
     const two = routes(
       { direction: 'out', filter: 'a/b', remotePrefix: 'first/' },
       { direction: 'out', filter: 'a/#', remotePrefix: 'second/' },
@@ -89,7 +89,7 @@ describe('the configuration of bridges', () => {
     expect(bridgesSchema.safeParse([bridge, { ...bridge, id: 'n' }]).success).toBe(true);
   });
 
-  it('lets a topic of a cloud begin with $, which is not the state of its broker', () => {
+  it('allow a cloud topic that begins with $ and is not broker status', () => {
     const aws = { direction: 'out', filter: '#', localPrefix: 'mesh/', remotePrefix: '$aws/rules/x/' };
     expect(routes(aws).toRemote('mesh/a')).toBe('$aws/rules/x/a');
   });

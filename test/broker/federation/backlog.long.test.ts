@@ -132,7 +132,7 @@ function numbersOf({ delivered }: RawClient): number[] {
 }
 
 describe(`${MESSAGES} messages behind a broker that stands still`, () => {
-  it('leave the memory flat, and all arrive in order, though the sender is killed while they go over', async () => {
+  it('keep memory flat, and all arrive in order, though the sender is killed mid-transfer', async () => {
     const pair = await startPair();
     const subscriber = await RawClient.open(pair.b.port, 'subscriber');
     await subscriber.subscribe(TOPIC, 1);
@@ -149,7 +149,7 @@ describe(`${MESSAGES} messages behind a broker that stands still`, () => {
     expect(arrivals.every((number, index) => number === index)).toBe(true);
   });
 
-  it('take no more of the disk than the bound says; what it took is counted, and the rest arrives once, in order', async () => {
+  it('stay within the disk limit; drops are counted, and the rest arrives once, in order', async () => {
     const bytesMax = 24 * MIB;
     const pair = await startPair({ bytesMax });
     const subscriber = await RawClient.open(pair.b.port, 'subscriber');

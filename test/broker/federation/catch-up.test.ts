@@ -9,7 +9,7 @@ const TRIANGLE = [
 ] as const;
 
 describe('caughtUp', () => {
-  it('says true when a third broker has what others published before, and not earlier', async () => {
+  it('returns true once a third broker has the messages published before, and not earlier', async () => {
     const mesh = await Mesh.start(bench, { edges: TRIANGLE });
     const [a, b, c] = ['a', 'b', 'c'].map((id) => mesh.broker(id));
     await mesh.subscribe('t');
@@ -24,7 +24,7 @@ describe('caughtUp', () => {
     expect(a?.payloads('t').sort()).toEqual(['of b', 'of c']);
   });
 
-  it('says true at once, as good as, of a broker that wants nothing', async () => {
+  it('returns true almost at once for a broker without subscriptions', async () => {
     const mesh = await Mesh.start(bench, { edges: TRIANGLE });
     for (let each = 0; each < 100; each++) await mesh.broker('c').publish('t', `${each}`);
     expect(await mesh.federation('b').caughtUp('a', 5_000)).toBe(true);
@@ -38,7 +38,7 @@ describe('caughtUp', () => {
     expect(mesh.federation('b').reachable()).toEqual(['a']);
   });
 
-  it('says false of a broker that nobody has heard of, and when it is stopped', async () => {
+  it('returns false for an unknown broker, and when it is stopped', async () => {
     const mesh = await Mesh.start(bench, { edges: TRIANGLE });
     expect(await mesh.federation('b').caughtUp('nobody', 50)).toBe(false);
     const asked = mesh.federation('b').caughtUp('nobody', 60_000);

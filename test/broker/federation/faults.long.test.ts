@@ -7,7 +7,7 @@ import { drained, interestKnown, linked, linkOf, newBench, pair } from './mesh.t
 const bench = newBench();
 
 describe('a link that breaks', () => {
-  it('replays the backlog of a cut, once and in order, to subscribers of the meantime as well', async () => {
+  it('replays the backlog of an outage, once and in order, also to new subscribers', async () => {
     const { a, b, proxy, fa, fb } = await pair(bench);
     b.subscribe('t/#');
     await interestKnown(fb);
@@ -84,7 +84,7 @@ describe('a link that breaks', () => {
     },
   );
 
-  it('holds the window while the peer is silent, and drops volatile messages at their bound, counted', async () => {
+  it('holds the window while the peer is silent, and drops volatile messages at their limit, counted', async () => {
     const limits = { keepAliveMs: 5_000, windowBytesMax: 4_096, batchBytes: 1_024, creditBytes: 8_192 };
     const { a, b, proxy, fa, fb } = await pair(bench, { limits: { ...limits, volatileBytesMax: 4_096 } });
     b.subscribe('#');
@@ -106,7 +106,7 @@ describe('a link that breaks', () => {
     expect(b.duplicates).toBe(0);
   });
 
-  it('tries again, and loses nothing, when the receiver cannot store', async () => {
+  it('retries, and loses nothing, when the receiver cannot store', async () => {
     const { a, b, fa, fb } = await pair(bench, { limits: { batchBytes: 500 } });
     b.subscribe('t');
     await interestKnown(fb);
@@ -120,7 +120,7 @@ describe('a link that breaks', () => {
     expect(linkOf(fa, 'b').resends).toBeGreaterThan(0);
   });
 
-  it('with a full disk at the other end stays up, and what waits goes on when there is room', async () => {
+  it("stays up when the peer's disk is full, and the backlog resumes when there is room", async () => {
     const { a, b, fa, fb } = await pair(bench);
     b.subscribe('t', 'v');
     await interestKnown(fb);
@@ -135,7 +135,7 @@ describe('a link that breaks', () => {
     expect(linkOf(fa, 'b').state).toBe('up');
   });
 
-  it('on which the other end stores slowly has no more under way than the window', async () => {
+  it('to a peer that stores slowly has no more in flight than the window', async () => {
     const limits = { windowBytesMax: 10_000, batchBytes: 1_000 };
     const { a, b, fa, fb } = await pair(bench, { limits });
     b.subscribe('t');

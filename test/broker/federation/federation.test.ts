@@ -75,7 +75,7 @@ describe('two brokers', () => {
     expect(b.deliveries.filter(({ topic }) => topic !== 'volatile')).toEqual([]);
   });
 
-  it('send QoS 0 once and whole when more comes in one turn than a batch holds', async () => {
+  it('send QoS 0 once and intact when one tick brings more than a batch holds', async () => {
     const { a, b, fb } = await pair(bench);
     b.subscribe('v', 'last');
     await interestKnown(fb);

@@ -5,8 +5,8 @@ import { newBench, pair } from './mesh.ts';
 
 const bench = newBench();
 
-describe('a broker whose disk is full for long', () => {
-  it('keeps its links, though it cannot take the retained messages that a comparison brings', async () => {
+describe('a broker whose disk stays full', () => {
+  it('keeps its links, though it cannot store the retained messages from a comparison', async () => {
     const { a, b, proxy, fa, fb } = await pair(bench, { limits: { retainedCompareMs: 100 } });
     const before = proxy.connections;
     let refused = 0;

@@ -3,8 +3,8 @@ import { drained, interestKnown, newBench, pair } from './mesh.ts';
 
 const bench = newBench();
 
-describe('a broker whose disk is full for long', () => {
-  it('is not sent the same all the time, and gets it once there is room', async () => {
+describe('a broker whose disk stays full', () => {
+  it('is not resent the same data constantly, and gets it once there is room', async () => {
     const limits = { resendMs: 1_000, keepAliveMs: 2_000, windowBytesMax: 100_000 };
     const { a, b, proxy, fa, fb } = await pair(bench, { limits });
     b.subscribe('t');

@@ -156,7 +156,7 @@ function data(...frame: Parameters<typeof frameOf>): Buffer {
 
 const FOUR_GIB = Buffer.from([0xff, 0xff, 0xff, 0xff, 2, 0, 0]);
 
-describe('a stranger at the link port', () => {
+describe('an unauthenticated link connection', () => {
   it.each([
     ['random bytes', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
     ['a frame of 4 GiB', FOUR_GIB],
@@ -164,7 +164,7 @@ describe('a stranger at the link port', () => {
     ['data before the handshake', data()],
     ['a control frame that is not JSON', encodeFrame('control', Buffer.from('hello'))],
     ['a control frame of no known type', encodeFrame('control', Buffer.from('{"type":"please"}'))],
-  ])('that sends %s is cut off, with a coded line in the log, and disturbs nobody', async (_name, bytes) => {
+  ])('that sends %s is closed, logged with a code, and affects no others', async (_name, bytes) => {
     const all = await scene();
     const { socket, closed } = dial(all.fb);
     socket.write(bytes);
@@ -188,7 +188,7 @@ describe('a stranger at the link port', () => {
     ],
     ['an id that nobody has', { ...HELLO, node: 'x' }, 'LINK_REFUSED', 'x is not a peer of b.'],
     ['another version of the protocol', { ...HELLO, node: 'a', protocol: 9 }, 'LINK_PROTOCOL', /version 6, not 9/],
-  ])('that claims %s is told so and refused', async (_name, hello, code, reason) => {
+  ])('that claims %s is refused with the reason', async (_name, hello, code, reason) => {
     const all = await scene();
     const { socket, closed, received } = dial(all.fb);
     socket.write(encodeControl({ ...hello, ...NOTHING_MORE }));
@@ -200,7 +200,7 @@ describe('a stranger at the link port', () => {
   it.each([
     ['nothing', Buffer.alloc(0)],
     ['half a frame', encodeControl({ ...HELLO, node: 'a', ...NOTHING_MORE }).subarray(0, 20)],
-  ])('that says %s is cut off in time', async (_name, bytes) => {
+  ])('that sends %s is closed in time', async (_name, bytes) => {
     const all = await scene();
     const { socket, closed } = dial(all.fb);
     socket.write(bytes);
@@ -210,8 +210,8 @@ describe('a stranger at the link port', () => {
   });
 });
 
-describe('more strangers than there is room for', () => {
-  it('that say nothing do not keep a broker from linking', async () => {
+describe('excess unauthenticated connections', () => {
+  it('that are silent do not keep a broker from linking', async () => {
     const all = await scene({ handshakeMsMax: 60_000 });
     const idle = Array.from({ length: 100 }, () => dial(all.fb));
     await Promise.all(idle.slice(0, 36).map(({ closed }) => closed));
@@ -220,7 +220,7 @@ describe('more strangers than there is room for', () => {
   });
 });
 
-describe('a peer that breaks the protocol', () => {
+describe('a peer that violates the protocol', () => {
   it.each([
     ['a truncated batch', encodeFrame('data', data().subarray(5, -3))],
     ['an unknown alias', encodeFrame('data', Buffer.from([0, 16, 9]))],
@@ -233,7 +233,7 @@ describe('a peer that breaks the protocol', () => {
     ['a frame of the handshake', encodeControl({ type: 'welcome' })],
     ['an advertisement without end', encodeFrame('control', Buffer.from('{"type":"advertisement"'))],
     ['a frame of 4 GiB', FOUR_GIB],
-  ])('by %s is cut off, told so, and disturbs nobody', async (_name, bytes) => {
+  ])('by %s is disconnected with the reason, and affects no others', async (_name, bytes) => {
     const all = await scene();
     const { socket, closed, received } = await neighbour(all.fb);
     socket.write(bytes);
@@ -249,7 +249,7 @@ describe('a peer that breaks the protocol', () => {
     expect(all.b.accepted).toBe(0);
   });
 
-  it('by silence after half a frame is cut off within three keep-alive periods', async () => {
+  it('by silence after half a frame is dropped within three keep-alive periods', async () => {
     const all = await scene();
     const { socket, closed } = await neighbour(all.fb);
     socket.write(data().subarray(0, 12));
@@ -259,7 +259,7 @@ describe('a peer that breaks the protocol', () => {
     await othersLiveOn(all);
   });
 
-  it('by sending more than it was granted, while nothing is stored, is cut off', async () => {
+  it('by exceeding its credit, while nothing is stored, is disconnected', async () => {
     const all = await scene({ keepAliveMs: 2_000 });
     const release = all.b.holdAccepts();
     const { socket, closed } = await neighbour(all.fb);
@@ -279,7 +279,7 @@ describe('a peer that breaks the protocol', () => {
 });
 
 describe('a peer that lies', () => {
-  it('about how far it came makes the broker begin a new life once, and is not believed again', async () => {
+  it('about its position makes the broker start a new incarnation once, and is not trusted again', async () => {
     const all = await scene();
     const firstLife = all.b.incarnation;
     const first = await neighbour(all.fb);
@@ -306,7 +306,7 @@ describe('a peer that lies', () => {
     expect(linkOf(all.fb, 'a')).toMatchObject({ state: 'up' });
   });
 
-  it('that it is in another life than the one it is linked in is refused, and its link stays', async () => {
+  it('about the incarnation in which it is linked is refused, and its link stays up', async () => {
     const all = await scene();
     await neighbour(all.fb);
     const { closed, received } = await impostor(all.fb, 'another-life');
@@ -317,7 +317,7 @@ describe('a peer that lies', () => {
     expect(linkOf(all.fb, 'a').state).toBe('up');
   });
 
-  it('about its life in its stream is not listened to; what is of its present life is', async () => {
+  it('about its incarnation in its stream is ignored; data of its current one is accepted', async () => {
     const all = await scene();
     const { socket } = await neighbour(all.fb);
     socket.write(data({ incarnation: 'an-earlier-life', until: 7 }, 't', Buffer.from('stale')));
@@ -326,7 +326,7 @@ describe('a peer that lies', () => {
     await othersLiveOn(all);
   });
 
-  it('in the name of the broker itself is outbid', async () => {
+  it('in the name of the broker itself is superseded', async () => {
     const all = await scene();
     const { socket, received } = await neighbour(all.fb);
     socket.write(advertisement({ node: 'b', incarnation: 'x', boot: 'x', sequence: 1_000, neighbours: [] }));

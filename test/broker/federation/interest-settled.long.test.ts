@@ -40,7 +40,7 @@ describe('interestSettled', () => {
     }
   });
 
-  it('says false in time when a broker that counts as reachable does not answer, and true when it is known to be gone', async () => {
+  it('returns false in time when a broker considered reachable does not respond, and true when it is known to be down', async () => {
     const mesh = await Mesh.start(bench, {
       edges: [
         ['a', 'b'],

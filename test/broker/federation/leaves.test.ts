@@ -20,7 +20,7 @@ async function hubs() {
 }
 
 describe('a leaf with two uplinks', () => {
-  it('is taken in though nobody names it, and exchanges messages with everybody, once', async () => {
+  it('is accepted without being configured, and exchanges messages with all brokers, once', async () => {
     const { h1, h2, leaf, f1, f2, fl } = await hubs();
     for (const broker of [h1, h2, leaf]) broker.subscribe('t');
     await interestKnown(f1, f2, fl);
@@ -32,7 +32,7 @@ describe('a leaf with two uplinks', () => {
     }
   });
 
-  it('goes by the other when one dies in the middle of a stream: nothing lost, doubled or reordered', async () => {
+  it('fails over when one dies mid-stream: nothing lost, duplicated or reordered', async () => {
     const { h1, leaf, f1, fl, proxies } = await hubs();
     h1.subscribe('up');
     leaf.subscribe('down');
@@ -50,7 +50,7 @@ describe('a leaf with two uplinks', () => {
     expect(h1.duplicates + leaf.duplicates).toBe(0);
   });
 
-  it('carries nothing between its hubs, even when it is the only way', async () => {
+  it('relays nothing between its hubs, even as the only path', async () => {
     const [h1, h2, leaf] = [await bench.broker('h1'), await bench.broker('h2'), await bench.broker('leaf')];
     const f1 = await federate(bench, h1, { acceptsLeaves: true });
     const f2 = await federate(bench, h2, { acceptsLeaves: true });
@@ -71,7 +71,7 @@ describe('a leaf with two uplinks', () => {
     expect(h2.payloads()).toEqual([]);
   });
 
-  it('is refused where no leaves are taken', async () => {
+  it('is refused where leaves are not accepted', async () => {
     const hub = await bench.broker('hub');
     const fh = await federate(bench, hub, { acceptsLeaves: false });
     const leaf = await bench.broker('leaf');

@@ -5,7 +5,7 @@ import { at, drained, federate, interestKnown, linked, linkOf, newBench, portOf 
 const bench = newBench();
 
 describe('the filters of a link', () => {
-  it('hold back what is not to leave, whoever asks for it, and count it where it passes through', async () => {
+  it('block denied exports for any subscriber, and count them where they are relayed', async () => {
     const [a, b, c] = [await bench.broker('a'), await bench.broker('b'), await bench.broker('c')];
     const fc = await federate(bench, c, { peers: [{ id: 'b' }] });
     // b exports only public topics to c, whichever broker they come from.
@@ -29,7 +29,7 @@ describe('the filters of a link', () => {
     expect(linkOf(fb, 'c').droppedBy).toMatchObject({ filtered: 3 });
   });
 
-  it('leave out what is not to come in, and the stream goes on', async () => {
+  it('skip denied imports, and the stream continues', async () => {
     const [a, b] = [await bench.broker('a'), await bench.broker('b')];
     const fb = await federate(bench, b, { peers: [{ id: 'a', imports: ['mesh/+/state'] }] });
     const fa = await federate(bench, a, { peers: [{ id: 'b', address: at(portOf(fb)) }] });

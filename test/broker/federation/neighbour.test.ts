@@ -87,7 +87,7 @@ function frame(bytes: number): DataFrame {
 }
 
 describe('the end of a link on a virtual clock', () => {
-  it('measures the round trip, tells its clock, and lives as long as it hears the other', () => {
+  it('measures the round trip, reports its clock, and stays up while it hears the peer', () => {
     const { a, b, pass } = joined({ delayMs: 30 });
     pass(60_000);
     expect([a.end.failures, b.end.failures]).toEqual([[], []]);
@@ -95,7 +95,7 @@ describe('the end of a link on a virtual clock', () => {
     expect([a.end.observedMs, b.end.observedMs]).toEqual([2_000, 1_000]);
   });
 
-  it('gives up after silence, within three keep-alive periods of 2 s, once', () => {
+  it('times out after silence, within three keep-alive periods of 2 s, once', () => {
     const { a, b, line, pass } = joined();
     pass(10_000);
     line.isUp = false;
@@ -107,7 +107,7 @@ describe('the end of a link on a virtual clock', () => {
     expect([...a.end.failures, ...b.end.failures]).toHaveLength(2);
   });
 
-  it('is not given up for silence when its own process stood still, before what came meanwhile is read', () => {
+  it('does not time out after its own process stalled, before pending input is read', () => {
     const { a, line, pass, clock } = joined();
     pass(10_000);
     line.isUp = false;
@@ -126,7 +126,7 @@ describe('the end of a link on a virtual clock', () => {
     expect(a.end.failures).toEqual([expect.objectContaining({ code: 'LINK_DOWN' })]);
   });
 
-  it('sends no more data than was granted, keeps what waits within its bound, and goes on when it is granted more', async () => {
+  it('sends no more data than its credit, keeps its queue within the limit, and resumes on new credit', async () => {
     const { a, b, pass } = joined();
     pass(100);
     const fates = Array.from({ length: 25 }, () => a.neighbour.data(frame(1_000)));
@@ -160,7 +160,7 @@ describe('the end of a link on a virtual clock', () => {
     expect(b.end.failures).toEqual([expect.objectContaining({ code: 'LINK_DOWN' })]);
   });
 
-  it('passes on why the other end refused', () => {
+  it('reports why the other end refused', () => {
     const { a } = joined();
     const refusal = encodeControl({ type: 'refuse', code: 'LINK_PROTOCOL', reason: 'nonsense' });
     a.neighbour.onFrame({ kind: 'control', body: refusal.subarray(5) });

@@ -12,7 +12,7 @@ async function attempts(): Promise<void> {
 }
 
 describe('a link that is refused', () => {
-  it('because of a wrong secret: both ends say so, once, however often it is tried', async () => {
+  it('because of a wrong secret: both ends log it once, despite retries', async () => {
     const [logA, logB] = [keptLog(), keptLog()];
     const b = await bench.broker('b');
     const fb = await federate(bench, b, { peers: [{ id: 'a' }], log: logB.log });
@@ -80,8 +80,8 @@ describe('a link that is refused', () => {
   });
 });
 
-describe('the same life of a peer', () => {
-  it('is let in again at once when its old connection broke unseen', async () => {
+describe('the same incarnation of a peer', () => {
+  it('is readmitted at once when its old connection broke undetected', async () => {
     const { a, b, proxy, fa, fb } = await pair(bench, { limits: { keepAliveMs: 60_000 } });
     proxy.stall();
     await fa.stop();

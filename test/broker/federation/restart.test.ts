@@ -8,8 +8,8 @@ import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench
 
 const bench = newBench();
 
-describe('a broker that ends', () => {
-  it('goes on where its streams stood: sender and receiver restarted, 0 lost, 0 doubled', async () => {
+describe('a broker that stops', () => {
+  it('resumes its streams: sender and receiver restarted, 0 lost, 0 duplicated', async () => {
     const folders = [await bench.folder(), await bench.folder()] as const;
     const collected: string[] = [];
     const texts = Array.from({ length: 300 }, (_, i) => `${i}`);
@@ -36,7 +36,7 @@ describe('a broker that ends', () => {
     expect(collected).toEqual(texts);
   });
 
-  it('and comes back with an empty folder is a new life: it gets what is published from its last word on, once', async () => {
+  it('and returns with an empty folder is a new incarnation: it gets what was published since its last contact, once', async () => {
     const a = await bench.broker('a');
     const first = new Bench();
     bench.onClose(() => first.close());
@@ -69,7 +69,7 @@ describe('a broker that ends', () => {
     expect(a.payloads('u')).toEqual([...Array.from({ length: 20 }, (_, i) => `old ${i}`), 'new 0']);
   });
 
-  it('is not mistaken for its other life by a broker that it does not link to', async () => {
+  it('is not mistaken for its other incarnation by a broker it does not link to', async () => {
     const [a, b] = [await bench.broker('a'), await bench.broker('b')];
     const first = new Bench();
     bench.onClose(() => first.close());
@@ -98,7 +98,7 @@ describe('a broker that ends', () => {
     expect(a.payloads('t')).toHaveLength(22);
   });
 
-  it('and comes back with an older folder, from a backup, begins a new life: what it publishes is not taken for what it lost', async () => {
+  it('and returns with an older folder, from a backup, starts a new incarnation: new messages are not mistaken for lost ones', async () => {
     const b = await bench.broker('b');
     b.subscribe('t');
     const fb = await federate(bench, b, { peers: [{ id: 'a' }] });
@@ -136,7 +136,7 @@ describe('a broker that ends', () => {
     await linked(fa, fb);
   });
 
-  it('and was away beyond the bound of the journal misses what was dropped, counted', async () => {
+  it('and was down beyond the journal limit misses the dropped messages, counted', async () => {
     const a = await bench.broker('a', undefined, 'one', 64 * 1_024);
     const b = await bench.broker('b');
     b.subscribe('t');

@@ -3,8 +3,8 @@ import { drained, interestKnown, newBench, pair } from './mesh.ts';
 
 const bench = newBench();
 
-describe('a slow line', () => {
-  it('brings a message that takes longer than a silent line is waited for', async () => {
+describe('a slow link', () => {
+  it('delivers a message that takes longer than the idle timeout', async () => {
     const { a, b, proxy, fa, fb } = await pair(bench, { limits: { keepAliveMs: 200 } });
     b.subscribe('t');
     await interestKnown(fb);

@@ -145,7 +145,7 @@ describe('a link that is killed in the middle of a stream', () => {
     await lostNothing(mesh, sent);
   });
 
-  it('of a ring takes the other way, and the short one again when it is back', async () => {
+  it('of a ring is rerouted, and the short path is used again when it is back', async () => {
     const mesh = await Mesh.start(bench, { edges: ring('a', 'b', 'c', 'd') });
     await mesh.subscribe('t/#');
     const pathTo = (to: string) =>
@@ -162,7 +162,7 @@ describe('a link that is killed in the middle of a stream', () => {
     await lostNothing(mesh, await stream.stop());
   });
 
-  it('of a ring without a word is passed by as soon as it is found', async () => {
+  it('of a ring, silently, is bypassed as soon as that is detected', async () => {
     const keepAliveMs = 200;
     const mesh = await Mesh.start(bench, { edges: ring('a', 'b', 'c', 'd'), limits: { keepAliveMs } });
     await mesh.subscribe('t/#');

@@ -140,7 +140,7 @@ describe('two real brokers', () => {
     expect(arrivals).toEqual([...arrived].sort((x, y) => x - y));
   });
 
-  it('serve a shard at one broker with what devices publish at the other, and take a retained deletion along', async () => {
+  it('serve a shard at one broker with what devices publish at the other, and replicate a retained deletion', async () => {
     const [partsA, partsB] = await linkParts();
     const b = await startBroker(partsB);
     const a = await startBroker(partsA);

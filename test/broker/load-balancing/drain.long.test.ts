@@ -37,7 +37,7 @@ async function command(client: TestClient, broker: string, method: string): Prom
 }
 
 describe('three brokers and thirty devices that stream', () => {
-  it('spread the devices; one is drained: they go to the others, nothing is lost, and it lets them in again', async () => {
+  it('spread the devices; one is drained: they move to the others, nothing is lost, and it readmits them', async () => {
     const brokers: TestBroker[] = [];
     const clock = new SteppedClock();
     for (const parts of await meshParts(IDS)) brokers.push(await startBroker(parts, { clock }));
@@ -89,7 +89,7 @@ describe('three brokers and thirty devices that stream', () => {
     await connect(b1.port, credentials('device', 'late'));
   });
 
-  it('one is killed: its devices fail over within 5 s, and what it acknowledged comes when it is back', async () => {
+  it('one is killed: its devices fail over within 5 s, and its acknowledged messages arrive when it is back', async () => {
     const parts = (await meshParts(IDS)) as [object, object, object];
     const folder = await newFolder();
     const killed = await startProcess(folder, { ...parts[0] });
@@ -124,7 +124,7 @@ describe('three brokers and thirty devices that stream', () => {
 });
 
 describe('a broker that drains', () => {
-  it('closes the connections of those that do not go by themselves', async () => {
+  it('disconnects clients that do not leave by themselves', async () => {
     const { port, codes } = await startBroker();
     const stranger = await connect(port, credentials('device', 'stranger'));
     const operator = await connect(port);
@@ -134,7 +134,7 @@ describe('a broker that drains', () => {
     expect(codes()).toContain('BROKER_DRAINING');
   });
 
-  it('goes on draining after a restart, until that is undone', async () => {
+  it('keeps draining after a restart, until that is undone', async () => {
     let { port, stop, dataDir } = await startBroker();
     const restart = async (): Promise<TestClient> => {
       await stop();
@@ -174,7 +174,7 @@ describe('a broker that drains', () => {
   });
 });
 
-it('the list comes on subscribing and on change, at most once a second, and says who serves it', async () => {
+it('the list is sent on subscribe and on change, at most once a second, and names its broker', async () => {
   const clock = new SteppedClock();
   const { port } = await startBroker({}, { clock });
   const client = await connect(port, credentials('gateway', 'g1'));

@@ -3,7 +3,7 @@ import { followHealths } from '../../../broker/load-balancing/index.ts';
 import { RetainedStore } from '../../../broker/persistence/state/index.ts';
 
 describe('followHealths', () => {
-  it('has what is retained of the nodes of one site, from before and as it comes and goes', () => {
+  it("tracks the retained health of a site's nodes, initially and as it is set and deleted", () => {
     const retained = new RetainedStore({ messagesMax: 99, tombstonesMax: 99 });
     let stampMs = 0;
     const retain = (topic: string, text: string): boolean =>

@@ -40,7 +40,7 @@ describe('the brokers of a site', () => {
     expect(ids()).toEqual(['b0', 'b1', 'b2']);
   });
 
-  it('leave out who is long gone when the broker starts, but not who has another idea of the time', () => {
+  it('exclude brokers long gone at startup, but not those with a skewed clock', () => {
     const { clock, say, ids } = setUp();
     say('dead', { atMs: clock.wallMs() - 60_000 });
     say('slow', { atMs: clock.wallMs() - 60_000 });
@@ -50,7 +50,7 @@ describe('the brokers of a site', () => {
     expect(ids()).toEqual(['b1', 'slow']);
   });
 
-  it('leave out what is no health, and the health of another', () => {
+  it('ignore invalid health messages, and those about another node', () => {
     const { retained, say, ids, clock } = setUp();
     retained.set('mesh/v1/home/b2/health', Buffer.from('nonsense'));
     retained.set(
@@ -62,7 +62,7 @@ describe('the brokers of a site', () => {
     expect(ids()).toEqual(['b1', 'b5']);
   });
 
-  it('may be of a version that tells neither address nor weight', () => {
+  it('may be of a version that reports neither address nor weight', () => {
     const { urls: _urls, weight: _weight, isDraining: _isDraining, ...old } = brokerHealth('b2', []);
     expect(brokerHealthSchema.parse(old)).toMatchObject({ urls: [], weight: 1, isDraining: false });
   });

@@ -21,7 +21,7 @@ describe('the weight of a broker', () => {
     expect(weightOf({ ...IDLE, commitP99Ms: 100 })).toBe(0.5);
   });
 
-  it('is a tenth at least, a whole one at most, and never grows with the load', () => {
+  it('is between 0.1 and 1, and never grows with the load', () => {
     const load = fc.record({
       connections: fc.nat(20_000),
       connectionsMax: fc.integer({ min: 1, max: 10_000 }),
@@ -45,7 +45,7 @@ describe('the weight of a broker', () => {
   });
 });
 
-describe('where clients reach a broker', () => {
+describe("a broker's address for clients", () => {
   it.each([
     ['where it listens', { host: '10.0.0.1', port: 1883 }, ['mqtt://10.0.0.1:1883']],
     ['by WebSocket too', { host: 'b1', port: 1883, wsPort: 9001 }, ['mqtt://b1:1883', 'ws://b1:9001']],

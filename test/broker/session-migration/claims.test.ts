@@ -95,13 +95,13 @@ function pick<T>(random: Random, items: readonly T[]): T {
 }
 
 describe('claims', () => {
-  it('lets a client in at once when there is no other broker', async () => {
+  it('admits a client at once when there is no other broker', async () => {
     const { connect, survivors } = createMesh('alone', ['a']);
     expect(await connect('a', 'x')).toEqual([]);
     expect(survivors('x')).toEqual(['a']);
   });
 
-  it('takes one round trip, and tells who keeps a session', async () => {
+  it('takes one round trip, and reports which broker holds a session', async () => {
     const { connect, place, clock } = createMesh('kept', ['a', 'b', 'c']);
     place('c').kept.set('x', 'u');
     const holders = connect('a', 'x', 'u', false);
@@ -109,7 +109,7 @@ describe('claims', () => {
     expect(await holders).toEqual(['c']);
   });
 
-  it('closes the older connection when the client comes elsewhere', async () => {
+  it('closes the older connection when the client connects elsewhere', async () => {
     const { connect, survivors, outcomes, clock } = createMesh('move', ['a', 'b']);
     void connect('a', 'x');
     await run(clock, 100);
@@ -119,7 +119,7 @@ describe('claims', () => {
     expect(outcomes).toEqual(['a in', 'a SESSION_TAKEN_OVER', 'b in']);
   });
 
-  it('refuses another account while the client id is in use or kept', async () => {
+  it('refuses another account while the client id is in use or persisted', async () => {
     const { connect, survivors, place, outcomes, clock } = createMesh('accounts', ['a', 'b']);
     place('a').kept.set('y', 'olga');
     void connect('a', 'x', 'olga');
@@ -131,7 +131,7 @@ describe('claims', () => {
     expect(outcomes).toEqual(['a in', 'b refused CLIENT_ID_TAKEN', 'b refused CLIENT_ID_TAKEN']);
   });
 
-  it('ends what others keep once a clean session is in, and not when its CONNECT was refused', async () => {
+  it('ends remote sessions once a clean session is admitted, but not when its CONNECT was refused', async () => {
     const { connect, place, clock } = createMesh('clean', ['a', 'b', 'c']);
     place('a').kept.set('x', 'u');
     place('a').kept.set('y', 'u');
@@ -142,7 +142,7 @@ describe('claims', () => {
     expect([...place('a').kept.keys()]).toEqual(['y']);
   });
 
-  it('lets a client in at the deadline, and fetches from a broker that answers later', async () => {
+  it('admits a client at the deadline, and fetches from a broker that responds later', async () => {
     const { connect, place, clock, network, outcomes } = createMesh('late', ['a', 'b']);
     place('b').kept.set('x', 'u');
     network.faults = { delayMsMax: 5, loss: 1, duplication: 0 };
@@ -169,7 +169,7 @@ describe('claims', () => {
     expect(survivors('x')).toHaveLength(1);
   });
 
-  it('is not disturbed by datagrams that are no claims', async () => {
+  it('ignores datagrams that are not claims', async () => {
     const { connect, survivors, network, clock } = createMesh('hostile', ['a', 'b']);
     const node = network.node('a');
     for (const body of ['', 'null', '[{}]', '[{"clientId":"x","stampMs":-1}]', '{', '\u0000']) {
@@ -186,7 +186,7 @@ describe('claims', () => {
     it.each([
       ['it comes to it', 'b', 'a'],
       ['it comes from it', 'a', 'b'],
-    ])('are worth no more than others: the client is where it connected last, when %s', async (_, first, second) => {
+    ])('get no priority: the client is where it connected last, when %s', async (_, first, second) => {
       const { connect, survivors, place, outcomes, clock } = createMesh('ahead', ['a', 'b', 'c'], { a: HOUR_MS });
       place(first).kept.set('x', 'u');
       for (const [id, holders] of [
@@ -207,7 +207,7 @@ describe('claims', () => {
       }
     });
 
-    it('that nobody has judged do not keep the session from where the client goes next', async () => {
+    it("that were never checked do not block the session's next move", async () => {
       const { connect, place, clock, network } = createMesh('unjudged', ['a', 'b'], { a: HOUR_MS });
       const isLatest = (id: string, at: string): boolean =>
         place(at).claims.isCurrent('x', place(id).claims.stampOf('x') as number, id);
@@ -228,7 +228,7 @@ describe('claims', () => {
       expect(isLatest('b', 'a')).toBe(true);
     });
 
-    it('are made anew when it is put right, and nobody is put out', async () => {
+    it('are reissued when it is corrected, and no client is evicted', async () => {
       const { connect, survivors, place, outcomes, clock, network } = createMesh('right', ['a', 'b'], { a: HOUR_MS });
       void connect('a', 'x');
       void connect('b', 'y');
@@ -265,7 +265,7 @@ describe('claims', () => {
       }
     });
 
-    it('never leave two in a mesh of four, and a client that was put out comes in again: 300 seeds', async () => {
+    it('never leave two in a mesh of four, and an evicted client reconnects: 300 seeds', async () => {
       const ids = ['a', 'b', 'c', 'd'];
       for (let seed = 0; seed < 300; seed++) {
         const { clock, network, random, connect, survivors, outcomes } = createMesh(seed, ids, { a: HOUR_MS });

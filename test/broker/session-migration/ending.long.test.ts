@@ -25,8 +25,8 @@ function slowToEnd(onEnding: () => void) {
   };
 }
 
-describe('a kept session that is being ended', () => {
-  it('is not given to its client, who comes back from another broker just then', async () => {
+describe('a persistent session that is being ended', () => {
+  it('is not given to its client, which returns from another broker just then', async () => {
     const ending = Promise.withResolvers<void>();
     const b2 = await startBroker({
       id: 'b2',
@@ -51,8 +51,8 @@ describe('a kept session that is being ended', () => {
   });
 });
 
-describe('a kept session that has moved', () => {
-  it('is no longer on its way once its client is back, though the broker died before it heard that all had come', async () => {
+describe('a persistent session that has moved', () => {
+  it('is no longer in transit once its client is back, though the broker died before the move was confirmed', async () => {
     const b2 = await startBroker({
       id: 'b2',
       links: { listen: { port: 0 }, peers: [{ id: 'b1', host: '127.0.0.1', port: 1 }] },

@@ -10,7 +10,7 @@ const TOPIC = 'mesh/v1/home/d1/state';
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, each) => `${each}`);
 const portOf = (brokers: TestBroker[], index: number): number => (brokers[index % brokers.length] as TestBroker).port;
 
-describe('a client that moves about a mesh of three brokers', () => {
+describe('a client that roams a mesh of three brokers', () => {
   it.each([1, 2] as const)(
     'gets every message of QoS %i that is published meanwhile, in order, once after each move',
     async (qos) => {
@@ -83,7 +83,7 @@ describe('a shared subscription across three brokers', () => {
     },
   );
 
-  it('gives what the members of a broker had not acknowledged to those of another when they die', async () => {
+  it("redistributes unacknowledged messages of a broker's members to another broker's when they die", async () => {
     const brokers = await startLinked(['a', 'b', 'c']);
     const dying = await connect(portOf(brokers, 0));
     dying.mqtt.handleMessage = () => {};
@@ -100,7 +100,7 @@ describe('a shared subscription across three brokers', () => {
     await eventually(() => expect(all([plain])).toEqual(numbers(100)));
   });
 
-  it('keeps messages for a member who is away at another broker when nobody else is there', async () => {
+  it('queues messages for an offline member at another broker when none is online', async () => {
     const brokers = await startLinked(['a', 'b', 'c']);
     const options: IClientOptions = { clientId: 'away', clean: false };
     const member = await connect(portOf(brokers, 1), options);

@@ -133,7 +133,7 @@ const numbers = (session: ModelSession | undefined): number[] =>
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, each) => each);
 
 describe('a session that moves', () => {
-  it('arrives whole and in order, in pages, and ends where it was', async () => {
+  it('arrives intact and in order, in pages, and ends at the old broker', async () => {
     const { clock, network, start, models } = createPair('whole');
     const from = models.a.begin();
     for (let each = 0; each < 10; each++) from.filters.add(`f${each}`);
@@ -157,7 +157,7 @@ describe('a session that moves', () => {
     expect(network.sentBytes).toBeLessThan(1.5 * 1_200_000);
   });
 
-  it('goes in front of what was queued meanwhile, once each', async () => {
+  it('goes ahead of messages queued meanwhile, once each', async () => {
     const { clock, start, models } = createPair('merge');
     models.a.begin();
     for (let each = 0; each < 10; each++) models.a.push(deliveryOf(each));
@@ -169,7 +169,7 @@ describe('a session that moves', () => {
     expect(numbers(models.b.session)).toEqual([...upTo(8), 8, 9, 10, 11]);
   });
 
-  it('brings what arrived at the old broker after the first round', async () => {
+  it('includes messages that reached the old broker after the first round', async () => {
     const { clock, start, models } = createPair('rest');
     models.a.begin();
     models.a.push(deliveryOf(0));
@@ -265,7 +265,7 @@ describe('a session that moves', () => {
     expect(models.b.session?.filters.size).toBe(0);
   });
 
-  it('stops when the client has gone on to a third broker', async () => {
+  it('stops when the client has moved to a third broker', async () => {
     const { clock, network, start, models } = createPair('abort');
     models.a.begin();
     start('a', models.a);
@@ -301,7 +301,7 @@ describe('a session that moves', () => {
     });
   });
 
-  it('is whole on at least one side whatever is lost or dies: 100 seeds', async () => {
+  it('is intact on at least one side after any loss or crash: 100 seeds', async () => {
     for (let seed = 0; seed < 100; seed++) {
       const { random, clock, network, start, models } = createPair(seed);
       network.faults = {
@@ -366,7 +366,7 @@ describe('a session that moves', () => {
 });
 
 describe('deliveries as bytes', () => {
-  it('come out as they went in, however the bytes are cut', () => {
+  it('round-trip, however the bytes are split', () => {
     const random = seededRandom('cuts');
     const sent = upTo(50).map((each) => ({
       ...deliveryOf(each, random.below(300)),

@@ -49,7 +49,7 @@ async function publish(port: number, payloads: string[], topic = TOPIC): Promise
 const isClosed = (client: TestClient): Promise<void> => eventually(() => expect(client.mqtt.connected).toBe(false));
 
 describe('a client that connects to another broker', () => {
-  it('is closed where it was, without its will', async () => {
+  it('is disconnected at the old one, without its will', async () => {
     const { nodes } = await startMesh(['a', 'b']);
     const will = {
       topic: 'mesh/v1/home/d1/availability',
@@ -84,7 +84,7 @@ describe('a client that connects to another broker', () => {
     await eventually(() => expect(watcher.payloads()).toEqual(['gone']));
   });
 
-  it('takes its session along: subscriptions and what was queued, in order', async () => {
+  it('takes its session along: subscriptions and queue, in order', async () => {
     const { nodes } = await startMesh(['a', 'b', 'c']);
     const first = await connect(at(nodes, 0).port, KEPT);
     await first.mqtt.subscribeAsync('mesh/v1/home/+/state', { qos: 1 });
@@ -104,7 +104,7 @@ describe('a client that connects to another broker', () => {
     await eventually(() => expect(third.payloads()).toEqual(['there']));
   });
 
-  it('gets what was in flight again, QoS 2 once', async () => {
+  it('gets in-flight messages again, QoS 2 once', async () => {
     const { nodes } = await startMesh(['a', 'b']);
     const options: IClientOptions = { ...KEPT, protocolVersion: 4 };
     const first = await connect(at(nodes, 0).port, options);
@@ -120,7 +120,7 @@ describe('a client that connects to another broker', () => {
     expect(second.received[0]?.dup).toBe(true);
   });
 
-  it('begins anew with a clean session, and the old one ends', async () => {
+  it('starts over with a clean session, and the old one ends', async () => {
     const { nodes } = await startMesh(['a', 'b']);
     const first = await connect(at(nodes, 0).port, KEPT);
     await first.mqtt.subscribeAsync(TOPIC, { qos: 1 });
@@ -134,7 +134,7 @@ describe('a client that connects to another broker', () => {
     expect((await connect(at(nodes, 0).port, KEPT)).sessionPresent).toBe(false);
   });
 
-  it('finds its way back before the move is over, and nothing is lost', async () => {
+  it('can return before the move is over, and nothing is lost', async () => {
     const { nodes, network } = await startMesh(['a', 'b']);
     const first = await connect(at(nodes, 0).port, KEPT);
     await first.mqtt.subscribeAsync(TOPIC, { qos: 1 });
@@ -154,7 +154,7 @@ describe('a client that connects to another broker', () => {
     await eventually(() => expect(new Set([...got, ...last.payloads()]).size).toBe(sent.length));
   });
 
-  it('waits no longer than the deadline for a broker that does not answer, and gets what is here', async () => {
+  it('waits only until the deadline for an unresponsive broker, and gets the local messages', async () => {
     const clock = new SteppedClock();
     const { nodes, network } = await startMesh(['a', 'b'], { claimTimeoutMs: 100, transferTimeoutMs: 300 }, clock);
     // Log in once before the timed part, because the first login runs scrypt in real time.
@@ -166,7 +166,7 @@ describe('a client that connects to another broker', () => {
     await eventually(() => expect(client.payloads()).toEqual(['here']));
   });
 
-  it('keeps one of fifty connects at once', async () => {
+  it('keeps one of fifty concurrent connects', async () => {
     const { nodes } = await startMesh(['a', 'b', 'c']);
     const connects = Array.from({ length: 50 }, (_, each) =>
       connect(at(nodes, each % 3).port, { clientId: 'popular' }),

@@ -7,7 +7,7 @@ import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { MemoryLog } from '../support/memory-log.ts';
 import { openStore } from '../support/store.ts';
 
-it('a deletion that was forgotten here is not taken from a neighbour that still knows of it, unless it deletes something', async () => {
+it('a tombstone expired here is not accepted from a neighbour that still has it, unless it deletes something', async () => {
   const store = await openStore();
   const { retained } = store.state;
   const port = new BrokerFederationPort({
@@ -34,7 +34,7 @@ it('a deletion that was forgotten here is not taken from a neighbour that still 
   expect(await port.mergeRetained(many)).toBe(0);
 });
 
-it('a batch does not take the place of one before it that the disk refused', async () => {
+it('a batch does not replace an earlier one whose disk write failed', async () => {
   const journal = new MemoryLog();
   const store = await openStore(journal);
   const port = new BrokerFederationPort({

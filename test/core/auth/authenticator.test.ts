@@ -33,8 +33,8 @@ function outcomesOf(results: readonly LoginResult[]): Record<string, number> {
   return counts;
 }
 
-describe('who is who', () => {
-  it('knows people by their password alone', async () => {
+describe('authentication', () => {
+  it('authenticates people by their password alone', async () => {
     const { login } = setUp();
     expect(await login('operator', 'wrong')).toEqual(WRONG);
     expect(await login('operator', 'right')).toEqual(OPERATOR);
@@ -42,7 +42,7 @@ describe('who is who', () => {
     expect(await login('operator', 'wrong')).toEqual(WRONG);
   });
 
-  it('knows machines by the password that follows from the key, the role and the name', async () => {
+  it('authenticates machines by the password derived from key, role and name', async () => {
     const { login } = setUp();
     const password = derivedPassword(SITE_KEY, 'device', 'd1');
     const known = (role: string) => ({ outcome: 'known', identity: { username: 'd1', role } });
@@ -52,7 +52,7 @@ describe('who is who', () => {
     expect(await login('d1', derivedPassword(SITE_KEY, 'gateway', 'd1'))).toEqual(known('gateway'));
   });
 
-  it('knows devices by passwords that were issued, until an issue is locked out with all before it', async () => {
+  it('authenticates devices by issued passwords, until an issue is revoked with all earlier ones', async () => {
     const authenticator = new Authenticator({ accounts: [], siteKey: SITE_KEY, clock: new VirtualClock() });
     const outcome = async (username: string, password: string) =>
       (await authenticator.login({ address: '10.0.0.1', username, password })).outcome;
@@ -74,8 +74,8 @@ describe('who is who', () => {
   });
 });
 
-describe('how often one may try', () => {
-  it.each(['operator', 'nobody'])('lets nobody guess at "%s" more than ten times in 30 s', async (name) => {
+describe('login rate limits', () => {
+  it.each(['operator', 'nobody'])('allows at most ten guesses at "%s" in 30 s', async (name) => {
     const { clock, login } = setUp();
     for (let guess = 0; guess < 10; guess++) expect(await login(name, `guess ${guess}`)).toEqual(WRONG);
     clock.advance(1_500);
@@ -93,7 +93,7 @@ describe('how often one may try', () => {
     expect(await login('operator', 'right')).toEqual(OPERATOR);
   });
 
-  it('does not let many through at once', async () => {
+  it('does not let many concurrent attempts through', async () => {
     const { login } = setUp();
     const wave = async (name: string) =>
       outcomesOf(await Promise.all(Array.from({ length: 30 }, (_, at) => login('operator', `${name} ${at}`))));
@@ -102,7 +102,7 @@ describe('how often one may try', () => {
     expect(await wave('second')).toEqual({ wrong: 2, throttled: 28 });
   });
 
-  it('computes a bounded number at once, wherever the tries come from', async () => {
+  it('limits concurrent hashing, wherever the attempts come from', async () => {
     const { login } = setUp();
     const guesses = Array.from({ length: 40 }, (_, at) => login(`name ${at}`, 'guess', `10.0.1.${at}`));
     // Machine logins bypass the hashing queue.
@@ -111,7 +111,7 @@ describe('how often one may try', () => {
     expect(await login('name 39', 'guess', '10.0.1.39')).toEqual(WRONG);
   });
 
-  it('counts one right password that comes many times at once as one, and then not at all', async () => {
+  it('counts concurrent logins with one correct password as one, and then not at all', async () => {
     const { login } = setUp();
     const page = () => Promise.all(Array.from({ length: 30 }, () => login('operator', 'right')));
     expect(outcomesOf(await page())).toEqual({ known: 30 });

@@ -30,7 +30,7 @@ describe('BoundedSemaphore', () => {
     expect(ends).toHaveLength(3);
   });
 
-  it('goes on after a task that failed', async () => {
+  it('continues after a failed task', async () => {
     const line = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 1 });
     const { ends, task } = tasks();
     const [first, second] = [line.enter(task), line.enter(task)];

@@ -12,7 +12,7 @@ function setUp() {
 }
 
 describe('LoginThrottle', () => {
-  it('makes a name wait after ten tries from an address, until the window of 30 s has passed', () => {
+  it('blocks a name after ten attempts from an address, until the 30 s window has passed', () => {
     const { clock, throttle, fail } = setUp();
     fail('10.0.0.1', 'operator', 9);
     expect(throttle.waitMs('10.0.0.1', 'operator')).toBe(0);
@@ -35,7 +35,7 @@ describe('LoginThrottle', () => {
     expect(throttle.waitMs('10.0.0.2', 'misconfigured')).toBe(0);
   });
 
-  it('makes every name wait when an address has tried a hundred times under any names', () => {
+  it('blocks every name after a hundred attempts from an address under any names', () => {
     const { throttle, fail } = setUp();
     for (let name = 0; name < 99; name++) fail('10.0.0.1', `name ${name}`, 1);
     expect(throttle.waitMs('10.0.0.1', 'operator')).toBe(0);
@@ -44,7 +44,7 @@ describe('LoginThrottle', () => {
     expect(throttle.waitMs('10.0.0.2', 'operator')).toBe(0);
   });
 
-  it('takes back what turned out to be right', () => {
+  it('refunds successful attempts', () => {
     const { throttle, fail } = setUp();
     fail('10.0.0.1', 'operator', 9);
     const takeBack = throttle.tried('10.0.0.1', 'operator');
@@ -53,7 +53,7 @@ describe('LoginThrottle', () => {
     expect(throttle.waitMs('10.0.0.1', 'operator')).toBe(0);
   });
 
-  it('forgets the oldest of ten thousand entries', () => {
+  it('evicts the oldest of ten thousand entries', () => {
     const { throttle, fail } = setUp();
     fail('10.0.0.1', 'operator', 10);
     for (let host = 0; host < 4_999; host++) fail(`host-${host}`, 'x', 1);
@@ -62,7 +62,7 @@ describe('LoginThrottle', () => {
     expect(throttle.waitMs('10.0.0.1', 'operator')).toBe(0);
   });
 
-  it('counts the addresses of one IPv6 network as one stranger', () => {
+  it('counts the addresses of one IPv6 network as one client', () => {
     const { throttle, fail } = setUp();
     for (let host = 1; host <= 10; host++) fail(`2001:db8:1:2::${host.toString(16)}`, 'operator', 1);
     expect(throttle.waitMs('2001:db8:1:2:ffff:ffff:ffff:ffff', 'operator')).toBe(30_000);

@@ -14,7 +14,7 @@ beforeEach(async () => {
 
 afterEach(() => rm(folder, { recursive: true }));
 
-it('makes a key once, for its owner alone, that signs what others can check', async () => {
+it('creates a key once, owner-only, whose signatures others can verify', async () => {
   const made = await loadOrCreateSigningKey(file);
   const loaded = await loadOrCreateSigningKey(file);
   expect((await stat(file)).mode & 0o777).toBe(0o600);

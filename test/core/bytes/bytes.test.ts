@@ -13,7 +13,7 @@ const field = fc.oneof(
 );
 
 describe('bytes', () => {
-  it('come back as they were written', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(fc.array(field), (fields) => {
         const writer = new ByteWriter();
@@ -46,7 +46,7 @@ describe('bytes', () => {
     ['a text that is no UTF-8', [1, 0xff], (reader) => reader.text(10)],
     ['a number that is not finite', [0x7f, 0xf0, 0, 0, 0, 0, 0, 0], (reader) => reader.finite()],
     ['bytes behind the end', [0], (reader) => reader.expectEnd()],
-  ])('%s is the fault that the caller named', (_, bytes, read) => {
+  ])("%s throws the caller's error", (_, bytes, read) => {
     expect(() => read(readerOf(Uint8Array.from(bytes)))).toThrow(Fault);
   });
 });

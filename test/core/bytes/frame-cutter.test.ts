@@ -9,7 +9,7 @@ function framed(content: Uint8Array): Buffer {
 }
 
 describe('frames of a stream', () => {
-  it('come out as they went in, however it is cut', () => {
+  it('round-trip, however it is split', () => {
     const contents = fc.array(fc.uint8Array({ minLength: 1, maxLength: 600 }), { maxLength: 6 });
     fc.assert(
       fc.property(contents, fc.array(fc.nat(), { maxLength: 8 }), (frames, places) => {
@@ -25,7 +25,7 @@ describe('frames of a stream', () => {
     );
   });
 
-  it.each([0, 601, 2 ** 32 - 1])('of %d bytes are a fault before anything is kept for them', (length) => {
+  it.each([0, 601, 2 ** 32 - 1])('of %d bytes are refused before any allocation', (length) => {
     const header = Buffer.alloc(4);
     header.writeUInt32BE(length);
     const cutter = new FrameCutter(600, (detail) => new Error(detail));

@@ -49,7 +49,7 @@ const EXIT_CODES = [
 ] as const;
 const NAMED = new Set<string>(EXIT_CODES.map(([code]) => code));
 
-describe('the account of readings', () => {
+describe('delivery accounting', () => {
   it('is summed over gateways, term by term', () => {
     const keys = Object.keys(accountSchema.shape);
     const first = Object.fromEntries(keys.map((key, index) => [key, index + 1])) as ReadingAccount;
@@ -65,7 +65,7 @@ describe('the account of readings', () => {
     ]);
   });
 
-  it('is closed when nothing is missing', () => {
+  it('balances when nothing is missing', () => {
     expect(isClosed(account({ sent: 3, stored: 3 }))).toBe(true);
     expect(isClosed(account({ sent: 3, stored: 2, missing: 1 }))).toBe(false);
   });

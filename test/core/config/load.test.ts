@@ -10,7 +10,7 @@ const schema = z.strictObject({
 });
 
 describe('configuration', () => {
-  it('reports every fault at once, each with its path', () => {
+  it('reports every error at once, each with its path', () => {
     const faulty = 'id: 7\nhttp: { port: 70000, prot: 1 }\nlistMax: many\n';
     let message = '';
     try {
@@ -23,11 +23,11 @@ describe('configuration', () => {
     for (const path of ['id:', 'http.port:', 'http:', 'listMax:']) expect(message).toContain(`  ${path}`);
   });
 
-  it('names the place of a fault in the YAML itself', () => {
+  it('reports the position of a YAML syntax error', () => {
     expect(() => parseConfig('a: [1, 2', schema, 'x.yaml')).toThrow(/x\.yaml has .*line 1/s);
   });
 
-  it('says which file cannot be read', () => {
+  it('names the file that cannot be read', () => {
     expect(() => loadConfig('/nowhere/x.yaml', schema)).toThrow(expect.objectContaining({ code: 'CONFIG_UNREADABLE' }));
   });
 

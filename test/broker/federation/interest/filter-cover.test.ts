@@ -60,14 +60,14 @@ describe('the cover of local filters', () => {
     expect([...cover.filters]).toEqual(['a']);
   });
 
-  it('takes back only what nothing else covers when a wide filter goes', () => {
+  it('withdraws only what nothing else covers when a wide filter is removed', () => {
     const cover = coverOf('a/b', 'a/c', '+/b', 'a/#');
     expect([...cover.filters].sort()).toEqual(['+/b', 'a/#']);
     cover.remove('a/#');
     expect([...cover.filters].sort()).toEqual(['+/b', 'a/c']);
   });
 
-  it('tells nothing of what came and went between two calls', () => {
+  it('omits filters added and removed between two calls', () => {
     const cover = coverOf('a/b');
     expect(cover.takeChanges()).toEqual({ add: ['a/b'], remove: [] });
     cover.add('a/#');

@@ -227,7 +227,7 @@ describe('the interest of other brokers', () => {
     expect(table.version('z')).toBeUndefined();
   });
 
-  it('gives the same route until an interest changes', () => {
+  it('returns the same route until an interest changes', () => {
     const table = tableOf();
     const own = tell(table, 'x', 'a');
     const route = table.routeOf('a');

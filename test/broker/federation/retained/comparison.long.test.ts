@@ -34,7 +34,7 @@ function exchange(a: RetainedMessage[], b: RetainedMessage[], ofA = digestOf(a),
 const many = (count: number) => Array.from({ length: count }, (_, i) => message(`mesh/v1/site/dev-${i}/meta`, i));
 
 describe('the comparison of retained sets', () => {
-  it('sends exactly what the other lacks or has in an older form', () => {
+  it('sends exactly the messages that the peer lacks or has in an older version', () => {
     const entry = fc.tuple(
       fc.constantFrom('a/é', 'b', 'c', 'd/e', 'f', '$SYS/x', '$SYS'),
       fc.nat({ max: 3 }),
@@ -60,7 +60,7 @@ describe('the comparison of retained sets', () => {
     );
   });
 
-  it('keeps its sums while the set changes', () => {
+  it('maintains its checksums while the set changes', () => {
     const changes = fc.array(fc.tuple(fc.constantFrom('a', 'b', 'c', '$SYS/x'), fc.nat({ max: 5 })));
     fc.assert(
       fc.property(changes, (all) => {

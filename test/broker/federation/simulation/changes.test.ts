@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { SimMesh } from './sim-mesh.ts';
 
-describe('what is wanted changes while a broker is cut off', () => {
-  it('and what it publishes meanwhile goes where it is wanted afterwards, however long that takes to tell', async () => {
+describe('interest changes while a broker is partitioned', () => {
+  it('and its messages reach the new subscribers afterwards, however long propagation takes', async () => {
     const edges: [string, string][] = [
       ['a', 'b'],
       ['a', 'd'],
@@ -27,7 +27,7 @@ describe('what is wanted changes while a broker is cut off', () => {
     expect(mesh.broker('d').deliveries).toEqual([0, 1, 2, 3, 4].map((number) => `t/x ${number}`));
   });
 
-  it('and who subscribed meanwhile gets what was published after it', async () => {
+  it('and a new subscriber gets the messages published after it subscribed', async () => {
     const mesh = await SimMesh.start({ seed: 'subscribed meanwhile', edges: [['a', 'b']] });
     mesh.cut('a', 'b');
     await mesh.run(100);
@@ -38,7 +38,7 @@ describe('what is wanted changes while a broker is cut off', () => {
     await mesh.until(() => mesh.broker('b').deliveries.length === 1, 5_000);
   });
 
-  it('and one that comes back without its disk, before it was missed, gets what is published from then on', async () => {
+  it('and one that returns without its disk, before it was missed, gets later messages', async () => {
     const edges: [string, string][] = [
       ['a', 'b'],
       ['b', 'd'],
@@ -60,7 +60,7 @@ describe('what is wanted changes while a broker is cut off', () => {
     expect(mesh.broker('d').deliveries).toEqual([5, 6, 7, 8, 9].map((number) => `t/x ${number}`));
   });
 
-  it('and a hub brings QoS 0 to more leaves than a frame can name', async () => {
+  it('and a hub delivers QoS 0 to more leaves than a frame can list', async () => {
     const leaves = Array.from({ length: 40 }, (_, index) => `leaf${index}`);
     const edges: [string, string][] = [['a', 'hub'], ...leaves.map((leaf): [string, string] => ['hub', leaf])];
     const mesh = await SimMesh.start({ seed: 'many leaves', edges, leaves });

@@ -13,7 +13,7 @@ function isAlike(mesh: SimMesh): boolean {
 }
 
 describe('retained messages', () => {
-  it('set and deleted on both sides of a partition are alike afterwards, at a cost by the differences', async () => {
+  it('set and deleted on both sides of a partition converge, at a cost proportional to the differences', async () => {
     const mesh = await SimMesh.start({ seed: 'retained', edges: CHAIN });
     for (let i = 0; i < 5_000; i++) void mesh.broker('a').publish(`r/${i}`, `first ${i}`, { retain: true });
     await mesh.until(() => isAlike(mesh) && mesh.broker('d').retainedSet.size === 5_000, 20_000);
@@ -38,7 +38,7 @@ describe('retained messages', () => {
     expect(Buffer.from(kept.get('r/28')?.payload ?? '').toString()).toBe('right 18');
   });
 
-  it('reach a broker that lost its disk, though nobody publishes them again', async () => {
+  it('reach a broker that lost its disk, without being republished', async () => {
     const mesh = await SimMesh.start({ seed: 'empty', edges: CHAIN });
     for (let i = 0; i < 200; i++) void mesh.broker('a').publish(`r/${i}`, `${i}`, { retain: true });
     await mesh.until(() => isAlike(mesh) && mesh.broker('d').retainedSet.size === 200, 20_000);
@@ -50,7 +50,7 @@ describe('retained messages', () => {
     expect(mesh.broker('d').retainedSet.size).toBe(200);
   });
 
-  it('pass through brokers whose streams cannot bring them', async () => {
+  it('pass through brokers whose streams cannot carry them', async () => {
     const mesh = await SimMesh.start({ seed: 'through', edges: CHAIN });
     mesh.cut('b', 'c');
     mesh.cut('a', 'b');

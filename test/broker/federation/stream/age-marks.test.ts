@@ -4,7 +4,7 @@ import { AgeMarks } from '../../../../broker/federation/stream/age-marks.ts';
 const HOUR_MS = 3_600_000;
 
 describe('AgeMarks', () => {
-  it('knows nothing at first', () => {
+  it('is empty at first', () => {
     const marks = new AgeMarks(HOUR_MS);
     expect(marks.ageMs(10, 0)).toBe(0);
     expect(marks.expired(10)).toBeUndefined();
@@ -31,7 +31,7 @@ describe('AgeMarks', () => {
     }
   });
 
-  it('tells below which position everything is older than the bound, and never more', () => {
+  it('returns a position below which everything exceeds the age limit, and never a later one', () => {
     const marks = new AgeMarks(HOUR_MS);
     let expired = 0;
     for (let nowMs = 0; nowMs <= 5 * HOUR_MS; nowMs += 1_000) {

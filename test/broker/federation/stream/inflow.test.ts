@@ -6,7 +6,7 @@ import { LinkFilters } from '../../../../broker/federation/link-filters.ts';
 import type { FederationPort } from '../../../../broker/federation/port.ts';
 import { Inflow } from '../../../../broker/federation/stream/index.ts';
 
-it('keeps nothing of the frames that it has dealt with', async () => {
+it('holds no references to processed frames', async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage = runInNewContext('gc') as () => void;
   let until = 0;

@@ -111,7 +111,7 @@ describe('flooding', () => {
     );
   });
 
-  it('agrees again after a partition', () => {
+  it('converges after a partition', () => {
     const mesh = new FloodingMesh(seededRandom('partition'));
     for (const node of ['a', 'b', 'c', 'd']) mesh.start(node);
     mesh.link('a', 'b');
@@ -133,7 +133,7 @@ describe('flooding', () => {
     expect(mesh.broker('b').routes().path('c')).toEqual(['a', 'd', 'c']);
   });
 
-  it('lets a broker that starts again at 1 go above what it said before, in few messages', () => {
+  it('lets a broker that restarts at 1 supersede its earlier sequence, in few messages', () => {
     const mesh = new FloodingMesh(seededRandom('restart'));
     for (const node of ['a', 'b', 'c']) mesh.start(node);
     mesh.link('a', 'b');
@@ -149,10 +149,10 @@ describe('flooding', () => {
   });
 });
 
-describe('a sequence that nobody can have reached', () => {
+describe('an impossibly high sequence', () => {
   const poisoned = (node: string) => said(node, { boot: 'poison', sequence: 2 ** 48 });
 
-  it('is answered by its owner and by those who know better, and stays below the bound', () => {
+  it('is answered by its owner and by better-informed brokers, and stays below the limit', () => {
     const own = database('a');
     const known = said('b', { sequence: 7 });
     own.receive(known);
@@ -161,7 +161,7 @@ describe('a sequence that nobody can have reached', () => {
     expect([own.own.sequence, own.implausible]).toEqual([1, 2]);
   });
 
-  it('goes away again where it was the first that was heard', () => {
+  it('is removed again where it was the first one received', () => {
     fc.assert(
       fc.property(fc.integer(), fc.subarray(['b', 'c', 'd', 'e'], { minLength: 1 }), (seed, infected) => {
         const mesh = new FloodingMesh(seededRandom(seed));
@@ -182,7 +182,7 @@ describe('a sequence that nobody can have reached', () => {
 });
 
 describe('a link-state database', () => {
-  it('floods what is newer, answers what is older, and is silent on what it knows', () => {
+  it('floods newer advertisements, answers older ones, and ignores known ones', () => {
     const own = database('a');
     const first = said('b', { sequence: 3, neighbours: ['a'] });
     expect(own.receive(first)).toEqual({ flood: first, isNew: true });
@@ -194,7 +194,7 @@ describe('a link-state database', () => {
     expect(own.receive(restarted)).toEqual({ flood: restarted, isNew: true });
   });
 
-  it('decides by the boot between equal sequences, whichever came first', () => {
+  it('breaks ties between equal sequences by boot, whichever came first', () => {
     const lesser = said('b', { boot: 'b1' });
     const greater = said('b', { boot: 'b2' });
     for (const order of [
@@ -207,7 +207,7 @@ describe('a link-state database', () => {
     }
   });
 
-  it('goes above what others have said in its name', () => {
+  it('supersedes what others have advertised in its name', () => {
     const own = database('a', 'now');
     expect(own.receive(said('a', { boot: 'before', sequence: 1 })).flood).toMatchObject({ boot: 'now', sequence: 2 });
     expect(own.receive(said('a', { boot: 'now', sequence: 9 })).answer).toMatchObject({ boot: 'now', sequence: 10 });
@@ -216,7 +216,7 @@ describe('a link-state database', () => {
     expect(own.own.sequence).toBe(10);
   });
 
-  it('advertises only what is different', () => {
+  it('advertises only changes', () => {
     const own = database('a');
     expect(own.advertise({ neighbours: [], interestVersion: 0 })).toBeUndefined();
     expect(own.advertise({ neighbours: ['c', 'b', 'c'] })).toMatchObject({ neighbours: ['b', 'c'], sequence: 2 });
@@ -249,7 +249,7 @@ describe('a link-state database', () => {
     expect(own.routes()).not.toBe(routes);
   });
 
-  it('forgets brokers that have been unreachable for long, and not those that came back', () => {
+  it('expires long-unreachable brokers, but not those that came back', () => {
     const own = database('a');
     own.advertise({ neighbours: ['b'] });
     own.receive(said('b', { neighbours: ['a'] }));
@@ -266,7 +266,7 @@ describe('a link-state database', () => {
     expect(own.all().map(({ node }) => node)).toEqual(['a', 'b']);
   });
 
-  it('refuses and counts brokers beyond its bound, and still takes news of those it knows', () => {
+  it('refuses and counts brokers beyond its limit, and still accepts updates of known ones', () => {
     const own = database('a');
     for (let i = 1; i < NODES_MAX; i++) own.receive(said(`n${i}`));
     expect(own.receive(said('one-more'))).toEqual({ isNew: false });
@@ -274,7 +274,7 @@ describe('a link-state database', () => {
     expect(own.receive(said('n1', { sequence: 2, neighbours: ['a'] })).isNew).toBe(true);
   });
 
-  it('has a schema that takes its own advertisements and no unbounded ones', () => {
+  it('has a schema that accepts its own advertisements and no unbounded ones', () => {
     const own = database('a');
     expect(advertisementSchema.parse(own.own)).toEqual(own.own);
     for (const bad of [

@@ -14,7 +14,7 @@ describe('a link address', () => {
       'wss://broker.example:8443/link',
       { host: 'broker.example', port: 8_443, isTls: true, isWebSocket: true, path: '/link' },
     ],
-  ])('%s says what it is', (text, address) => {
+  ])('%s is parsed', (text, address) => {
     expect(linkAddressSchema.parse(text)).toEqual(address);
     expect(linkAddressSchema.parse(addressText(address))).toEqual(address);
   });

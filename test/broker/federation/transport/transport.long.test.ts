@@ -110,7 +110,7 @@ function linkTests(scheme: string): void {
     return { dialed, taken };
   };
 
-  it('carries frames both ways, what was sent before it stood among them', async () => {
+  it('carries frames both ways, including those sent before it was established', async () => {
     const { dialed, taken } = await ends();
     dialed.send(encodeFrame('control', Buffer.from('hello')));
     const listening = await taken;
@@ -135,7 +135,7 @@ function linkTests(scheme: string): void {
     expect(await end).toMatchObject({ code: 'LINK_DOWN' });
   });
 
-  it('says how much waits while the other end does not read, and when that has left', async () => {
+  it('reports buffered bytes while the other end does not read, and when they drain', async () => {
     const { dialed, taken } = await ends();
     dialed.trust();
     dialed.send(encodeFrame('control', Buffer.from('hello')));
@@ -172,7 +172,7 @@ function linkTests(scheme: string): void {
 }
 
 function certificateTests(scheme: string): void {
-  it('of another authority are not accepted by the dialer', async () => {
+  it('of another CA are not accepted by the dialer', async () => {
     const { listener, refused } = await taker(scheme, { tls: { ...tlsOf.other, caFile: undefined } });
     expect(await ended(dialTo(scheme, listener, tlsOf.b))).toMatchObject({ code: 'LINK_CERTIFICATE' });
     await expect.poll(() => refused.length).toBe(1);
@@ -189,14 +189,14 @@ function certificateTests(scheme: string): void {
   it.each<['none' | 'another', () => LinkTls]>([
     ['none', () => ({ caFile: tlsOf.a.caFile })],
     ['another', () => ({ ...tlsOf.other, caFile: tlsOf.a.caFile })],
-  ])('are asked of the dialer: with %s there is no connection', async (_which, files) => {
+  ])('are required of the dialer: with %s there is no connection', async (_which, files) => {
     const { listener, refused } = await taker(scheme, { tls: tlsOf.a });
     const dialed = dialTo(scheme, listener, files());
     expect(['LINK_CERTIFICATE', 'LINK_DOWN']).toContain((await ended(dialed)).code);
     await expect.poll(() => refused.length).toBe(1);
   });
 
-  it('that cannot be read or used are said to be so', async () => {
+  it('that are unreadable or unusable are reported', async () => {
     const missing = { certFile: join(folder, 'none.pem'), keyFile: tlsOf.a.keyFile };
     const coded = expect.objectContaining({ code: 'LINK_CERTIFICATE' });
     for (const tls of [{}, missing, { ...tlsOf.a, keyFile: tlsOf.b.keyFile }]) {
@@ -210,7 +210,7 @@ function certificateTests(scheme: string): void {
 }
 
 describeWithPeers('a TLS listener', ['openssl'], () => {
-  it('closes a stranger that does not come to the point, and the oldest at once when there is one too many', async () => {
+  it('closes a connection that stalls before authenticating, and the oldest at once above the limit', async () => {
     const { listener, refused } = await taker('lattices', { tls: tlsOf.a, strangersMax: 1, handshakeMsMax: 300 });
     const first = connect(listener.port, '127.0.0.1').resume();
     await once(first, 'connect');
@@ -222,14 +222,14 @@ describeWithPeers('a TLS listener', ['openssl'], () => {
 });
 
 describe('a listener', () => {
-  it('takes no WebSocket of another subprotocol', async () => {
+  it('refuses a WebSocket of another subprotocol', async () => {
     const { listener } = await taker('ws');
     const socket = new WebSocket(`ws://127.0.0.1:${listener.port}`, 'mqtt');
     const [error] = await once(socket, 'error');
     expect(error.message).toContain('400');
   });
 
-  it('says PORT_TAKEN', async () => {
+  it('reports PORT_TAKEN', async () => {
     const { listener } = await taker('lattice');
     const address = linkAddressSchema.parse({ host: '127.0.0.1', port: listener.port });
     await expect(listen(address, { clock }, () => {})).rejects.toThrow(expect.objectContaining({ code: 'PORT_TAKEN' }));

@@ -36,7 +36,7 @@ describe('data frames', () => {
     );
   });
 
-  it('carry a topic once, then its number, and begin anew when the dictionary is full', () => {
+  it('carry a topic once, then its number, and reset when the dictionary is full', () => {
     const encoder = new DataEncoder({ compresses: false, aliasesMax: 3 });
     const decoder = new DataDecoder();
     const bytes = ['one', 'one', 'two', 'three', 'four', 'one', 'one'].map((word) => {
@@ -55,7 +55,7 @@ describe('data frames', () => {
     expect(bytes / (20 * 600)).toBeLessThan(0.4 * (2 + 2 + 27 + 2 + 64 + 4));
   });
 
-  it('compress what is worth it only', () => {
+  it('are compressed only when worthwhile', () => {
     const encoder = new DataEncoder({ compresses: true, accepts: ['zstd'] });
     const noise = hkdfSync('sha256', 'some bytes', '', '', 5_000);
     expect(encoder.encode(frameOf([{ ...MESSAGE, payload: Buffer.from(noise) }])).length).toBeGreaterThan(5_000);
@@ -63,7 +63,7 @@ describe('data frames', () => {
     expect(encoder.encode(frameOf([{ ...MESSAGE, payload: Buffer.alloc(5_000) }])).length).toBeLessThan(200);
   });
 
-  it('beyond the bounds are not encoded, and the one behind them is whole', () => {
+  it('beyond the limits are not encoded, and the next one is intact', () => {
     const encoder = new DataEncoder({ compresses: true });
     const decoder = new DataDecoder();
     const none = { ...frameOf([MESSAGE]), destinations: [] };
@@ -80,7 +80,7 @@ describe('data frames', () => {
 });
 
 describe('damaged data frames', () => {
-  it('cut short anywhere, or with bytes behind, are refused', () => {
+  it('truncated anywhere, or with trailing bytes, are refused', () => {
     const stamp = { ms: 5, broker: 'b' };
     const frame = frameOf([MESSAGE, { ...MESSAGE, stamp, to: 0, shares: [{ filter: '$share/g/#', to: 0 }] }]);
     for (const options of encoders) {
@@ -117,7 +117,7 @@ describe('damaged data frames', () => {
     );
   });
 
-  it('with an alias that nobody gave are refused', () => {
+  it('with an undefined alias are refused', () => {
     const encoder = new DataEncoder({ compresses: false });
     encoder.encode(frameOf([MESSAGE]));
     const second = encoder.encode(frameOf([MESSAGE])).subarray(5);
@@ -153,7 +153,7 @@ describe('damaged data frames', () => {
     expect(() => new DataDecoder().decode(Buffer.from(body.written()))).toThrow(LINK_PROTOCOL);
   });
 
-  it('that would grow a dictionary without end are refused', () => {
+  it('that would grow a dictionary without limit are refused', () => {
     const decoder = new DataDecoder();
     const feed = (round: number): void => {
       const encoder = new DataEncoder({ compresses: false });

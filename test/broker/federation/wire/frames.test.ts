@@ -53,7 +53,7 @@ const datagram = fc.record({
 });
 
 describe('frames', () => {
-  it('come out as they went in, however the stream is cut', () => {
+  it('round-trip, however the stream is split', () => {
     const kinds = fc.constantFrom(...(Object.keys(FRAME_KINDS) as FrameKind[]));
     const frame = fc.tuple(kinds, fc.uint8Array({ maxLength: 600 }));
     fc.assert(
@@ -85,7 +85,7 @@ describe('frames', () => {
 });
 
 describe('acknowledgements, credit and datagrams', () => {
-  it('come out as they went in', () => {
+  it('round-trip', () => {
     fc.assert(fc.property(ack, (one) => void expect(decodeAck(encodeAck(one).subarray(5))).toEqual(one)));
     fc.assert(
       fc.property(datagram, (one) => void expect(decodeDatagram(encodeDatagram(one).subarray(5))).toEqual(one)),
@@ -111,7 +111,7 @@ describe('acknowledgements, credit and datagrams', () => {
     );
   });
 
-  it('cut short anywhere, or an ACK with bytes behind, are refused', () => {
+  it('truncated anywhere, or an ACK with trailing bytes, are refused', () => {
     const body = encodeAck({
       origin: 'a',
       destination: 'b',
@@ -126,7 +126,7 @@ describe('acknowledgements, credit and datagrams', () => {
     expect(() => decodeCredit(Buffer.alloc(5))).toThrow(LINK_PROTOCOL);
   });
 
-  it('of more than 256 KiB are no datagrams', () => {
+  it('of more than 256 KiB are invalid datagrams', () => {
     const large = { to: 'b', from: 'a', kind: 'x', hopsLeft: 8, body: Buffer.alloc(DATAGRAM_BYTES_MAX) };
     const { body } = read([encodeDatagram(large)])[0] as Frame;
     expect(decodeDatagram(body).body).toHaveLength(DATAGRAM_BYTES_MAX);
@@ -164,7 +164,7 @@ describe('control frames', () => {
     { type: 'filters', exports: ['a/#'], imports: [] },
     { type: 'ping', id: 1, hlcMs: 1_764_000_000_123.25 },
     { type: 'pong', id: 1, hlcMs: 1_764_000_000_124 },
-  ])('of type $type come out as they went in', (frame) => {
+  ])('of type $type round-trip', (frame) => {
     expect(decodeControl(encodeControl(frame).subarray(5))).toEqual(frame);
   });
 

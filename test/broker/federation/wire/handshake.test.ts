@@ -39,7 +39,7 @@ function run([dialer, listener]: [Handshake, Handshake], tamper = (frame: Contro
 }
 
 describe('the handshake', () => {
-  it('makes both ends known to each other, and the key never crosses', () => {
+  it('authenticates both ends, and never transmits the key', () => {
     const { crossed, dialer, listener } = run(ends());
     expect(dialer?.peer).toEqual(B);
     expect(listener?.peer).toEqual(A);
@@ -50,7 +50,7 @@ describe('the handshake', () => {
     }
   });
 
-  it('fails on a wrong key at the first proof, and the other end is told', () => {
+  it('fails on a wrong key at the first proof, and notifies the other end', () => {
     const { crossed, dialer, listener } = run(ends(['the site key of both', 'some other site key']));
     expect(dialer?.refused).toMatchObject({ code: 'LINK_REFUSED' });
     expect(listener?.refused).toMatchObject({ code: 'LINK_REFUSED', message: expect.stringContaining('secret') });
@@ -65,7 +65,7 @@ describe('the handshake', () => {
     ['the incarnation of CHALLENGE', 'challenge', { incarnation: 'forged' }],
     ['the proof of CHALLENGE', 'challenge', { proof: 'forged' }],
     ['the proof of AUTH', 'auth', { proof: 'forged' }],
-  ])('fails when somebody in between changes %s', (_name, type, change) => {
+  ])('fails when a man in the middle changes %s', (_name, type, change) => {
     const { dialer, listener } = run(ends(), (frame) =>
       frame.type === type ? ({ ...frame, ...change } as ControlFrame) : frame,
     );
@@ -73,14 +73,14 @@ describe('the handshake', () => {
     expect(listener?.refused ?? dialer?.refused).toMatchObject({ code: 'LINK_REFUSED' });
   });
 
-  it('does not take the listener’s own proof for that of the dialer', () => {
+  it('does not accept the listener’s own proof as the dialer’s', () => {
     const [, listener] = ends();
     const { send } = listener.on({ type: 'hello', protocol: LINK_PROTOCOL_VERSION, ...A });
     const reflected = send[0]?.type === 'challenge' ? send[0].proof : '';
     expect(listener.on({ type: 'auth', proof: reflected }).refused).toMatchObject({ code: 'LINK_REFUSED' });
   });
 
-  it('tells a peer of another version, whatever else it says, and refuses it', () => {
+  it('notifies and refuses a peer of another version, whatever else it sends', () => {
     const [, listener] = ends();
     const step = listener.on({ type: 'hello', protocol: 1, greeting: 'new style' });
     expect(step.refused).toMatchObject({ code: 'LINK_PROTOCOL' });
@@ -93,7 +93,7 @@ describe('the handshake', () => {
     ]);
   });
 
-  it('passes an objection on to the other end', () => {
+  it('forwards a rejection to the other end', () => {
     const { dialer } = run(ends(undefined, 'a is not a peer of b.'));
     expect(dialer?.refused).toMatchObject({
       code: 'LINK_REFUSED',

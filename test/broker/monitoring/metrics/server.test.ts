@@ -13,7 +13,7 @@ function urlOf(port: number | undefined, path: string): string {
 }
 
 describe('the metrics of a broker', () => {
-  it('are kept from strangers and devices; whether it is well is not', async () => {
+  it('are hidden from anonymous clients and devices; its health is not', async () => {
     const { broker } = await startBroker({ metrics: METRICS });
     const { metricsPort } = broker.addresses;
     for (const headers of [{}, asDevice]) {
@@ -25,7 +25,7 @@ describe('the metrics of a broker', () => {
     expect(await health.json()).toEqual({ id: 'b1', ok: true, isDraining: false });
   });
 
-  it('tell of the broker, its links, its streams and its bridges', async () => {
+  it('cover the broker, its links, its streams and its bridges', async () => {
     const other = await startBroker({ id: 'b2', links: { listen: { port: 0 }, acceptsLeaves: true } });
     const { broker, port } = await startBroker({
       metrics: METRICS,
@@ -60,7 +60,7 @@ describe('the metrics of a broker', () => {
     expect(await page()).toMatch(/^# TYPE lattice_link_sent_total counter$/m);
   });
 
-  it('cannot be had without being asked for, and fail with the port when it is taken', async () => {
+  it('are off unless configured, and fail when the port is in use', async () => {
     const { broker } = await startBroker({ metrics: METRICS });
     const port = broker.addresses.metricsPort;
     await expect(startBroker({ id: 'b2', metrics: { port } })).rejects.toMatchObject({ code: 'PORT_TAKEN' });

@@ -6,7 +6,7 @@ import { discoveryFilters } from '../../../../core/protocol/index.ts';
 
 const who = (role: Role, username = 'd1'): Identity => ({ role, username });
 
-describe('rights by role', () => {
+describe('permissions by role', () => {
   it.each([
     ['device', 'mesh/v1/home/d1/state', true],
     ['device', 'mesh/v1/home/d2/state', false],

@@ -73,7 +73,7 @@ it('closes and refuses old passwords when the grace period ends, and logs why', 
   expect(log.map(({ msg }) => msg).join('\n')).toMatch(/grace period is over[\s\S]*lattice device rotate a/);
 });
 
-it('keeps revocations once the previous key is gone, and takes no new record of that key', async () => {
+it('keeps revocations once the previous key is gone, and accepts no new record of that key', async () => {
   const first = await startBroker({ siteKey: SITE_KEY });
   await (await accountWriter(first.port))('lost', { issuedSince: 6 });
   await first.stop();

@@ -17,7 +17,7 @@ function publish(payload: string, qos: 0 | 1, messageId = 1, parts: { dup?: bool
   return { cmd: 'publish', topic, payload, qos, retain: false, dup, ...(qos > 0 && { messageId }) } as const;
 }
 
-describe('what the hot path delivers', () => {
+describe('a hot path delivery', () => {
   it('has the QoS and the topic that the subscriber asked for, a packet id of its own, and no DUP', async () => {
     const { port } = await startBroker(HOT);
     const [plain, lesser, sharded] = await Promise.all(['a', 'b', 'c'].map((id) => RawClient.open(port, id)));
@@ -46,7 +46,7 @@ describe('what the hot path delivers', () => {
     expect(publisher.pubacks).toEqual([900, 901]);
   });
 
-  it('waits while too much is unacknowledged, and goes on in order', async () => {
+  it('waits while too much is unacknowledged, and resumes in order', async () => {
     const { port } = await startBroker({ ...HOT, limits: { inflightMessagesMax: 5 } });
     const subscriber = await RawClient.open(port, 'subscriber');
     await subscriber.subscribe('mesh/v1/+/d1/#', 1);
@@ -62,7 +62,7 @@ describe('what the hot path delivers', () => {
     await eventually(() => expect(subscriber.delivered.map(({ payload }) => payload)).toEqual(wanted));
   });
 
-  it('reaches a subscriber from the moment on at which it has subscribed, and no more when it has unsubscribed', async () => {
+  it('reaches a subscriber from when it subscribes until it unsubscribes', async () => {
     const { port } = await startBroker(HOT);
     const publisher = await RawClient.open(port, 'publisher');
     const subscriber = await connect(port);
@@ -81,7 +81,7 @@ describe('what the hot path delivers', () => {
     await eventually(() => expect(subscriber.payloads()).toEqual(['in time', 'again']));
   });
 
-  it('is kept for a session that is away, with the payloads that were published', async () => {
+  it('is queued for an offline session, with the published payloads', async () => {
     const { port } = await startBroker(HOT);
     const kept = { clientId: 'kept', clean: false };
     const away = await connect(port, kept);
@@ -139,8 +139,8 @@ describe('many publishes at once', () => {
   });
 });
 
-describe('a disk that does not keep up', () => {
-  it('holds the publishers back, so that what waits for it is bounded, and loses nothing', async () => {
+describe('a disk that cannot keep up', () => {
+  it('applies backpressure to publishers, so that its queue is bounded, and loses nothing', async () => {
     const journal = new MemoryLog();
     const { port } = await startBroker(HOT, { openJournal: async () => journal });
     const publisher = await RawClient.open(port, 'publisher');
@@ -158,7 +158,7 @@ describe('a disk that does not keep up', () => {
 });
 
 describe('a publisher that waits for the disk', () => {
-  it('is read on although nothing of it goes by the hot path', async () => {
+  it('resumes being read although none of its packets use the hot path', async () => {
     const { port } = await startBroker(HOT);
     const publisher = await RawClient.open(port, 'publisher');
     const all = Array.from({ length: 300 }, (_, index) => index + 1);
@@ -176,7 +176,7 @@ describe('a publisher that waits for the disk', () => {
 });
 
 describe('the links', () => {
-  it('are told of each QoS 0 message, and may keep what they are told', async () => {
+  it('are notified of each QoS 0 message, and may hold on to it', async () => {
     const told: FederatedMessage[] = [];
     const federate = ({ port }: FederationOptions): LinkFederation => {
       port.onVolatile((message) => told.push(message));

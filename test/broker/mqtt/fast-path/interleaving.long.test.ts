@@ -50,7 +50,7 @@ function packetsOf(script: readonly Step[], publisher: number, topicOf: (topic: 
   });
 }
 
-describe.each([true, false])('publishes of every kind, interleaved and cut anywhere (hot path: %s)', (hotPath) => {
+describe.each([true, false])('publishes of every kind, interleaved and split anywhere (hot path: %s)', (hotPath) => {
   it('reach each subscriber once, in order by publisher and topic, and are acknowledged in order', async () => {
     let journal: DurableLog | undefined;
     const openJournal = async (options: Parameters<typeof openLog>[0]): Promise<DurableLog> => {

@@ -67,7 +67,7 @@ describe('readings at sensor pace', () => {
     expect(site.recordsWith('paced')).toBe(1);
   });
 
-  it('are gathered while only the console watches', async () => {
+  it('are batched while only the console watches', async () => {
     const { port, clock, first, gather } = await fleet();
     const { password, ...login } = credentials('console', 'console-1');
     const page = await PacketClient.open(port, { ...V4, ...login, password: Buffer.from(password) });

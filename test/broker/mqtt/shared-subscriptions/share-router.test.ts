@@ -52,7 +52,7 @@ describe('the choice of a member', () => {
     expect(Math.abs((found['x'] as number) - (found['y'] as number))).toBeLessThan(110);
   });
 
-  it('goes to another broker when nobody is connected here, evenly', () => {
+  it('goes evenly to other brokers when no local member is connected', () => {
     const router = routerOf([{ id: 'away', isAway: true }], { [FILTER]: ['b2', 'b3', 'b4'] });
     const found = counts(router, 3_000);
     expect(Object.keys(found).sort()).toEqual(['b2', 'b3', 'b4']);

@@ -42,7 +42,7 @@ describe('a shared subscription', () => {
     for (const member of members) expect(Math.abs(member.received.length - 100)).toBeLessThan(40);
   });
 
-  it('serves each group by itself, and nobody once the last member has gone', async () => {
+  it('serves each group independently, and none after the last member leaves', async () => {
     const { port } = await startBroker();
     const [one, other] = [await connect(port), await connect(port)];
     await one.mqtt.subscribeAsync([SHARED, `$share/h/${FILTER}`], { qos: 1 });
@@ -61,28 +61,25 @@ describe('a shared subscription', () => {
     expect(one.received.length).toBe(before + 1);
   });
 
-  it.each([true, false])(
-    'gives what a member had not acknowledged to the others when it dies (clean %s)',
-    async (clean) => {
-      const { port } = await startBroker();
-      const dying = await connect(port, { clientId: 'dying', clean });
-      mute(dying);
-      await dying.mqtt.subscribeAsync(SHARED, { qos: 1 });
-      const others = [await connect(port), await connect(port)];
-      for (const { mqtt } of others) await mqtt.subscribeAsync(SHARED, { qos: 1 });
-      const plain = await connect(port);
-      await plain.mqtt.subscribeAsync(FILTER, { qos: 1 });
-      const publisher = await connect(port);
-      await publishAll(publisher, numbers(200));
-      expect(all(others).length).toBeLessThan(200);
-      dying.mqtt.stream.destroy();
-      await publishAll(publisher, ['200']);
-      await eventually(() => expect(all(others)).toEqual(numbers(201)));
-      await eventually(() => expect(all([plain])).toEqual(numbers(201)));
-    },
-  );
+  it.each([true, false])("redistributes a member's unacknowledged messages when it dies (clean %s)", async (clean) => {
+    const { port } = await startBroker();
+    const dying = await connect(port, { clientId: 'dying', clean });
+    mute(dying);
+    await dying.mqtt.subscribeAsync(SHARED, { qos: 1 });
+    const others = [await connect(port), await connect(port)];
+    for (const { mqtt } of others) await mqtt.subscribeAsync(SHARED, { qos: 1 });
+    const plain = await connect(port);
+    await plain.mqtt.subscribeAsync(FILTER, { qos: 1 });
+    const publisher = await connect(port);
+    await publishAll(publisher, numbers(200));
+    expect(all(others).length).toBeLessThan(200);
+    dying.mqtt.stream.destroy();
+    await publishAll(publisher, ['200']);
+    await eventually(() => expect(all(others)).toEqual(numbers(201)));
+    await eventually(() => expect(all([plain])).toEqual(numbers(201)));
+  });
 
-  it('keeps messages for members who are away while nobody else is there, across a restart', async () => {
+  it('queues messages for offline members while none is online, across a restart', async () => {
     const { port, stop, dataDir } = await startBroker();
     const options = { clientId: 'away', clean: false };
     const member = await connect(port, options);
@@ -141,7 +138,7 @@ describe('a shared subscription', () => {
     await device.mqtt.subscribeAsync('$share/g/mesh/v1/home/d1/#');
   });
 
-  it('does not cut the links when the only member of the longest filter is away', async () => {
+  it('does not break the links when the only member of the longest filter is offline', async () => {
     const [first, last] = (await startChain(2)) as [TestBroker, TestBroker];
     const device = await connect(first.port, { ...credentials('device', 'd1'), clean: false });
     await device.mqtt.subscribeAsync('$share/g/mesh/v1/home/d1/'.padEnd(1_024, 'x'), { qos: 1 });

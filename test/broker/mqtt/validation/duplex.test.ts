@@ -70,7 +70,7 @@ function collect(socket: Socket): () => Buffer {
 }
 
 describe('strictDuplex', () => {
-  it('holds what comes behind CONNECT until the broker accepts it, though the CONNACK is written in pieces', async () => {
+  it('holds input after CONNECT until the broker accepts it, though the CONNACK is written in pieces', async () => {
     const { client, strict, received } = await rig();
     const rest = Buffer.concat([packet(0x30, field('a'), [1]), packet(0xc0)]);
     client.write(Buffer.concat([connect(), rest]));
@@ -85,7 +85,7 @@ describe('strictDuplex', () => {
     expect(answer()).toEqual(CONNACK);
   });
 
-  it('answers a PINGREQ that came with CONNECT behind the CONNACK, and not within it', async () => {
+  it('answers a PINGREQ that came with CONNECT after the CONNACK, not within it', async () => {
     const { client, strict, received } = await rig();
     const stream = strict as StrictStream;
     const take = (bytes: Uint8Array, start: number): boolean => {
@@ -102,7 +102,7 @@ describe('strictDuplex', () => {
     await eventually(() => expect(answer()).toEqual(Buffer.concat([CONNACK, packet(0xd0)])));
   });
 
-  it('reads on behind no CONNACK that refuses', async () => {
+  it('stops reading after a CONNACK that refuses', async () => {
     const { client, strict, received } = await rig();
     client.write(Buffer.concat([connect(), packet(0xc0)]));
     await eventually(() => expect(received()).toEqual(connect()));
@@ -111,7 +111,7 @@ describe('strictDuplex', () => {
     expect(received()).toEqual(connect());
   });
 
-  it('tells of a violation once, passes nothing of the packet on, and closes both sides', async () => {
+  it('reports a violation once, forwards nothing of the packet, and closes both sides', async () => {
     const { client, strict, violations, received } = await rig();
     client.write(connect({ clientId: 'dev-9' }));
     await eventually(() => expect(received().length).toBeGreaterThan(0));
@@ -158,7 +158,7 @@ describe('strictDuplex', () => {
     expect(prompt.strict.destroyed).toBe(false);
   });
 
-  it('keeps memory flat while many strangers announce large CONNECTs', async () => {
+  it('keeps memory flat while many pre-auth clients announce large CONNECTs', async () => {
     const large = { packetBytesMax: 2 ** 28, connectPacketBytesMax: 2 ** 28 };
     const before = process.memoryUsage().arrayBuffers;
     for (let i = 0; i < 8; i++) {
@@ -170,7 +170,7 @@ describe('strictDuplex', () => {
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(4 * 1024 * 1024);
   });
 
-  it('pushes back on a client whose broker does not read', async () => {
+  it('applies backpressure to a client whose broker does not read', async () => {
     const { client, strict, serverSocket } = await rig({}, false);
     client.write(connect());
     await once(strict, 'readable');
@@ -188,7 +188,7 @@ describe('strictDuplex', () => {
     expect(read).toBe(client.bytesWritten);
   });
 
-  it('pushes back on a broker whose client does not read, and delivers all of it later', async () => {
+  it('applies backpressure to a broker whose client does not read, and delivers everything later', async () => {
     const { client, strict, serverSocket } = await rig();
     client.pause();
     const block = Buffer.alloc(65_536, 5);
@@ -215,7 +215,7 @@ describe('strictDuplex', () => {
     expect(read).toBe(total);
   });
 
-  it('passes on the end that a client sends, with all that came before it', async () => {
+  it("forwards a client's EOF, with all data before it", async () => {
     const { client, strict, received, violations } = await rig();
     const rest = packet(0x30, field('a'), Buffer.alloc(3_000, 1));
     client.end(Buffer.concat([connect(), rest, packet(0x30, field('half'), [1, 2]).subarray(0, 5)]));
@@ -241,7 +241,7 @@ describe('strictDuplex', () => {
 });
 
 describe('strictDuplex in front of Aedes', () => {
-  it('serves MQTT.js, and a stranger who breaks the rules disturbs nobody', async () => {
+  it('serves MQTT.js, and a pre-auth protocol violation affects no others', async () => {
     const broker = await Aedes.createBroker();
     const violations: LatticeError[] = [];
     const server = createServer((socket) => {

@@ -83,7 +83,7 @@ describe('an outbox', () => {
     expect(buffers.size).toBe(1);
   });
 
-  it('gathers 64 KiB at most, and takes a packet of any size', async () => {
+  it('buffers 64 KiB at most, and accepts a packet of any size', async () => {
     const socket = new FakeSocket();
     const outbox = new Outbox(fake(socket), new FlushScheduler());
     for (let each = 0; each < 100; each++) outbox.write(Buffer.alloc(1_000, each));

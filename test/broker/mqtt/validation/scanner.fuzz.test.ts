@@ -75,7 +75,7 @@ function cutsOf(places: number[], length: number): number[] {
 }
 
 describe('PacketScanner against mqtt-packet', () => {
-  it('passes every valid stream on byte for byte, however it is cut', () => {
+  it('forwards every valid stream byte for byte, however it is split', () => {
     fc.assert(
       fc.property(validStream, fc.array(fc.nat(), { maxLength: 6 }), (stream, places) => {
         expect(scan(stream, cutsOf(places, stream.length))).toMatchObject({ passed: stream, violation: undefined });
@@ -84,7 +84,7 @@ describe('PacketScanner against mqtt-packet', () => {
     );
   });
 
-  it('answers a mutated stream with a violation or not at all, the same for every cut, and passes on a prefix of it', () => {
+  it('reports a violation or nothing for a mutated stream, the same for every split, and forwards a prefix of it', () => {
     const mutation = fc.record({ at: fc.nat(), with: fc.uint8Array({ maxLength: 3 }), removed: fc.nat({ max: 3 }) });
     fc.assert(
       fc.property(
@@ -108,7 +108,7 @@ describe('PacketScanner against mqtt-packet', () => {
     );
   });
 
-  it('holds on to at most a packet of the limit, whatever it is fed', () => {
+  it('buffers at most one maximum-size packet, for any input', () => {
     const limits = { packetBytesMax: 600, connectPacketBytesMax: 300 };
     fc.assert(
       fc.property(fc.boolean(), fc.array(fc.uint8Array({ maxLength: 2_000 }), { maxLength: 10 }), (open, chunks) => {

@@ -152,7 +152,7 @@ describe('PacketScanner, clause by clause', () => {
     },
   );
 
-  it('takes everything that is allowed, byte for byte', () => {
+  it('accepts everything that is allowed, byte for byte', () => {
     const stream = Buffer.concat([
       connect({ flags: 0xf6, rest: Buffer.concat([field('w/é/😀'), field([0, 255]), field('user'), field([0, 200])]) }),
       packet(0x30, field('a')),
@@ -186,7 +186,7 @@ describe('PacketScanner, clause by clause', () => {
     }
   });
 
-  it('leaves out what comes behind DISCONNECT, and does not hold it against the client', () => {
+  it('ignores input after DISCONNECT, without a violation', () => {
     const stream = Buffer.concat([connect(), DISCONNECT]);
     for (const cuts of [[], [stream.length]]) {
       const scanned = scan(Buffer.concat([stream, Buffer.from('garbage')]), cuts);
@@ -194,7 +194,7 @@ describe('PacketScanner, clause by clause', () => {
     }
   });
 
-  it('stops behind CONNECT until the rest is fed again', () => {
+  it('stops after CONNECT until the rest is fed again', () => {
     const scanner = new PacketScanner(LIMITS);
     const first = connect({ clientId: 'dev-1' });
     const { runs, consumed } = scanner.feed(Buffer.concat([first, PING]));
@@ -219,14 +219,14 @@ describe('PacketScanner, sizes', () => {
     expect(scanned.violation).toContain('1001 bytes long; the limit is 1000');
   });
 
-  it('allocates for bytes that came, not for those announced', () => {
+  it('allocates for bytes received, not for those announced', () => {
     const scanner = new PacketScanner({ packetBytesMax: 2 ** 27, connectPacketBytesMax: 2 ** 27 });
     scanner.feed(Buffer.of(0x10, ...remainingLength(64 * 1024 * 1024)));
     scanner.feed(Buffer.alloc(1_000));
     expect(scanner.bufferedBytes).toBeLessThanOrEqual(2_048);
   });
 
-  it('gathers a packet sent byte by byte in at most twice its bytes, and lets go of them', () => {
+  it('buffers a packet sent byte by byte in at most twice its size, and releases it', () => {
     const scanner = new PacketScanner(LIMITS);
     scanner.feed(connect());
     const large = packet(0x30, field('a'), Buffer.alloc(100_000, 7));
@@ -240,7 +240,7 @@ describe('PacketScanner, sizes', () => {
     expect(scanner.bufferedBytes).toBe(0);
   });
 
-  it('does not copy a packet that lies whole in a chunk', () => {
+  it('does not copy a packet contained in one chunk', () => {
     const scanner = new PacketScanner(LIMITS);
     scanner.feed(connect());
     const chunk = Buffer.concat([packet(0x30, field('a'), [1]), packet(0x30, field('b'), [2]), Buffer.of(0x30)]);
@@ -251,7 +251,7 @@ describe('PacketScanner, sizes', () => {
   });
 });
 
-describe('PacketScanner, cuts of the stream', () => {
+describe('PacketScanner, stream splits', () => {
   const good: [string, Buffer, string] = ['a good stream', packet(0x32, field('a/b'), ID, [1, 2]), ''];
   const streams = [...AFTER_CONNECT, good].map(([name, bytes]): [string, Buffer] => [
     name,

@@ -54,7 +54,7 @@ describe('a batch of PUBLISH packets', () => {
 });
 
 describe('the messages of local clients in a record', () => {
-  it('are those of a publish and of a batch, and none of what came over a link or is of another kind', () => {
+  it('are those of a publish and of a batch, not those from a link or of another kind', () => {
     const publish = {
       kind: 'publish',
       topic: 't',
@@ -83,7 +83,7 @@ describe('a batch in the state', () => {
   const queued = (state: BrokerState): string[] =>
     [...(state.sessions.get('c')?.queue.deliveries() ?? [])].map(({ message: { payload } }) => payload.toString());
 
-  it('gives each of its messages a name of its own, so that one can be acknowledged without the others', () => {
+  it('gives each message its own id, so that one can be acknowledged without the others', () => {
     const state = subscribed();
     state.apply(1, batch([message('a', 'one'), message('a', 'two'), message('a', 'three')]));
     const ids = [...(state.sessions.get('c')?.queue.deliveries() ?? [])].map(({ id }) => id);
@@ -92,7 +92,7 @@ describe('a batch in the state', () => {
     expect(queued(state)).toEqual(['one', 'three']);
   });
 
-  it('is taken from a link as a whole or not at all', () => {
+  it('is accepted from a link atomically', () => {
     const state = subscribed();
     const fromPeer = (position: number, previous: number) =>
       batch([message('a', `${position}.0`), message('a', `${position}.1`)], { link: { ...LINK, position, previous } });
@@ -103,7 +103,7 @@ describe('a batch in the state', () => {
     expect(queued(state)).toEqual(['7.0', '7.1', '9.0', '9.1']);
   });
 
-  it('merges stamped messages by the later stamp, routes the winners alone, and an empty one deletes', () => {
+  it('merges messages by the later timestamp, routes only the winners, and an empty one deletes', () => {
     const state = subscribed();
     const stamped = (text: string, stampMs: number): BatchMessage =>
       message('r', text, { retain: true, stampMs, stampBroker: 'peer' });
@@ -115,7 +115,7 @@ describe('a batch in the state', () => {
     expect(queued(state)).toEqual(['new', '']);
   });
 
-  it('keeps no more in memory than the messages that wait', () => {
+  it('keeps only the queued messages in memory', () => {
     const state = subscribed();
     const record = decodeRecord(encodeRecord(batch([message('a', 'one'), message('b', 'x'.repeat(50_000))])));
     state.apply(1, record as BatchRecord);
@@ -123,7 +123,7 @@ describe('a batch in the state', () => {
     expect(kept.map((payload) => (payload as Buffer).buffer.byteLength)).toEqual([3, 50_000]);
   });
 
-  it('of too many messages is refused, since their names would run into those of the next record', () => {
+  it("of too many messages is refused, since their ids would collide with the next record's", () => {
     const messages = Array.from({ length: BATCH_MESSAGES_MAX + 1 }, () => message('a', ''));
     expect(() => encodeRecord(batch(messages))).toThrow(expect.objectContaining({ code: 'INTERNAL' }));
     expect(encodeRecord(batch(messages.slice(1)))).toBeInstanceOf(Buffer);

@@ -46,7 +46,7 @@ describe('subscriptions by topic', () => {
     );
   });
 
-  it('keeps the spaces of shards apart', () => {
+  it('keeps shard namespaces apart', () => {
     const index = new SubscriptionIndex<string>();
     const published = 'mesh/v1/home/d1/state';
     const shard = shardOfTopic(published) as number;

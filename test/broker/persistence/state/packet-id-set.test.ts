@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { PacketIdSet } from '../../../../broker/persistence/state/packet-id-set.ts';
 
 describe('a set of packet ids', () => {
-  it('says what a set says, after any sequence of changes', () => {
+  it('behaves like a Set, after any sequence of changes', () => {
     const id = fc.oneof(fc.constantFrom(1, 31, 32, 65_535), fc.integer({ min: 1, max: 65_535 }));
     fc.assert(
       fc.property(fc.array(fc.record({ id, adds: fc.boolean() })), (changes) => {

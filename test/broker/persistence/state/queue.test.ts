@@ -20,7 +20,7 @@ function drain(queue: OutboundQueue): unknown[] {
 }
 
 describe('the queue of a session', () => {
-  it('gives messages back in the order of arrival, whatever their QoS', () => {
+  it('returns messages in arrival order, whatever their QoS', () => {
     const queue = new OutboundQueue({ messagesMax: 10, bytesMax: 1_000 });
     for (const [name, qos] of [
       ['a', 1],
@@ -33,7 +33,7 @@ describe('the queue of a session', () => {
     expect(drain(queue)).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
 
-  it('drops the oldest QoS 0 first at its bound, then the oldest, and counts', () => {
+  it('drops the oldest QoS 0 first at its limit, then the oldest, and counts', () => {
     const queue = new OutboundQueue({ messagesMax: 3, bytesMax: 1_000 });
     for (const [name, qos] of [
       ['a', 1],
@@ -47,7 +47,7 @@ describe('the queue of a session', () => {
     expect(drain(queue)).toEqual(['c', 'd', 'e']);
   });
 
-  it('is bounded in bytes too, and keeps the last message even if it alone is above the bound', () => {
+  it('is bounded in bytes too, and keeps the last message even if it alone exceeds the limit', () => {
     const queue = new OutboundQueue({ messagesMax: 10, bytesMax: 10 });
     queue.push(delivery('a', 1, '12345'));
     queue.push(delivery('b', 1, '12345'));
@@ -75,7 +75,7 @@ describe('retained messages', () => {
     return { topic, stampMs, stampBroker, payload: Buffer.from(payload), qos: 1 as const };
   };
 
-  it('come to the same in any order of merging: later stamp, then greater broker', () => {
+  it('converge in any merge order: later timestamp, then greater broker', () => {
     const entries = [entry('t', 2, 'two'), entry('t', 3, ''), entry('t', 3, 'b wins', 'b'), entry('t', 1, 'one')];
     for (let rotation = 0; rotation < entries.length; rotation++) {
       const store = new RetainedStore({ messagesMax: 10, tombstonesMax: 10 });
@@ -110,7 +110,7 @@ describe('retained messages', () => {
     expect([...again.entries()].map(({ topic }) => topic)).toEqual(['first', 'third']);
   });
 
-  it('are bounded, and what is refused is counted', () => {
+  it('are bounded, and refusals are counted', () => {
     const store = new RetainedStore({ messagesMax: 1, tombstonesMax: 3 });
     expect(store.merge(entry('a', 1))).toBe(true);
     expect(store.merge(entry('b', 1))).toBe(false);
@@ -118,7 +118,7 @@ describe('retained messages', () => {
     expect([store.size, store.refused]).toEqual([1, 1]);
   });
 
-  it('are moved back with their order and distances when the clock was ahead, and tell so those who sum them up', () => {
+  it('are moved back, keeping order and spacing, when the clock was ahead, and notify checksum listeners', () => {
     const store = new RetainedStore({ messagesMax: 9, tombstonesMax: 3 });
     const HOUR_MS = 3_600_000;
     for (const each of [entry('believed', 60_100), entry('earlier', HOUR_MS + 30_000, 'x', 'b')]) store.merge(each);

@@ -203,14 +203,14 @@ describe('a checkpoint taken while the state changes', () => {
     },
   );
 
-  it('and the journal behind its beginning make the same state as the whole journal', () => {
+  it('plus the journal since its start gives the same state as the whole journal', () => {
     fc.assert(sameState, { numRuns: 2_000 });
   });
 
   it.each([
     ['while it moved', -613297540, 700],
     ['before another part of it came', 89762746, 1_802],
-  ])('keeps the order of what came with a session %s, as it failed once', (_, seed, numRuns) => {
+  ])('keeps the order of messages that came with a session %s (regression)', (_, seed, numRuns) => {
     fc.assert(sameState, { seed, numRuns });
   });
 });
@@ -231,7 +231,7 @@ describe('records', () => {
     );
   });
 
-  it('of stamps that are moved back are read back too', () => {
+  it('of timestamps that are moved back are read back too', () => {
     const written = { kind: 'putBack', aboveMs: 1.5, fromMs: 2 + 1 / 1_024, toMs: 1 } as const;
     expect(decodeRecord(encodeRecord(written))).toEqual(written);
   });
@@ -255,7 +255,7 @@ describe('messages of a link', () => {
     link: { peer: 'peer', incarnation: 'i', position, previous },
   });
 
-  it('are not taken out of turn, so that one which could not be stored is not passed over', () => {
+  it('are not accepted out of order, so that one that failed to store is not skipped', () => {
     const state = new BrokerState('b', BOUNDS);
     expect(state.apply(0, fromPeer(4, -1)).taken).toBe(true);
     expect(state.apply(1, fromPeer(9, 7)).taken).toBe(false);

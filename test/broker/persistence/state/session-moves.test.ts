@@ -52,7 +52,7 @@ function fromA(position: number, sequence: number, text: string): BrokerRecord {
 }
 
 describe('a session that comes from another broker', () => {
-  it('is put together from both sides: what comes in front, what is here already once', () => {
+  it('is merged from both sides: incoming messages first, local ones deduplicated', () => {
     const { apply, queued } = createState();
     apply(begin());
     apply(fromA(7, 7 * 4_096, 'seven'));
@@ -64,7 +64,7 @@ describe('a session that comes from another broker', () => {
     expect(queued()).toEqual(['five', 'six', 'seven', 'eight']);
   });
 
-  it('keeps the order of each publishing broker, whichever of two brokers gives its part first', () => {
+  it('keeps the order of each publishing broker, whichever of two brokers sends its part first', () => {
     const parts = [
       moved({ identity: 'c/i/8', text: 'c4' }, { identity: '=20', text: 'b10' }, { identity: 'c/i/10', text: 'c5' }),
       moved(
@@ -92,7 +92,7 @@ describe('a session that comes from another broker', () => {
     }
   });
 
-  it('puts what is still on its way here behind what has arrived', () => {
+  it('queues messages still in transit behind those that have arrived', () => {
     const { apply, queued } = createState();
     apply(begin());
     apply(fromA(5, 5 * 4_096, 'five'));
@@ -105,7 +105,7 @@ describe('a session that comes from another broker', () => {
     expect(queued()).toEqual(['three', 'four', 'five', 'six', 'seven', 'eight']);
   });
 
-  it('does not get again what was acknowledged while it came', () => {
+  it('is not redelivered messages acknowledged during the move', () => {
     const { apply, session, queued } = createState();
     apply(begin());
     apply(fromA(7, 7 * 4_096, 'seven'));
@@ -115,7 +115,7 @@ describe('a session that comes from another broker', () => {
     expect(queued()).toEqual([]);
   });
 
-  it('leaves out what the client has had elsewhere, and not what that broker has still to give', () => {
+  it('skips messages the client received elsewhere, but not those that broker still has to send', () => {
     const { apply, queued } = createState();
     apply({ kind: 'subscribe', ...CLIENT, subscriptions: [{ topic: 't', qos: 1 }] });
     apply(fromA(7, 7 * 4_096, 'had'));
@@ -126,7 +126,7 @@ describe('a session that comes from another broker', () => {
     expect(queued()).toEqual(['new', 'not had']);
   });
 
-  it('takes back what it had given to a broker that gives it again', () => {
+  it('accepts back messages it had handed to a broker that returns them', () => {
     const { apply, session, queued } = createState();
     apply(begin());
     apply(moved({ identity: 'a/i/2', text: 'one' }));
@@ -137,7 +137,7 @@ describe('a session that comes from another broker', () => {
     expect(queued()).toEqual(['one']);
   });
 
-  it('keeps packet ids and phases of what was in flight, and takes none of those that are in flight elsewhere', () => {
+  it('keeps packet ids and phases of in-flight messages, and reuses none that are in flight elsewhere', () => {
     const { apply, session } = createState();
     apply(begin({ inflight: [1, 2, 3], incoming: [9] }));
     expect(session.takeMessageId()).toBe(4);

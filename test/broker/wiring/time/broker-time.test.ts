@@ -58,7 +58,7 @@ it('a broker has the machine’s wall time until it is synchronised, and the mes
   expect(clock.wallMs()).toBeGreaterThanOrEqual(beforeMs);
 });
 
-it('a broker without servers has no time of the mesh, and one with an empty list is a fault', () => {
+it('a broker without servers has no mesh time, and an empty list is an error', () => {
   expect(configOf().time).toBeUndefined();
   expect(() => configOf({ time: { servers: [] } })).toThrow();
 });

@@ -14,11 +14,11 @@ const DEVICE = 'pi';
 const MESH_MS = 1_000_000_000_000;
 const urlOf = ({ port }: { port: number }): string => `mqtt://127.0.0.1:${port}`;
 
-describe('a device that asks for the time', () => {
+describe('a device that requests the time', () => {
   it.each([
     ['at the broker of its gateway', 0],
     ['across a link', 1],
-  ])('%s is answered through the shard of its name, and hears nothing but its own', async (_, broker) => {
+  ])('%s is answered through the shard of its name, and gets only its own responses', async (_, broker) => {
     const brokers = await startChain(2);
     const server = await MqttTimeServer.start(
       urlOf(brokers[0]!),
@@ -64,7 +64,7 @@ describe('a device that asks for the time', () => {
     expect(time.clock.counts).toMatchObject({ malformed: 0, unasked: 0, replayed: 0, impossible: 0 });
   });
 
-  it('is told nothing by another device', async () => {
+  it('receives nothing from another device', async () => {
     const { port, codes } = await startBroker();
     const topic = meshTopic(SITE, DEVICE, 'now');
     const victim = await connect(port, credentials('device', DEVICE));

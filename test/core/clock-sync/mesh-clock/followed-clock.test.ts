@@ -28,7 +28,7 @@ function followed() {
 }
 
 describe('FollowedClock', () => {
-  it('is the machine until it is synchronised, and then the mesh', () => {
+  it('uses machine time until it is synchronised, then mesh time', () => {
     const { machine, clock, notes } = followed();
     clock.start();
     machine.advance(500);
@@ -45,7 +45,7 @@ describe('FollowedClock', () => {
     expect(clock.monotonicMs()).toBe(1_000);
   });
 
-  it('asks no more once it is stopped, takes nothing more, and goes on', () => {
+  it('sends and accepts nothing once stopped, and keeps ticking', () => {
     const { machine, clock, asked } = followed();
     clock.start();
     machine.advance(1_000);

@@ -33,7 +33,7 @@ function errorAfter(path: Path, seconds: number, perSecond: number, seed: string
 }
 
 describe('LineTracker', () => {
-  it('has nothing to say before its first sample', () => {
+  it('has no estimate before its first sample', () => {
     expect(new LineTracker().estimate(0)).toBeUndefined();
   });
 
@@ -49,7 +49,7 @@ describe('LineTracker', () => {
     }
   });
 
-  it('shows an asymmetric path as width: the error is half of it, and the truth lies inside', () => {
+  it('shows an asymmetric path as width: the error is half of it, and the true time is within it', () => {
     const path: Path = { offsetMs: 0, ppm: -50, out: exponential(4.1, 0.1), back: exponential(0.1, 0.1) };
     const { errorMs, estimate } = errorAfter(path, 60, 8, 'asymmetric');
     expect(Math.abs(errorMs)).toBeCloseTo(2, 1);
@@ -57,7 +57,7 @@ describe('LineTracker', () => {
     expect(estimate.uncertaintyMs).toBeLessThan(2.3);
   });
 
-  it('holds the truth inside for any offset, rate, delays and losses', () => {
+  it('bounds the true time for any offset, rate, delays and losses', () => {
     const arbitrary = fc.record({
       offsetMs: fc.double({ min: -1e9, max: 1e9, noNaN: true }),
       ppm: fc.double({ min: -200, max: 200, noNaN: true }),
@@ -111,7 +111,7 @@ describe('LineTracker', () => {
     expect(Math.abs(shownAt(tracker.estimate(90_000)!.line, 90_000) - truthMs)).toBeLessThan(0.1);
   });
 
-  it('counts what cannot be and learns nothing from it', () => {
+  it('counts and ignores impossible samples', () => {
     const tracker = new LineTracker();
     tracker.addExchange({ t1Ms: 10, t2Ms: 5, t3Ms: 6, t4Ms: 9 });
     tracker.addExchange({ t1Ms: 10, t2Ms: 6, t3Ms: 5, t4Ms: 11 });
@@ -121,7 +121,7 @@ describe('LineTracker', () => {
     expect(tracker.estimate(20)).toBeUndefined();
   });
 
-  it('takes what a source says of itself, and adds what the other end does not know', () => {
+  it("accepts a source's own estimate, and adds the other end's uncertainty", () => {
     const tracker = new LineTracker({ ...TRACKER_DEFAULTS, skewPpmMax: 0, wanderPpm: 0 });
     tracker.addReading(1_000, 1_000_100, 10);
     tracker.addReading(2_000, 1_001_104, 10);

@@ -6,13 +6,13 @@ const EXACT: Quality = { kind: 'relative', uncertaintyMs: 0, growthPpm: 0, wande
 const START = { monotonicMs: 1_000, wallMs: 1_700_000_000_000 };
 
 describe('SlewedClock', () => {
-  it('shows the wall clock, of which nothing is known, until it follows others', () => {
+  it('shows the wall clock, with unknown accuracy, until it follows a source', () => {
     const clock = new SlewedClock(START);
     expect(clock.at(2_000)).toEqual({ ms: 1_700_000_001_000, uncertaintyMs: Number.POSITIVE_INFINITY });
     expect(clock.kind).toBe('none');
   });
 
-  it('makes up for an error by its rate alone, and says how much is left', () => {
+  it('corrects an error by slewing alone, and reports the remainder', () => {
     const clock = new SlewedClock(START);
     clock.follow({ atMs: 1_000, shownMs: START.wallMs + 1, rate: 1 }, EXACT, 1_000);
     expect(clock.at(1_000).uncertaintyMs).toBeCloseTo(1, 3);
@@ -37,14 +37,14 @@ describe('SlewedClock', () => {
     expect(clock.at(101_000).uncertaintyMs).toBeCloseTo(0.5 + 1 + 0.05, 6);
   });
 
-  it('takes a line that was told a while ago for what it was then', () => {
+  it('applies an older line as of the time it was reported', () => {
     const clock = new SlewedClock(START);
     const quality: Quality = { ...EXACT, uncertaintyMs: 1, growthPpm: 100 };
     clock.follow({ atMs: 1_000, shownMs: START.wallMs, rate: 1 }, quality, 11_000);
     expect(clock.at(11_000)).toEqual({ ms: START.wallMs + 10_000, uncertaintyMs: 2 });
   });
 
-  it('is set only when it is told to', () => {
+  it('steps only on request', () => {
     const clock = new SlewedClock(START);
     clock.step({ atMs: 2_000, shownMs: 5_000, rate: 1.0001 }, EXACT, 2_000);
     expect([clock.at(2_000).ms, clock.steps]).toEqual([5_000, 1]);
@@ -64,7 +64,7 @@ describe('SlewedClock', () => {
     expect(backwards).toBe(0);
   });
 
-  it('never goes backwards and keeps within its rates, whatever it is told to follow', () => {
+  it('never goes backwards and stays within its rates, whatever it follows', () => {
     const change = fc.record({
       afterMs: fc.double({ min: 0.001, max: 20_000, noNaN: true }),
       offMs: fc.double({ min: -1e9, max: 1e9, noNaN: true }),

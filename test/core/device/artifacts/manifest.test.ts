@@ -22,7 +22,7 @@ const codeThrown = (act: () => unknown): string => {
   return 'none';
 };
 
-it('takes what a trusted key has signed', () => {
+it('accepts a manifest signed by a trusted key', () => {
   expect(checkedManifest(RELEASE, [KEY.publicKey])).toMatchObject({ name: 'shim', version: 3 });
   expect(checkedManifest(RELEASE)).toMatchObject({ name: 'shim' });
 });

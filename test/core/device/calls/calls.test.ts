@@ -29,8 +29,8 @@ function callServerWith(methods: Record<string, Method>, records: CallRecords = 
   return { callServer, replies, ask, clock };
 }
 
-describe('the desk of a device', () => {
-  it('does once what was asked often, and gives the one answer again', async () => {
+describe('the RPC server of a device', () => {
+  it('runs a repeated request once, and replays the response', async () => {
     let times = 0;
     const gate = Promise.withResolvers<void>();
     const open = method(z.strictObject({}), async () => gate.promise.then(() => ++times), { hasEffect: true });
@@ -47,7 +47,7 @@ describe('the desk of a device', () => {
     expect(times).toBe(2);
   });
 
-  it('does not begin again what it was stopped in, nor what comes too late', async () => {
+  it('does not rerun an interrupted call, nor run an expired one', async () => {
     let times = 0;
     const open = method(z.strictObject({}), () => ++times, { hasEffect: true });
     const records: CallRecords = {
@@ -64,7 +64,7 @@ describe('the desk of a device', () => {
     expect(replies.at(-1)).toEqual({ id: 'c', result: 1 });
   });
 
-  it('says what it does not know, what does not fit, and what went wrong', async () => {
+  it('reports unknown methods, invalid arguments and failures', async () => {
     const set: [string, boolean, number | undefined][] = [];
     const { ask, replies } = callServerWith(
       builtInMethods({
@@ -96,7 +96,7 @@ describe('the desk of a device', () => {
     expect(replies).toHaveLength(5);
   });
 
-  it('takes no more than it can keep in view', async () => {
+  it('accepts no more calls than it can track', async () => {
     const wait = method(z.strictObject({}), () => new Promise(() => {}));
     const { ask, replies } = callServerWith({ wait });
     for (let id = 0; id < 16; id++) void ask({ id: `${id}`, method: 'wait' });
@@ -104,7 +104,7 @@ describe('the desk of a device', () => {
     expect(replies).toMatchObject([{ id: 'more', code: 'DEVICE_BUSY' }]);
   });
 
-  it('ends the device only when its answer is out, or nobody acknowledges it', async () => {
+  it('stops the device only once its response is sent, or goes unacknowledged', async () => {
     const events: string[] = [];
     const clock = new VirtualClock();
     const callServer = new CallServer({
@@ -135,7 +135,7 @@ describe('a caller', () => {
   };
   const request = { id: 'x', method: 'ping', params: {} };
 
-  it('asks until it is answered, and not a device that is away or unknown', async () => {
+  it('retries until it gets a response, and does not call an offline or unknown device', async () => {
     const { clock, asked, caller } = setUp();
     caller.heard('availability', 'online');
     const answer = caller.call(request, 5_000);
@@ -157,7 +157,7 @@ describe('a caller', () => {
     expect([away.asked, nobody.asked]).toEqual([[], []]);
   });
 
-  it('gives up at the deadline, and gives on the code of the device', async () => {
+  it("aborts at the deadline, and propagates the device's error code", async () => {
     const { clock, caller } = setUp();
     caller.heard('availability', 'online');
     const late = expect(caller.call(request, 5_000)).rejects.toMatchObject({ code: 'DEVICE_CALL_LATE' });

@@ -5,7 +5,7 @@ import { START_MS, VirtualServers } from './virtual-servers.ts';
 const S = 1_000;
 
 describe('TimeFollower', () => {
-  it('knows nothing at first, is set once by its first round, and slews from then on', () => {
+  it('starts unsynchronised, steps once in its first round, and slews from then on', () => {
     const world = new VirtualServers({ ppm: 80, jitterMs: 1 });
     expect(world.follower.at(0)).toEqual({ ms: 0, uncertaintyMs: Number.POSITIVE_INFINITY });
     expect(world.follower.isSynchronised).toBe(false);
@@ -20,7 +20,7 @@ describe('TimeFollower', () => {
     expect(world.follower.clock.frequencyPpm).toBeCloseTo(-80, -1);
   });
 
-  it('holds the truth inside and never goes backwards, for any clock, network and servers', () => {
+  it('bounds the true time and never goes backwards, for any clock, network and servers', () => {
     const arbitrary = fc.record({
       seed: fc.integer(),
       ppm: fc.double({ min: -150, max: 150, noNaN: true }),
@@ -62,7 +62,7 @@ describe('TimeFollower', () => {
     );
   });
 
-  it('asks in a burst, then ever more seldom, with jitter', () => {
+  it('polls in a burst, then backs off, with jitter', () => {
     const world = new VirtualServers();
     world.run(1_000);
     expect(world.asked).toHaveLength(8);
@@ -76,7 +76,7 @@ describe('TimeFollower', () => {
     expect(world.asked.length).toBeLessThan(100);
   });
 
-  it('goes to another server when one is silent, and says so once', () => {
+  it('fails over when a server is silent, and reports it once', () => {
     const world = new VirtualServers({ servers: { a: { isUp: false }, b: {} } });
     world.run(10 * S);
     expect(world.follower.isSynchronised).toBe(true);
@@ -85,7 +85,7 @@ describe('TimeFollower', () => {
     expect(new Set(world.asked.slice(8).map(({ server }) => server))).toEqual(new Set(['b']));
   });
 
-  it('asks a silent mesh seldom, and at once when there is a way to it again', () => {
+  it('polls a silent mesh rarely, and at once when it is reachable again', () => {
     const world = new VirtualServers({ servers: { a: { isUp: false }, b: { isUp: false } } });
     world.run(300 * S);
     expect(world.asked.length).toBeLessThan(250);
@@ -97,7 +97,7 @@ describe('TimeFollower', () => {
     expect(world.follower.isSynchronised).toBe(true);
   });
 
-  it('holds over while all are silent, and knows that it knows less and less', () => {
+  it('holds over while all are silent, with growing uncertainty', () => {
     const world = new VirtualServers({ ppm: 60, jitterMs: 0.2 });
     world.run(300 * S);
     const before = world.error();
@@ -109,7 +109,7 @@ describe('TimeFollower', () => {
     expect(world.follower.kind).toBe('absolute');
   });
 
-  it('learns nothing from a server that has no time itself, and goes elsewhere', () => {
+  it('ignores an unsynchronised server, and fails over', () => {
     const unready = { kind: 'none' as const, uncertaintyMs: Number.POSITIVE_INFINITY, aheadMs: -1e9 };
     const alone = new VirtualServers({ servers: { a: unready } });
     alone.run(20 * S);
@@ -123,7 +123,7 @@ describe('TimeFollower', () => {
     expect(other.follower.serverId).toBe('b');
   });
 
-  it('counts what was not asked for, what was answered before, what cannot be, and what is no answer', () => {
+  it('counts unsolicited, duplicate, impossible and malformed responses', () => {
     const world = new VirtualServers();
     world.run(30 * S);
     const before = world.error();
@@ -148,7 +148,7 @@ describe('TimeFollower', () => {
     expect(world.follower.counts.impossible).toBe(impossible + 1);
   });
 
-  it('remembers a bounded number of questions: what answers an older one was not asked for', () => {
+  it('tracks a bounded number of requests: a response to an older one is unsolicited', () => {
     const world = new VirtualServers({ servers: { a: { isUp: false } } });
     world.run(600 * S);
     expect(world.asked.length).toBeGreaterThan(64);

@@ -19,8 +19,8 @@ const answer: TimeAnswer = {
   serverId: 'gateway-1',
 };
 
-describe('questions and answers as JSON', () => {
-  it('come back as they went, a server without a time too', () => {
+describe('requests and responses as JSON', () => {
+  it('round-trip, also for a server without a time', () => {
     const question = { id: ID, t1Ms: 81_234.125 };
     expect(decodeTimeQuestion(Buffer.from(encodeTimeQuestion(question)))).toEqual(question);
     expect(decodeTimeAnswer(Buffer.from(encodeTimeAnswer(answer)))).toEqual(answer);
@@ -35,11 +35,11 @@ describe('questions and answers as JSON', () => {
     ['an id of another form', '{"id":"17","t1":1}'],
     ['a time that is text', `{"id":"${ID}","t1":"1"}`],
     ['too much', `{"id":"${ID}","t1":1,"x":"${'x'.repeat(100)}"}`],
-  ])('refuse %s as a question', (_, text) => {
+  ])('refuse %s as a request', (_, text) => {
     expect(decodeTimeQuestion(Buffer.from(text))).toBeUndefined();
   });
 
-  it('refuse as an answer whatever has one field wrong', () => {
+  it('refuse a response with any invalid field', () => {
     const json = JSON.parse(encodeTimeAnswer(answer));
     const wrong = { id: 'x', t1: null, t2: 'now', t3: null, u: -1, kind: 'exact', by: '' };
     for (const [key, value] of Object.entries(wrong)) {

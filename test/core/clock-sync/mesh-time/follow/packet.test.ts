@@ -26,8 +26,8 @@ const { t3Ms, ...undated } = answer;
 const asked = encodeQuestionPacket('pi', question, keyOf('pi'));
 const answered = draftAnswerPacket('pi', undated, keyOf('pi'))(t3Ms);
 
-describe('questions and answers over UDP', () => {
-  it('come back as they went, and the answer is no longer than the question', () => {
+describe('requests and responses over UDP', () => {
+  it('round-trip, and the response is no longer than the request', () => {
     expect(decodeQuestionPacket(asked, keyOf)).toEqual({ device: 'pi', question });
     expect(decodeAnswerPacket(answered, 'pi', keyOf('pi'))).toEqual({ answer });
     expect([asked.length, answered.length]).toEqual([TIME_PACKET_BYTES, TIME_PACKET_BYTES]);
@@ -36,7 +36,7 @@ describe('questions and answers over UDP', () => {
     expect(decodeAnswerPacket(bytes, 'pi', keyOf('pi'))).toEqual({ answer: none });
   });
 
-  it('are refused when a single bit is another', () => {
+  it('are refused when a single bit is flipped', () => {
     for (let at = 0; at < TIME_PACKET_BYTES; at++) {
       for (const [bytes, decode] of [
         [asked, (it: Buffer) => decodeQuestionPacket(it, keyOf)],
@@ -49,7 +49,7 @@ describe('questions and answers over UDP', () => {
     }
   });
 
-  it('are of one device and one direction', () => {
+  it('are bound to one device and one direction', () => {
     expect(decodeAnswerPacket(answered, 'pi2', keyOf('pi2'))).toEqual({ fault: 'name' });
     expect(decodeAnswerPacket(answered, 'pi', keyOf('pi2'))).toEqual({ fault: 'tag' });
     expect(decodeAnswerPacket(asked, 'pi', keyOf('pi'))).toEqual({ fault: 'type' });
