@@ -13,13 +13,13 @@ describe('the command line', () => {
     [['sim', '--speed', 'fast'], '0.01 to 500'],
     [['status', '--nonsense'], '--nonsense'],
     [['pub', 'topic'], 'message'],
-  ])('%s ends with 2 and says why', async (args, reason) => {
+  ])('%s exits with 2 and says why', async (args, reason) => {
     const { code, stderr } = await lattice(...args);
     expect(stderr).toContain(reason);
     expect(code).toBe(2);
   });
 
-  it('says of the options of sim what they count in, and what they are without', async () => {
+  it('shows the units and defaults of the options of sim', async () => {
     const { code, stdout } = await lattice('sim', '--help');
     expect(code).toBe(0);
     const options = stdout.slice(stdout.indexOf('Options:'), stdout.indexOf('Stops on'));
@@ -28,13 +28,13 @@ describe('the command line', () => {
     for (const text of texts) expect(text).toMatch(/default|-h, --help|--json|--dry-run/);
   });
 
-  it('ends in silence when whoever reads it has enough', async () => {
+  it('exits quietly on EPIPE', async () => {
     const command = `"${process.execPath}" "${ENTRY}" --help | (exec 0<&-; sleep 1); echo "\${PIPESTATUS[0]}"`;
     const { stdout, stderr } = await promisify(execFile)('bash', ['-c', command]);
     expect({ stdout, stderr }).toEqual({ stdout: '0\n', stderr: '' });
   });
 
-  it('refuses other numbers of gateways than the data folder has with 4, naming the way out', async () => {
+  it("exits with 4 when the gateway count differs from the data folder's, and names the fix", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lattice-up-'));
     await saveCounts(directory, { brokers: 2, gateways: 5 });
     const { code, stderr } = await lattice('up', '--data', directory, '--gateways', '3');

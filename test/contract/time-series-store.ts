@@ -77,7 +77,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       });
     });
 
-    test('keeps stamps and whole numbers to the last digit', async () => {
+    test('keeps timestamps and integers to the last digit', async () => {
       await store.write([
         point({ i: 9_223_372_036_854_775_807n }),
         point({ i: -9_007_199_254_740_993n }, { timeNs: TIME_NS + 1n }),
@@ -96,7 +96,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       expect(await exact('SELECT * FROM reading')).toBe(before);
     });
 
-    test('two writes of one point unite their fields, and the last value of a field stands', async () => {
+    test('two writes of one point merge their fields, and the last value of a field wins', async () => {
       await store.write([point({ a: 1, b: 2 })]);
       await store.write([point({ b: 3, c: 4 })]);
       const [series] = await store.query('SELECT a, b, c FROM reading');
@@ -114,7 +114,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       expect((await store.query('SELECT count(v) FROM reading'))[0]?.values[0]?.[1]).toBe(38);
     });
 
-    test('refuses points that are older than the store keeps', async () => {
+    test('refuses points older than the retention period', async () => {
       await store.query(`CREATE RETENTION POLICY short ON "${config.database}" DURATION 1h REPLICATION 1 DEFAULT`);
       const nowNs = BigInt(Date.now()) * 1_000_000n;
       const { rejected } = await store.write([point({ v: 1 }, { timeNs: nowNs }), point({ v: 2 })]);
@@ -122,7 +122,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       expect((await store.query('SELECT v FROM reading'))[0]?.values).toHaveLength(1);
     });
 
-    test('never makes an invalid line of a value that is none', async () => {
+    test('never makes an invalid line from an invalid value', async () => {
       const { rejected } = await store.write([
         point({ nan: Number.NaN, infinite: Number.POSITIVE_INFINITY, v: 1 }),
         point({ nan: Number.NaN }, { timeNs: TIME_NS + 1n }),
@@ -150,7 +150,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       expect(row).toEqual({ time: 1_763_800_000_000, ...odd.fields, ...odd.tags });
     });
 
-    test('makes its database again when the server has lost it', async () => {
+    test('recreates its database when the server has lost it', async () => {
       await store.query(`DROP DATABASE "${config.database}"`);
       expect(await store.write([point({ v: 1 })])).toEqual({ rejected: [] });
       expect(await store.query('SELECT v FROM reading')).toHaveLength(1);
@@ -163,7 +163,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       expect(codeOf(await stranger.ensureDatabase().catch((error) => error))).toBe('STORE_AUTH');
     });
 
-    test('tells what is wrong with a query', async () => {
+    test('reports what is wrong with a query', async () => {
       expect(codeOf(await store.query('SELECT FROM WHERE').catch((error) => error))).toBe('QUERY_SYNTAX');
       expect(codeOf(await store.query('SELECT frobnicate(v) FROM reading').catch((error) => error))).toBe(
         'QUERY_UNSUPPORTED',
@@ -180,7 +180,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       ]);
     });
 
-    test('an answer that breaks off after its header is STORE_UNREACHABLE, not silence', async () => {
+    test('a response cut off after its header is STORE_UNREACHABLE, not silence', async () => {
       const server = createServer((request, response) => {
         request.resume();
         response.writeHead(200, { 'content-type': 'application/json', 'x-influxdb-version': '1.8.10' });
@@ -195,7 +195,7 @@ export function timeSeriesStoreContract(name: string, start: () => Promise<Store
       server.close();
     });
 
-    test('calls at once do not disturb each other', async () => {
+    test('concurrent calls do not interfere', async () => {
       // Create the shard with a point that is written again below.
       if (under.needsShardFirst === true) await store.write([point({ v: 0 })]);
       const results = await Promise.all(

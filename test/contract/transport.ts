@@ -73,14 +73,14 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
       await eventually(() => expect(sizes).toEqual([0, 1_000_000]));
     });
 
-    it('drops and counts what is sent to a peer that is not there', async () => {
+    it('drops and counts frames sent to an absent peer', async () => {
       expect(a.send('nobody', 't', Buffer.of(1))).toBe(false);
       under.introduce(a, b);
       expect(a.send('b', 't', Buffer.of(1))).toBe(false);
       expect(a.counters().droppedNotConnected).toBe(2);
     });
 
-    it('drops and counts what comes for a channel without a listener', async () => {
+    it('drops and counts frames for a channel without a listener', async () => {
       await connected();
       const stop = b.onFrame('u', () => {});
       stop();
@@ -106,7 +106,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
       await bothUp();
     });
 
-    it('tells of each up and each down, and that a peer which stopped refuses', async () => {
+    it('reports each up and down, and that a stopped peer refuses connections', async () => {
       const events: string[] = [];
       a.onPeerUp((peer) => events.push(`${peer} up`));
       a.onPeerDown((peer, { refused }: PeerDown) => events.push(`${peer} down, refused ${refused}`));
@@ -119,7 +119,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
       expect(events).toHaveLength(2);
     });
 
-    it('tells a cut from a death', async () => {
+    it('distinguishes a partition from a crash', async () => {
       const downs: PeerDown[] = [];
       a.onPeerDown((_, down) => downs.push(down));
       under.introduce(a, b, true);
@@ -129,7 +129,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
       await eventually(() => expect(downs).toEqual([{ refused: false }]));
     });
 
-    describe('with the stamps of hybrid clocks', () => {
+    describe('with hybrid clock timestamps', () => {
       const HOUR_MS = 3_600_000;
       let stamps: (number | undefined)[];
 
@@ -142,7 +142,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
         });
       });
 
-      it('says of frames and streams when they were sent, in an order that both ends keep', async () => {
+      it('gives frames and streams their send time, in an order that both ends keep', async () => {
         await connected();
         const before = a.hlc.now();
         a.send('b', 'stamped', Buffer.of(1));
@@ -166,7 +166,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
         await ahead.stop();
       });
 
-      it('refuses the stamps of one that is an hour ahead, and takes what comes with them', async () => {
+      it('refuses the timestamps of a clock an hour ahead, but accepts their payloads', async () => {
         const ahead = await under.open({ site: 'home', name: 'ahead' }, HOUR_MS);
         under.introduce(ahead, b);
         under.introduce(b, ahead);
@@ -219,7 +219,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
       expect(b.counters().streamsReceived).toBe(2);
     });
 
-    it('fails a stream that its receiver does not take, with its reason and without its internals', async () => {
+    it('fails a stream that its receiver rejects, with the reason but no internals', async () => {
       await connected();
       const send = (channel: string) => a.sendStream('b', channel, Buffer.alloc(0), [Buffer.alloc(10)]);
       b.onStream('fails', async () => {
@@ -262,7 +262,7 @@ export function transportContract(name: string, setUp: () => Promise<TransportsU
       await eventually(() => expect(seen).toEqual(['RPC_UNREACHABLE']));
     });
 
-    it('fails a stream whose connection ends, though neither source nor receiver moves', async () => {
+    it('fails a stream whose connection ends, though source and receiver are idle', async () => {
       await connected();
       const begun = Promise.withResolvers<void>();
       b.onStream('s', async () => {

@@ -37,7 +37,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
   };
   const allOf = (code: string): string[] => Array.from({ length: isAsked ? 3 : 2 }, () => code);
 
-  test('finds out what becomes of a point that comes again', async () => {
+  test('detects how duplicate points are handled', async () => {
     const store = open({});
     expect(await store.probe()).toBe(rewrites);
     if (isAsked) expect(await store.query('SHOW MEASUREMENTS WITH MEASUREMENT =~ /probe/')).toEqual([]);
@@ -48,7 +48,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     expect(await away.write([])).toEqual({ rejected: [] });
   });
 
-  test('a server that is away is STORE_UNREACHABLE, and works at once when it is back', async () => {
+  test('a server that is down is STORE_UNREACHABLE, and works at once when it is back', async () => {
     const proxy = new FaultyProxy(config().url);
     await proxy.start();
     const far = open({ url: proxy.url, timeoutMs: 2_000 });
@@ -77,7 +77,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     await proxy.stop();
   });
 
-  test('a fault of the server is STORE_UNREACHABLE and turns nobody away', async () => {
+  test('a server error is STORE_UNREACHABLE and rejects no points', async () => {
     let isIll = true;
     const server = createServer((request, response) => {
       request.resume();
@@ -109,7 +109,7 @@ export function writtenStoreTests({ config, open, isAsked, rewrites }: WrittenSt
     await proxy.stop();
   });
 
-  test('close ends what is under way, and nothing works after it', async () => {
+  test('close ends in-flight calls, and later calls fail', async () => {
     const proxy = new FaultyProxy(config().url);
     await proxy.start();
     proxy.hang();

@@ -52,7 +52,7 @@ describe('a fleet against a real broker', () => {
     expect([...readings.values()].every((payloads) => payloads.size === 1)).toBe(true);
   });
 
-  it('has counted everything before its devices leave', async () => {
+  it('has counted everything before its devices disconnect', async () => {
     const only = await broker();
     const running = await run({ brokers: [only.url], fleets: [simulated] });
     await eventually(() => expect(running.summary().acknowledged).toBeGreaterThan(100));
@@ -66,7 +66,7 @@ describe('a fleet against a real broker', () => {
     expect(offline()).toBe(DEVICES);
   });
 
-  it('follows the shadow of a device, and says what it cannot do', async () => {
+  it('follows the shadow of a device, and reports unsupported settings', async () => {
     const only = await broker();
     const slow = { kind: 'simulated', prefix: 'slow', count: 1, intervalMs: 3_600_000 };
     await run({ brokers: [only.url], fleets: [slow], shadows: true });
@@ -131,7 +131,7 @@ describe('a fleet against a real broker', () => {
     await eventually(() => expect(replies().at(-1)).toMatchObject({ id: 'c2', code: 'DEVICE_METHOD_UNKNOWN' }));
   });
 
-  it('says online, what it is, and offline at the end, all retained', async () => {
+  it('publishes online, its description, and finally offline, all retained', async () => {
     const only = await broker();
     const running = await run({
       brokers: [only.url],
@@ -151,7 +151,7 @@ describe('a fleet against a real broker', () => {
     expect(running.summary().sent).toBe(5);
   });
 
-  it('drops at the bound only, and declares what it dropped: received + declared = sent', async () => {
+  it('drops only at the limit, and declares the drops: received + declared = sent', async () => {
     const only = await broker();
     const running = await run({
       brokers: [only.url],

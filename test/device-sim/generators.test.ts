@@ -31,7 +31,7 @@ describe('autoregressive noise', () => {
     expect(Math.sqrt(mean(values.map((v) => v * v)))).toBeCloseTo(2, 0);
   });
 
-  it('as a function of time goes through the same points and straight between them', () => {
+  it('as a function of time interpolates linearly between the same points', () => {
     const shape = { sd: 1, timeS: 30 };
     const points = series(50, autoregressive(seededRandom(2), shape, STEP_MS));
     const at = autoregressiveAt(seededRandom(2), shape, STEP_MS);
@@ -50,7 +50,7 @@ describe('shapes', () => {
     expect(diurnal(shape, 39)).toBeCloseTo(23);
   });
 
-  it('walk at random and stay between their walls', () => {
+  it('walk at random and stay within their bounds', () => {
     const walk = randomWalk(seededRandom(3), { start: 500, sdPerMinute: 400, min: 400, max: 600 }, STEP_MS);
     const values = series(5_000, walk);
     expect(Math.min(...values)).toBeGreaterThanOrEqual(400);
@@ -102,7 +102,7 @@ describe('a device', () => {
 });
 
 describe('events', () => {
-  it('come to all sensors of a room at once, or to each by itself', () => {
+  it('reach all sensors of a room at once, or each separately', () => {
     const shape = { kind: 'events', rest: 0, active: 5, everyS: 60, durationS: 30 };
     const metrics = metricsSchema.parse({ door: { ...shape, ofRoom: true }, motion: shape });
     const valuesOf = (device: string): { door: string; motion: string } => {

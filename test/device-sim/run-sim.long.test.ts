@@ -39,7 +39,7 @@ describe('lattice sim as a process', () => {
   });
   afterEach(() => broker.kill());
 
-  it('ends by itself with the summary when it has sent what it should', async () => {
+  it('exits with the summary when it has sent everything', async () => {
     const { ended } = run({ brokers: [broker.url], devices: 5, intervalMs: 50, readings: 60, seed: 4, json: true });
     const { code, output } = await ended;
     const summary = JSON.parse(output) as Summary;
@@ -100,7 +100,7 @@ describe('lattice sim as a process', () => {
     expect((await ended).code).toBe(0);
   });
 
-  it('exits 1 when readings are left without an answer, 3 when nothing ever answered', async () => {
+  it('exits 1 when readings are unacknowledged, 3 when nothing ever responded', async () => {
     const lost = run({ brokers: [broker.url], devices: 2, intervalMs: 50 });
     await eventually(() => expect(broker.readings().size).toBeGreaterThan(5));
     const url = broker.url;
@@ -144,7 +144,7 @@ describe('lattice sim as a process', () => {
     });
   });
 
-  it('leaves the first simulated fleet out when it is to have no devices, and replays the motes', async () => {
+  it('omits the first simulated fleet when it has no devices, and replays the motes', async () => {
     const scenarioFile = new URL('../../device-sim/scenarios/demo.yaml', import.meta.url).pathname;
     const { code, output } = await run({ scenarioFile, dryRun: true, readings: 40, devices: 0 }).ended;
     expect(code).toBe(0);
@@ -156,7 +156,7 @@ describe('lattice sim as a process', () => {
     expect(topics.every((topic) => /\/mote-[1-4]\/state$|^tele\/|^zigbee2mqtt\//.test(topic))).toBe(true);
   });
 
-  it('names faults of options as those of a scenario', async () => {
+  it('reports option errors like scenario errors', async () => {
     expect((await run({ devices: 0, dryRun: true }).ended).output).toBe('SCENARIO_INVALID');
   });
 });

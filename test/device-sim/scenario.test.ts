@@ -25,7 +25,7 @@ describe('a scenario', () => {
     folder = undefined;
   });
 
-  it('names every fault with its path', async () => {
+  it('names every error with its path', async () => {
     folder = await mkdtemp(join(tmpdir(), 'lattice-scenario-'));
     const file = join(folder, 'bad.yaml');
     await writeFile(
@@ -52,7 +52,7 @@ fleets:
     expect(text).toContain('password:');
   });
 
-  it('tells faults of single values and of what does not fit together at once', () => {
+  it('reports invalid values and conflicting settings together', () => {
     const faults = [
       { kind: 'stuck', metric: 'colour', durationS: 1, atS: 1 },
       { kind: 'dropout', durationS: 1 },

@@ -17,11 +17,11 @@ it.each([
   expect(faultsOf(input)).toEqual([message]);
 });
 
-it('a user name with its password, the site key alone and neither are well', () => {
+it('accepts a user name with its password, the site key alone, or neither', () => {
   expect([{ username: 'ann', password: 'secret' }, { siteKey: 'key' }, {}].map(faultsOf)).toEqual([[], [], []]);
 });
 
-it('says that it found no sensor when it is to print one reading', async () => {
+it('reports that it found no sensor when asked to print one reading', async () => {
   const [out, error] = [process.stdout, process.stderr].map((stream) =>
     vi.spyOn(stream, 'write').mockImplementation(() => true),
   );

@@ -45,7 +45,7 @@ describe.skipIf(!isMounted)(`a card that is full${reason}`, () => {
     return shim;
   };
 
-  it('does not keep the shim from starting, and the broker from its readings', async () => {
+  it('does not stop the shim from starting or from publishing its readings', async () => {
     const first = await start();
     await eventually(() => expect(broker.readings().size).toBeGreaterThan(0));
     await first.stop();

@@ -57,7 +57,7 @@ async function setUp(boot: string) {
   return { clock, kept, faults, kinds, sent, acknowledge, disk, link, live, turn };
 }
 
-it('writes nothing while the broker takes readings, and many at a time while it is away', async () => {
+it('writes nothing while the broker accepts readings, and batches while it is down', async () => {
   const { clock, kept, sent, acknowledge, link, live, turn } = await setUp('b1');
   link.isUp = true;
   live.linkUp();
@@ -82,7 +82,7 @@ it('writes nothing while the broker takes readings, and many at a time while it 
   expect(sent.map(({ seq }) => seq)).toEqual([1, 3]);
 });
 
-it('ends without losing anything, or numbering anything twice', async () => {
+it('stops without losing readings or reusing sequence numbers', async () => {
   const first = await setUp('b1');
   first.link.isUp = true;
   first.live.linkUp();
@@ -102,7 +102,7 @@ it('ends without losing anything, or numbering anything twice', async () => {
   expect(second.sent.at(-1)).toEqual({ seq: 1, boot: 'b2', x: 3 });
 });
 
-it('has on the disk what the broker had not acknowledged when it went away, and not for longer than that', async () => {
+it('keeps unacknowledged readings on disk when the broker goes down, and no longer than needed', async () => {
   const first = await setUp('b1');
   first.link.isUp = true;
   first.live.add('{"x":0}');
@@ -124,7 +124,7 @@ it('has on the disk what the broker had not acknowledged when it went away, and 
   expect(third.sent).toEqual([]);
 });
 
-it('gives nobody for the present what has waited for a minute', async () => {
+it('does not present a reading that waited a minute as current', async () => {
   const { clock, kinds, link, live } = await setUp('b1');
   live.add(`{"ts":${clock.wallMs()},"x":0}`);
   clock.advance(100_000);
@@ -134,7 +134,7 @@ it('gives nobody for the present what has waited for a minute', async () => {
   expect(kinds).toEqual(['backfill', 'state']);
 });
 
-it('keeps in memory what a full disk refuses, as much as there is room for', async () => {
+it('keeps in memory what a full disk refuses, up to its limit', async () => {
   const { clock, kept, faults, disk, live, turn } = await setUp('b1');
   disk.isFull = true;
   const long = 'x'.repeat(10_000);

@@ -4,7 +4,7 @@ import { type Item, Packer } from '../../firmware-shim/packs.ts';
 
 const NOW_MS = 1_800_000_000_000;
 
-it('sends what is new one by one, and what has waited many at a time, each once', () => {
+it('sends new readings singly and the backlog in batches, each once', () => {
   const items: Item[] = [];
   const packer = new Packer({ site: 'home', device: 'pi' }, (item) => items.push(item));
   const reading = (seq: number, ageMs: number | undefined, boot = 'b') => {

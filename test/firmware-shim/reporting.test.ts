@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { Reporting } from '../../firmware-shim/reporting.ts';
 
-it('tells everything at each look where nothing else is set', () => {
+it('reports everything on each sample by default', () => {
   const reporting = new Reporting();
   for (const nowMs of [0, 1, 2]) expect(reporting.select({ a: 1, b: null }, {}, nowMs)).toEqual({ a: 1, b: null });
 });
 
-it('tells what has left its dead-band at once, and the rest after the interval', () => {
+it('reports values outside their dead-band at once, and the rest after the interval', () => {
   const reporting = new Reporting();
   const settings = { publishIntervalMs: 60_000, deadBand: { temperature: 0.5 } };
   const look = (nowMs: number, temperature: number | null, door = false) =>
@@ -23,7 +23,7 @@ it('tells what has left its dead-band at once, and the rest after the interval',
   expect(look(90_000, 20.6, true)).toEqual({ temperature: 20.6, door: true });
 });
 
-it('tells a value within its dead-band every ten minutes where no interval is set', () => {
+it('reports a value within its dead-band every ten minutes when no interval is set', () => {
   const reporting = new Reporting();
   const settings = { deadBand: { temperature: 0.5 } };
   expect(reporting.select({ temperature: 20, load1: 1 }, settings, 0)).toEqual({ temperature: 20, load1: 1 });

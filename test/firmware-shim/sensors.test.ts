@@ -5,7 +5,7 @@ import { SensorNames } from '../../firmware-shim/sensor-names.ts';
 import { Sensors } from '../../firmware-shim/sensors.ts';
 import { FakeSysfs } from './fake-sysfs.ts';
 
-it('a driver that hangs is left out after 2 s, and not started again before it is back', async () => {
+it('a hung driver is skipped after 2 s, and not started again until it returns', async () => {
   const clock = new VirtualClock();
   const blocked = Promise.withResolvers<string>();
   let reads = 0;
@@ -67,7 +67,7 @@ describe('the sensors of a Pi', () => {
     expect(disk_used).toBeLessThanOrEqual(100);
   });
 
-  it('that are unplugged are unavailable, keep others their names, and come back under their own', async () => {
+  it('that are unplugged are unavailable, do not rename others, and return under their own names', async () => {
     await sensors.read();
     await sysfs.unplug('sys/bus/iio/devices/iio:device0');
     const without = await sensors.read();
@@ -78,7 +78,7 @@ describe('the sensors of a Pi', () => {
     expect(await sensors.read()).toMatchObject({ temperature: 19, temperature_2: 35 });
   });
 
-  it('are known by their plug, whatever number the kernel gives them, and after a restart too', async () => {
+  it('are identified by their port, whatever their kernel number, also after a restart', async () => {
     const [kitchen, cellar] = ['1-0076', '1-0077'].map((at) => `sys/devices/platform/soc/fe804000.i2c/i2c-1/${at}`);
     const plug = async (device: string, number: number, milliCel: string) => {
       await sysfs.write(`${device}/iio:device${number}/in_temp_input`, milliCel);
@@ -103,7 +103,7 @@ describe('the sensors of a Pi', () => {
     expect(await start()).toMatchObject({ temperature: null, temperature_2: 11, temperature_3: 35 });
   });
 
-  it('of a 1-Wire bus are read old style and new, but for what was not measured', async () => {
+  it('of a 1-Wire bus are read in the old and new format, except unmeasured values', async () => {
     const devices = 'sys/bus/w1/devices';
     await sysfs.write(`${devices}/28-0316a2795aff/temperature`, '18437');
     await sysfs.write(`${devices}/28-0316a2795a00/temperature`, '85000');
@@ -118,7 +118,7 @@ describe('the sensors of a Pi', () => {
     expect(temperature_5).toBeUndefined();
   });
 
-  it('of a Pi tell when its power supply is too weak, and when it slows down', async () => {
+  it('of a Pi report undervoltage and throttling', async () => {
     await sysfs.write('sys/class/hwmon/hwmon8/name', 'rpi_volt');
     await sysfs.write('sys/class/hwmon/hwmon8/in0_lcrit_alarm', '1');
     await sysfs.write('sys/bus/platform/devices/soc:firmware/get_throttled', '50000');
@@ -127,7 +127,7 @@ describe('the sensors of a Pi', () => {
     expect(await sensors.read()).toMatchObject({ throttled: true });
   });
 
-  it('that give nonsense or nothing are unavailable, and the others go on', async () => {
+  it('that give invalid data or none are unavailable, and the others continue', async () => {
     await sensors.read();
     await sysfs.write('sys/class/thermal/thermal_zone0/temp', 'garbage');
     await sysfs.write('sys/bus/iio/devices/iio:device0/in_temp_input', '');
@@ -147,7 +147,7 @@ describe('the sensors of a Pi', () => {
     expect(Object.keys(await some.read())).toEqual(['load1', 'load5']);
   });
 
-  it('of a machine without any are none', async () => {
+  it('are empty on a machine without any', async () => {
     const empty = await FakeSysfs.create({});
     const some = new Sensors({
       fs: nodeSensorFs(empty.root),

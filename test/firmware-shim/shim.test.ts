@@ -66,7 +66,7 @@ describe('a shim in this process', () => {
     shim = undefined;
   });
 
-  it('says what it is and publishes its sensors, numbered from 1', async () => {
+  it('describes itself and publishes its sensors, numbered from 1', async () => {
     const running = await start({ intervalMs: 100 });
     expect(running.sensors).toContain('pressure');
     await eventually(() => expect(broker.readings().size).toBeGreaterThanOrEqual(3));
@@ -80,7 +80,7 @@ describe('a shim in this process', () => {
     expect(broker.received.at(-1)).toMatchObject({ kind: 'availability', payload: 'offline' });
   });
 
-  it('follows its shadow, keeps what it was told, and says what it refuses', async () => {
+  it('follows its shadow, persists the settings, and reports those it refuses', async () => {
     const tell = (desired: object, version: number) =>
       broker.say('mesh/v1/home/pi/shadow/update/delta', JSON.stringify({ version, state: desired }));
     const reported = () =>
@@ -111,7 +111,7 @@ describe('a shim in this process', () => {
     await eventually(() => expect(broker.readings().size).toBeGreaterThan(before + 2));
   });
 
-  it('says that a sensor is unavailable while it is unplugged, and goes on by itself when it is back', async () => {
+  it('reports a sensor as unavailable while it is unplugged, and resumes when it is back', async () => {
     await start({ intervalMs: 100 });
     const last = () => JSON.parse(broker.received.findLast(({ kind }) => kind === 'state')?.payload ?? '{}');
     await eventually(() => expect(last()).toMatchObject({ temperature: 21.53 }));
@@ -123,7 +123,7 @@ describe('a shim in this process', () => {
     await eventually(() => expect(last()).toMatchObject({ temperature: 19, humidity: null }));
   });
 
-  it('tells what its shadow wants told: by exception, and the rest at an interval', async () => {
+  it('reports as its shadow specifies: by exception, and the rest at an interval', async () => {
     const desired = { intervalMs: 100, publishIntervalMs: 3_600_000, deadBand: { temperature: 1 } };
     await start();
     await eventually(() => expect(broker.received.some(({ kind }) => kind === 'shadow/get')).toBe(true));
@@ -140,7 +140,7 @@ describe('a shim in this process', () => {
     expect(told).toEqual({ temperature: 23 });
   });
 
-  it('keeps readings while the broker is away, with their stamps, and goes on under the same numbers', async () => {
+  it('buffers readings with their timestamps while the broker is down, and continues the sequence', async () => {
     const running = await start();
     await eventually(() => expect(broker.readings().size).toBe(1));
     await broker.kill();
@@ -161,7 +161,7 @@ describe('a shim in this process', () => {
     expect(new Set(states.map((payload) => JSON.parse(payload).boot)).size).toBe(1);
   });
 
-  it('gives the newest first after an outage if told so, each once, and goes on where a crash ended it', async () => {
+  it('sends newest first after an outage if configured, each once, and resumes after a crash', async () => {
     const backfill = { buffer: { backfill: 'newest-first' } };
     const running = await start(backfill);
     await eventually(() => expect(broker.readings().size).toBe(1));
@@ -185,7 +185,7 @@ describe('a shim in this process', () => {
     expect(broker.received.filter(({ kind }) => kind === 'gap')).toEqual([]);
   });
 
-  it('drops the oldest at its bound and declares exactly those', async () => {
+  it('drops the oldest at its limit and declares exactly those', async () => {
     await broker.kill();
     const running = await start({ buffer: { bytesMax: 64 * 1024 } });
     const one = client();
@@ -208,7 +208,7 @@ describe('a shim in this process', () => {
     expect(seen.size).toBe(count + 1);
   });
 
-  it('declares after a restart what was dropped while it could tell nobody', async () => {
+  it('declares after a restart what was dropped while it was offline', async () => {
     await broker.kill();
     const bound = { buffer: { bytesMax: 64 * 1024 } };
     const first = await start(bound);
@@ -233,7 +233,7 @@ describe('a shim in this process', () => {
     expect([seen.size, Math.max(...seen)]).toEqual([all, all]);
   });
 
-  it('counts under a new boot id from where the end of its log may be lost, and keeps the old one before', async () => {
+  it('uses a new boot id from where its log tail may be lost, and the old one before that', async () => {
     const first = await start();
     await eventually(() => expect(broker.readings().size).toBe(1));
     await broker.kill();
@@ -312,7 +312,7 @@ describeWithPeers('a shim process', ['mosquitto_sub'], () => {
     return seen;
   };
 
-  it('loses no reading that its socket said ok to, killed with SIGKILL while the broker is away', async () => {
+  it('loses no reading that its socket acknowledged, after SIGKILL while the broker is down', async () => {
     const configFile = join(folder, 'shim.yaml');
     await writeFile(configFile, JSON.stringify(configOf()));
     shim = new ShimProcess(configFile);

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { FakeSysfs } from './fake-sysfs.ts';
 import { ShimProcess } from './shim-process.ts';
 
-it('ends in order though it is told so twice, as a release on trial is: by systemd, and by who watches over it', async () => {
+it('stops cleanly when signalled twice, as a trial release is: by systemd and by its supervisor', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'lattice-signals-'));
   const sysfs = await FakeSysfs.create();
   const config = {

@@ -35,7 +35,7 @@ describe("the shim's socket", () => {
     await rm(folder, { recursive: true });
   });
 
-  it('listens also where the path is longer than the system has it for a socket', async () => {
+  it('also listens on a path longer than the system limit for sockets', async () => {
     const long = join(folder, 'l'.repeat(100));
     await mkdir(long);
     server = await listenOnSocket({ path: join(long, 'readings.sock'), accept });
@@ -62,7 +62,7 @@ describe("the shim's socket", () => {
     expect(accepted).toEqual(['first', 'second', 'last']);
   });
 
-  it('throws a line away that has no end, and hears the next; other clients notice nothing', async () => {
+  it('discards an endless line and reads the next; other clients are unaffected', async () => {
     server = await listenOnSocket({ path, accept });
     const [noisy, quiet] = [client(), client()];
     noisy.write('x'.repeat(200_000));
@@ -74,12 +74,12 @@ describe("the shim's socket", () => {
     expect(noisy.answers.slice(1)).toEqual(['ok', 'ok']);
   });
 
-  it('is for its owner alone', async () => {
+  it('is accessible only to its owner', async () => {
     server = await listenOnSocket({ path, accept });
     expect((await stat(path)).mode & 0o777).toBe(0o600);
   });
 
-  it('takes the place of a socket that nobody listens on, not of one that is used, nor of a file', async () => {
+  it('replaces a stale socket, but not one in use or a file', async () => {
     server = await listenOnSocket({ path, accept });
     await expect(listenOnSocket({ path, accept })).rejects.toMatchObject({ code: 'DATA_LOCKED' });
     const file = join(folder, 'file');

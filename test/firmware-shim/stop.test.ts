@@ -15,7 +15,7 @@ import { FakeSysfs } from './fake-sysfs.ts';
 /** The process exits after four seconds, losing anything still in memory; see core/process/host.ts. */
 const STOP_MS_MAX = 4_000;
 
-it('what waits in memory is on the disk in time when it is stopped, though a thermometer takes long', async () => {
+it('flushes buffered readings to disk in time on stop, despite a slow thermometer', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'lattice-stop-'));
   const sysfs = await FakeSysfs.create();
   const broker = await new PlainBroker().start();

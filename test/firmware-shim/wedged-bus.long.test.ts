@@ -7,7 +7,7 @@ import { nodeSensorFs } from '../../firmware-shim/sensor-fs.ts';
 import { Sensors } from '../../firmware-shim/sensors.ts';
 import { FakeSysfs } from './fake-sysfs.ts';
 
-it('thermometers on a bus that is wedged hold up nothing else, however many there are', async () => {
+it('thermometers on a wedged bus block nothing else, however many there are', async () => {
   const sysfs = await FakeSysfs.create();
   const thermometers = ['1', '2', '3', '4', '5'].map((digit) => {
     const folder = join(sysfs.root, 'sys/bus/w1/devices', `28-00000000000${digit}`);

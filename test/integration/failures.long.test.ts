@@ -38,7 +38,7 @@ describe('SIGKILL while readings flow', () => {
   });
 
   it.each(['broker-1', 'broker-2', 'gateway-1', 'gateway-2', 'gateway-3', 'store', 'sim', 'shim'])(
-    'of %s: it is started again, and readings are stored as before',
+    'of %s: it restarts, and readings are stored as before',
     async (name) => {
       const pid = await pidOf(name);
       process.kill(pid, 'SIGKILL');
@@ -62,8 +62,8 @@ describe('SIGKILL while readings flow', () => {
   });
 });
 
-describe('a store that is away', () => {
-  it('costs time and no readings', async () => {
+describe('a store outage', () => {
+  it('delays readings but loses none', async () => {
     const { pid } = mesh.endpoints.store;
     const storePid = (await pidOf('store')) || pid;
     await freeze(storePid);
@@ -101,7 +101,7 @@ describe('the doctor', () => {
 });
 
 describe('Ctrl-C', () => {
-  it('stops everything, leaves no process, and the next start goes on from the data', async () => {
+  it('stops everything, leaves no process, and the next start resumes from the data', async () => {
     const before = await status();
     const pids = [
       mesh.pid,

@@ -24,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => mesh?.destroy());
 
 describe('lattice up', () => {
-  it('runs as separate processes, and keeps its secrets to its owner', async () => {
+  it('runs as separate processes, with secrets readable only by its owner', async () => {
     const { brokers, gateways, store } = mesh.endpoints;
     const pids = [...brokers, ...gateways, store].map(({ pid }) => pid);
     expect(new Set(pids).size).toBe(6);
@@ -70,7 +70,7 @@ describe('lattice up', () => {
     });
   });
 
-  it('closes the account, and the store counts the same', async () => {
+  it("balances the delivery accounting, and the store's count matches", async () => {
     await eventually(async () => {
       const { code, stdout } = await lattice('status', '--json', '--data', mesh.dataDir);
       const status = JSON.parse(stdout);
@@ -83,7 +83,7 @@ describe('lattice up', () => {
     });
   });
 
-  it('answers questions about the whole fleet, the same at every gateway', async () => {
+  it('answers fleet-wide queries, the same at every gateway', async () => {
     await eventually(async () => {
       const { code, stdout } = await lattice('query', 'distinct(device) by site', '--json', '--data', mesh.dataDir);
       expect(code).toBe(0);
@@ -115,7 +115,7 @@ describe('lattice up', () => {
     expect(code).toBe(0);
   });
 
-  it('agrees on time, and tells it to devices', async () => {
+  it('synchronizes time, and serves it to devices', async () => {
     await eventually(async () => {
       const { code, stdout } = await lattice('time', '--data', mesh.dataDir);
       expect(stdout).toMatch(/Mesh time {2}.*, relative \(gateway-\d is the master/);
@@ -129,7 +129,7 @@ describe('lattice up', () => {
     });
   });
 
-  it('shows what its leader does by the clock, and does it at once when told to', async () => {
+  it("shows its leader's scheduled jobs, and runs them on demand", async () => {
     // Retry in case a scheduled run is in progress.
     const last = await eventually(async () => {
       const { code, stdout, stderr } = await lattice('jobs', 'run', 'rollups', '--json', '--data', mesh.dataDir);
@@ -143,7 +143,7 @@ describe('lattice up', () => {
     expect(rollups.last.startedAtMs).toBeGreaterThanOrEqual(last.startedAtMs);
   });
 
-  it('tells the shim by its shadow how often to look, and what it cannot do', async () => {
+  it("sets the shim's sampling interval by its shadow, and reports unsupported settings", async () => {
     const device = 'this-machine';
     const shadow = (...args: string[]) => lattice('shadow', ...args, '--json', '--data', mesh.dataDir);
     expect(await shadow('set', device, 'intervalMs', '1500', 'colour', 'red')).toMatchObject({ code: 0 });
@@ -154,7 +154,7 @@ describe('lattice up', () => {
     });
   });
 
-  it('tells a taken port by its number and the option', async () => {
+  it('reports a port in use with its number and option', async () => {
     const { code, stderr } = await lattice(
       'up',
       '--data',
@@ -182,7 +182,7 @@ describe('lattice up', () => {
   });
 });
 
-describeWithPeers('the time of the mesh, asked by chronyd', ['chronyd'], () => {
+describeWithPeers('mesh time, queried by chronyd', ['chronyd'], () => {
   it('is served to NTP clients by `lattice time serve`, which follows as devices do', async () => {
     const port = mesh.portBase + 30;
     const args = [ENTRY, 'time', 'serve', '--data', mesh.dataDir, '--port', String(port)];
@@ -197,7 +197,7 @@ describeWithPeers('the time of the mesh, asked by chronyd', ['chronyd'], () => {
   });
 });
 
-describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_sub', 'curl'], () => {
+describeWithPeers('third-party clients', ['mosquitto_pub', 'mosquitto_sub', 'curl'], () => {
   it('carries a reading from a client at one broker to a subscriber at the other', async () => {
     const subscriber = spawn('mosquitto_sub', [
       ...mesh.mosquittoArgs(1),
@@ -245,7 +245,7 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
     expect((await curlQuery('SHOW DATABASES', 'operator:wrong')).stdout).toContain('authorization failed');
   });
 
-  it('tells refused readings in a topic that can be subscribed to, and loses nothing else', async () => {
+  it('publishes rejected readings to a subscribable topic, and loses nothing else', async () => {
     const subscriber = spawn('mosquitto_sub', [...mesh.mosquittoArgs(0), '-t', 'mesh/v1/+/+/deadletter', '-W', '120']);
     const letters: { code: string; topic: string }[] = [];
     createInterface({ input: subscriber.stdout }).on('line', (line) => letters.push(JSON.parse(line)));
@@ -270,7 +270,7 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
     });
   });
 
-  it('cuts off a client that sends 2 MiB or writes outside of the mesh, and says why in the log', async () => {
+  it('disconnects a client that sends 2 MiB or writes outside the mesh, and logs why', async () => {
     const big = await run(
       'mosquitto_pub',
       [...mesh.mosquittoArgs(0), '-q', '1', '-t', 'mesh/v1/home/big/state', '-s'],
@@ -305,7 +305,7 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
     expect(config.cmps.temperature).toMatchObject({ p: 'sensor', dev_cla: 'temperature', unit_of_meas: '°C' });
   });
 
-  it('takes MQTT over WebSocket', async () => {
+  it('accepts MQTT over WebSocket', async () => {
     const { host, wsPort } = mesh.broker(0);
     const { username, password } = mesh.endpoints;
     const client = await mqtt.connectAsync(`ws://${host}:${wsPort}`, { username, password, protocolVersion: 4 });
@@ -317,7 +317,7 @@ describeWithPeers('clients that we did not write', ['mosquitto_pub', 'mosquitto_
 });
 
 describeWithPeers('the console of a running mesh', ['chromium'], () => {
-  it('shows the fleet, the account and a chart, after one click on the printed address', async () => {
+  it('shows the fleet, the accounting and a chart, after one click on the printed address', async () => {
     const browser = await launchBrowser();
     try {
       const page = await browser.context.newPage();

@@ -27,7 +27,7 @@ beforeAll(async () => {
 afterAll(() => mesh?.destroy());
 
 describe('shards that move', () => {
-  it('do so while readings flow, and each is stored once, whatever becomes of the gateways', async () => {
+  it('do so while readings flow, and each is stored once, whatever happens to the gateways', async () => {
     const fleet = runFleet(mesh, 'moved', 26);
     await eventually(async () => expect(await countOf(mesh, 'moved')).toBeGreaterThan(200));
     await ownerDies();

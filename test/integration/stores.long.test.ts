@@ -33,7 +33,7 @@ async function countOf(measurement: string, own?: number): Promise<number> {
   return results[0]?.series?.[0]?.values[0]?.[1] ?? 0;
 }
 
-it('readings are spread, and history that is written to any of them', async () => {
+it('readings are distributed, as is history written to any store', async () => {
   await eventually(async () => expect(await countOf('reading')).toBeGreaterThan(100));
   const startS = Math.floor(Date.now() / 1_000) - 3 * DAY_S;
   const lines = Array.from({ length: HISTORY }, (_, n) => `history,device=d${n % 50} seq=${n}i ${startS + n}`).join(
@@ -48,7 +48,7 @@ it('readings are spread, and history that is written to any of them', async () =
   expect(await countOf('history')).toBe(HISTORY);
 });
 
-it('one loses its disk: questions are answered in full, and it is repaired from the others', async () => {
+it('one loses its disk: query results are complete, and it is repaired from the others', async () => {
   const before = await countOf('history', 1);
   const pid = await processOf(mesh, 'store-2');
   await freeze(pid);
@@ -68,7 +68,7 @@ it('one loses its disk: questions are answered in full, and it is repaired from 
   );
 });
 
-it('the account closes', async () => {
+it('the delivery accounting balances', async () => {
   await eventually(async () => {
     const { code, stdout } = await lattice('status', '--json', '--data', mesh.dataDir);
     const { account, storeLacks } = JSON.parse(stdout);

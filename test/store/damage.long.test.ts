@@ -44,7 +44,7 @@ it('loses nothing to a flipped bit and a truncated index', async () => {
   expect((await command('store', 'check')).code).toBe(0);
 });
 
-it('reports a spoiled chunk before any query, and warns only the queries that touch it', async () => {
+it('reports a corrupt chunk before any query, and warns only the queries that touch it', async () => {
   await restart(() => {
     cpSync(storeFolder(node), join(node.dataDir, 'saved'), { recursive: true });
     left = READINGS - spoilFirstChunk(largestFile());

@@ -55,7 +55,7 @@ async function values(url: string): Promise<unknown[]> {
 }
 
 describe('fences as text', () => {
-  test('go there and back, and what is none is undefined', () => {
+  test('round-trip, and invalid text is undefined', () => {
     for (const one of [leader(0), leader(7), { scope: 'a.b_c-d', token: Number.MAX_SAFE_INTEGER }]) {
       expect(parseFence(formatFence(one))).toEqual(one);
     }
@@ -83,7 +83,7 @@ describe('a store with fences', () => {
     expect(health.bytes).toBeGreaterThan(1_000);
   });
 
-  test('answers 409 with the code, and 400 to what is no fence', async () => {
+  test('responds 409 with the code, and 400 to an invalid fence', async () => {
     const { detail } = await start(join(folder.path, 'data'));
     const write = (fence: string) => sendLines(detail.url, 'lattice', 'm v=1 1', { 'x-lattice-fence': fence });
     expect((await write('a:3')).status).toBe(204);
@@ -95,7 +95,7 @@ describe('a store with fences', () => {
     expect((await write('a')).status).toBe(400);
   });
 
-  test('keeps to the order in which writes came, within one commit', async () => {
+  test('keeps the arrival order of writes within one commit', async () => {
     const { dataDir, limits } = await storeConfig(join(folder.path, 'data'));
     const engine = await openEngine({ dataDir, clock: systemClock, limits });
     stops.push(() => engine.close());
@@ -118,8 +118,8 @@ describe('a store with fences', () => {
   });
 });
 
-describe('an old leader that stood still', () => {
-  test('is refused when it goes on, also by a store that was killed in between', async () => {
+describe('an old leader that stalled', () => {
+  test('is refused when it resumes, also by a store that was killed in between', async () => {
     const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
     const configFile = join(folder.path, 'store.yaml');

@@ -27,7 +27,7 @@ async function start(configFile: string): Promise<{ child: ChildProcess; message
 }
 
 describe('the process of the embedded store', () => {
-  test('keeps every acknowledged point through SIGKILL, and its folder to itself', async () => {
+  test('keeps every acknowledged point through SIGKILL, and locks its folder', async () => {
     const dataDir = join(folder.path, 'data');
     const configFile = join(folder.path, 'store.yaml');
     const port = await freePort();

@@ -90,7 +90,7 @@ describe('FaultProxy', () => {
     expect(Buffer.concat(target.received).toString()).toBe('the last words');
   });
 
-  it('bounds bandwidth over all connections, and what it holds; the sender waits', async () => {
+  it('limits total bandwidth and its buffer; the sender waits', async () => {
     const clock = new SteppedClock();
     const { proxy, pair } = await world({ clock });
     const pairs = [await pair(), await pair()] as const;
@@ -106,7 +106,7 @@ describe('FaultProxy', () => {
     expect(proxy.heldBytesPeakOf('toTarget')).toBeLessThan(1_200_000);
   });
 
-  it('cuts one way without a word: the other way goes on, and no FIN comes through', async () => {
+  it('silently cuts one way: the other continues, and no FIN comes through', async () => {
     const { proxy, pair } = await world();
     const [client, target] = await pair();
     proxy.silence('toTarget');
@@ -123,7 +123,7 @@ describe('FaultProxy', () => {
     expect([target.bytes(), target.ended()]).toEqual([0, false]);
   });
 
-  it('never lets a stream with a hole go on, and goes on with one that has none', async () => {
+  it('never resumes a stream with a hole, and resumes one without', async () => {
     const { proxy, pair } = await world();
     const [holed, holedTarget] = await pair();
     const [whole, wholeTarget] = await pair();
@@ -148,7 +148,7 @@ describe('FaultProxy', () => {
     expect([client.bytes(), target.bytes(), proxy.connections]).toEqual([0, 0, 1]);
   });
 
-  it('loses what was under way when it goes silent', async () => {
+  it('loses in-flight data when it goes silent', async () => {
     const clock = new VirtualClock();
     const { proxy, pair } = await world({ clock });
     const [client, target] = await pair();
@@ -196,7 +196,7 @@ describe('FaultProxy', () => {
     expect(new Set(first).size).toBe(5);
   });
 
-  it('resets after random times until it is mended', async () => {
+  it('resets after random times until it is healed', async () => {
     const { proxy, pair } = await world({ seed: 3 });
     proxy.loseByReset({ intervalMsMean: 10 });
     for (let i = 0; i < 5; i++) {

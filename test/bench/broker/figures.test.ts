@@ -6,7 +6,7 @@ const figure = (ours: number[], peers: number[], goals: Goal[] = []) =>
   figureOf(METRICS.perSecond, { title: 'a case', ours, peers, goals });
 
 describe('figureOf', () => {
-  it('gives the medians, the ratio of the medians, and the least and most ratio of a round', () => {
+  it('gives the medians, their ratio, and the minimum and maximum ratio of a round', () => {
     expect(figure([100, 300, 200], [100, 100, 50])).toEqual({
       name: 'a case: delivered',
       value: 200,
@@ -38,7 +38,7 @@ describe('figureOf', () => {
     expect([value, ok]).toEqual([200, false]);
   });
 
-  it('is well only when every goal of its metric is reached, and says them all', () => {
+  it('passes only when every goal of its metric is reached, and lists them all', () => {
     const goals = [goal('ratio', '>=', 1.5), goal('value', '>=', 250_000)];
     expect(figure([200_000], [100_000], goals)).toMatchObject({ ok: false, goal: '>= 1.5 times and >= 250,000' });
     expect(figure([300_000], [100_000], goals).ok).toBe(true);
@@ -46,7 +46,7 @@ describe('figureOf', () => {
     expect(figure([1], [1], [other])).toMatchObject({ ok: true, goal: '' });
   });
 
-  it('has no ratio to nothing, and does not reach a goal of one', () => {
+  it('has no ratio to zero, and then misses a ratio goal', () => {
     expect(figure([5], [0])).toMatchObject({ ratio: null, ok: true });
     expect(figure([5], [0], [goal('ratio', '>=', 1)]).ok).toBe(false);
   });

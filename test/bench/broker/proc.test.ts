@@ -2,12 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { cpuMs, cpuMsOf, machineBusyMsOf, residentBytes } from './proc.ts';
 
 describe('proc', () => {
-  it('reads the processor time behind a name that looks like fields', () => {
+  it('reads the CPU time after a process name that looks like fields', () => {
     const stat = '4711 (a) b (c d) S 1 2 3 4 5 6 7 8 9 10 120 34 5 6 20 0 1 0 99';
     expect(cpuMsOf(stat)).toBe(1_540);
   });
 
-  it('leaves idle time and waiting for the disk out of what the machine was busy with', () => {
+  it("excludes idle and iowait from the machine's busy time", () => {
     const stat = 'cpu  100 20 30 9000 800 7 5 3 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n';
     expect(machineBusyMsOf(stat)).toBe(1_650);
   });

@@ -18,7 +18,7 @@ function caseOf(name: string): Case {
 }
 
 describe('the cases', () => {
-  it('have names of their own, and goals for what they measure', () => {
+  it('have unique names, and goals for their metrics', () => {
     expect(new Set(CASES.map(({ name }) => name)).size).toBe(CASES.length);
     for (const { metrics, goals } of CASES) for (const { metric } of goals) expect(metrics).toContain(metric);
   });
@@ -35,7 +35,7 @@ describe('the report of a case', () => {
     expect(caseText({ the, ours: [round({ perSecond: 2_000 })], peers: [round({})] })).not.toContain('✗');
   });
 
-  it('says when the generator or other programs held a broker up', () => {
+  it('reports when the generator or other programs limited a broker', () => {
     const calm = caseText({ the, ours: [round({})], peers: [round({})] });
     expect(calm).not.toMatch(/generator|programs/);
     const busy = [round({}, { generatorBusy: 0.98, brokersBusy: 0.6 }), round({}, { foreignBusy: 0.4 })];
@@ -45,7 +45,7 @@ describe('the report of a case', () => {
     expect(text).not.toContain('during rounds of Lattice');
   });
 
-  it('does not take a broker that used its core up for one that was held up', () => {
+  it('does not mistake a broker that saturated its core for a limited one', () => {
     const both = round({}, { generatorBusy: 0.98, brokersBusy: 0.98 });
     expect(caseText({ the, ours: [both], peers: [both] })).not.toContain('generator');
   });
@@ -66,7 +66,7 @@ describe('the bars of a case', () => {
     ]);
   });
 
-  it('turn a goal for less round', () => {
+  it('invert a lower-is-better goal', () => {
     const [bar] = barsOf({
       the: caseOf('link-wire'),
       ours: [round({ wireBytes: 25 })],
@@ -75,7 +75,7 @@ describe('the bars of a case', () => {
     expect(bar).toMatchObject({ label: 'on the wire', times: 4, goal: 2 });
   });
 
-  it('leave out the comparison of us with ourselves', () => {
+  it('omit the comparison of Lattice with itself', () => {
     expect(barsOf({ the: caseOf('federation'), ours: [round({})], peers: [round({})] })).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { errorsOf, summaryOf } from './errors.ts';
 
 describe('errors of a clock', () => {
-  it('are what it showed beside the master at the same moments, from one on', () => {
+  it('are its offsets from the master at the same instants, from a given start', () => {
     const member = [
       [100, 5_100.5, 1],
       [200, 5_200.25, 1],
@@ -20,11 +20,11 @@ describe('errors of a clock', () => {
     ]);
   });
 
-  it('leave out moments that the master did not tell of', () => {
+  it('omit instants without a sample from the master', () => {
     expect(errorsOf([[100, 5_100, 1]], [[200, 5_200, 0]], 0)).toEqual([]);
   });
 
-  it('are summed up without their sign, and those beyond what was stated are counted', () => {
+  it('are summarized as absolute values, and counted when beyond the stated uncertainty', () => {
     const errors = [0.1, -0.2, 0.3, -0.4].map((errorMs, at) => ({ atMs: at, errorMs, uncertaintyMs: 0.3 }));
     expect(summaryOf(errors)).toEqual({
       samples: 4,
@@ -37,7 +37,7 @@ describe('errors of a clock', () => {
     });
   });
 
-  it('of nothing are none', () => {
+  it('are empty without samples', () => {
     expect(() => summaryOf([])).toThrow(RangeError);
   });
 });

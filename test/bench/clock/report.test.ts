@@ -51,7 +51,7 @@ describe('the figures of bench:clock', () => {
     expect(peerText(result)).toContain('ratio of p50 0.50, of p99 0.50');
   });
 
-  it('take from chrony what it says of its clock, and bound its error as its manual does', () => {
+  it("parse chrony's clock report, and bound its error as its manual does", () => {
     const line =
       '7F000001,127.0.0.1,11,1796094700.51,0.003897300,-0.000058864,0.000378816,38.881,-3.649,322.973,0.006,0.004,0.2,Normal\n';
     const { offsetMs, uncertaintyMs, isSynchronised } = trackingOf(line);

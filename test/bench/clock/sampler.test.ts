@@ -3,7 +3,7 @@ import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 import { Sampler } from './sampler.ts';
 
 describe('a sampler of a mesh clock', () => {
-  it('takes one sample for each moment, also for those that passed while it could not look', () => {
+  it('takes one sample per instant, including those missed while it was blocked', () => {
     const sampler = new Sampler((ms) => ({ ms: ms + 1_000, uncertaintyMs: 2, kind: 'relative' }), 50);
     expect(sampler.waitMs(50)).toBe(50);
     sampler.look(99);
@@ -31,7 +31,7 @@ describe('a sampler of a mesh clock', () => {
     expect(sampler.faults.backwards).toBe(0);
   });
 
-  it('counts what went backwards, and what went faster than a clock may', () => {
+  it('counts backward steps and rates above the limit', () => {
     let aheadMs = 0;
     const sampler = new Sampler((ms) => ({ ms: ms + aheadMs, uncertaintyMs: 1, kind: 'relative' }), 0);
     sampler.look(1_000);

@@ -26,7 +26,7 @@ describe('a chart of errors over time', () => {
     for (const value of ['-100 µs', '-50 µs', '0 µs', '50 µs', '100 µs']) expect(svg).toContain(`>${value}<`);
   });
 
-  it('has a scale that a reader can divide', () => {
+  it('has a scale with round divisions', () => {
     expect([0, 0.7, 1, 1.1, 2.5, 99, 100, 101].map(niceCeiling)).toEqual([1, 1, 1, 2, 5, 100, 100, 200]);
   });
 });

@@ -42,7 +42,7 @@ describe('firstWriteMs', () => {
     expect(performance.now() - startMs).toBeGreaterThanOrEqual(outageMs);
   });
 
-  it('gives up old attempts, so that a member that hangs for long does not gather them', async () => {
+  it('aborts old attempts, so that they do not pile up at a hung member', async () => {
     let open = 0;
     let most = 0;
     let seen = 0;

@@ -9,7 +9,7 @@ const namesOfMissed = (ours: Round[], peers: Round[]): string[] =>
   figuresOf(results(ours, peers)).flatMap(({ ok, name }) => (ok ? [] : [name]));
 
 describe('the figures of failover', () => {
-  it('are of the outages of all rounds, and their ratios go from the least round to the most', () => {
+  it('cover the outages of all rounds, with ratios from the lowest round to the highest', () => {
     const [median] = figuresOf(results([round(100, 110, 120), round(300)], [round(200, 220, 240), round(200)]));
     expect(median).toEqual({
       name: 'leader killed: median, beside etcd at 30/150 ms',
@@ -29,14 +29,14 @@ describe('the figures of failover', () => {
     expect(namesOfMissed([round(251)], [round(400)])).toEqual([median]);
   });
 
-  it('miss a goal when one outage of a hundred is too long at the second-longest, whatever etcd does', () => {
+  it('miss a goal when the second-longest of a hundred outages is too long, regardless of etcd', () => {
     const many = (...longMs: number[]): Round =>
       round(...Array.from({ length: 100 - longMs.length }, () => 100), ...longMs);
     expect(namesOfMissed([many(9_000)], [round(1_000)])).toEqual([]);
     expect(namesOfMissed([many(601, 9_000)], [round(9_999)])).toEqual(['leader killed: p99, beside etcd at 30/150 ms']);
   });
 
-  it('are a table that marks what is missed and says how much was done', () => {
+  it('form a table that marks missed goals and shows the sample size', () => {
     const text = reportText(results([round(900, 901)], [round(200)]));
     expect(text).toMatch(
       /^✗ leader killed: median, beside etcd at 30\/150 ms, ms +901 +200 {2}4\.50 \(4\.50 to 4\.50\)/m,

@@ -7,7 +7,7 @@ const trial = (perSecond: number, isHeld: boolean, lost = 0): Trial => {
 };
 
 describe('figuresOf', () => {
-  it('compares the highest rates that held, and wants thirty times as many', () => {
+  it('compares the highest sustained rates, and requires a factor of thirty', () => {
     const peers = [trial(1_000, true), trial(2_000, false, 130)];
     const [rate, p99, lost] = figuresOf([trial(16_000, true), trial(34_000, true)], peers);
     expect(rate).toMatchObject({ value: 34_000, peer: 1_000, ok: true, ratio: { median: 34 } });
@@ -16,7 +16,7 @@ describe('figuresOf', () => {
     expect(figuresOf([trial(29_000, true)], peers)[0]).toMatchObject({ ok: false });
   });
 
-  it('misses its goals when nothing held or an acknowledged reading is not in the store', () => {
+  it('misses its goals when no rate was sustained or an acknowledged reading is not stored', () => {
     expect(figuresOf([trial(1_000, true)], [trial(500, false)])[0]).toMatchObject({ ok: false, ratio: null });
     expect(figuresOf([trial(1_000, false, 1)], undefined).map(({ ok }) => ok)).toEqual([false, false, false]);
   });

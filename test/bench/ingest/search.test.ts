@@ -11,21 +11,21 @@ function search(limit: number, first: number, halvings: number): number[] {
 }
 
 describe('nextRate', () => {
-  it('doubles until a rate does not hold, then halves the way between', () => {
+  it('doubles until a rate is not sustained, then bisects', () => {
     expect(search(5_400, 1_000, 2)).toEqual([1_000, 2_000, 4_000, 8_000, 6_000, 5_000]);
   });
 
-  it('goes down when the first rate does not hold, and then between', () => {
+  it('decreases when the first rate is not sustained, then bisects', () => {
     expect(search(300, 1_000, 1)).toEqual([1_000, 500, 250, 375]);
   });
 
-  it('ends where nothing holds', () => {
+  it('ends when no rate is sustained', () => {
     expect(search(0, 4, 2)).toEqual([4, 2, 1]);
   });
 });
 
 describe('highestHeld', () => {
-  it('is 0 when no rate held', () => {
+  it('is 0 when no rate was sustained', () => {
     expect(highestHeld([{ perSecond: 10, isHeld: false }])).toBe(0);
   });
 });

@@ -26,7 +26,7 @@ describe('lattice sub', () => {
       if (type === SUBSCRIBE_TYPE) answer(packet, socket);
     });
 
-  it('ends with 3 when the connection is reset, before and after SUBACK', async () => {
+  it('exits with 3 when the connection is reset, before and after SUBACK', async () => {
     broker = await onSubscribe((_packet, socket) => socket.resetAndDestroy());
     const before = await lattice('sub', '--broker', broker.url);
     broker.close();

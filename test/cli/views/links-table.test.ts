@@ -5,11 +5,11 @@ import { brokerHealth } from '../../dashboards/support/mesh.ts';
 const away = { backlogMessages: 1_200, backlogBytes: 1_572_864, backlogAgeMs: 300_000 };
 
 describe('the table of links', () => {
-  it('is left out where there are none', () => {
+  it('is omitted without links', () => {
     expect(linksTable([brokerHealth('broker-1', [])])).toBeUndefined();
   });
 
-  it('shows links, what waits, and why something was dropped', () => {
+  it('shows links, their backlog, and drop reasons', () => {
     const { links } = brokerHealth('broker-1', ['broker-2', 'broker-3']);
     const broken = { ...links[1]!, ...away, state: 'down' as const, dropped: 3, droppedBy: { volatile: 3, hops: 0 } };
     const text = linksTable([brokerHealth('broker-1', [], { links: [links[0]!, broken] })]);
@@ -20,7 +20,7 @@ describe('the table of links', () => {
     ]);
   });
 
-  it('shows brokers further away, with the way there, and bridges', () => {
+  it('shows multi-hop brokers with their routes, and bridges', () => {
     const health = brokerHealth('broker-1', ['broker-2']);
     const [stream] = health.streams;
     const far = { ...stream!, to: 'broker-4', path: ['broker-2', 'broker-3', 'broker-4'] };

@@ -20,8 +20,8 @@ function sharding(epoch: number, owned: [number, Partial<ReadingAccount>][], own
   return { account: account({}), sharding: status };
 }
 
-describe('the account of a mesh whose shards move', () => {
-  it('counts a shard that two gateways call theirs once, as the newer map has it', () => {
+describe('delivery accounting of a mesh whose shards move', () => {
+  it('counts a shard claimed by two gateways once, by the newer map', () => {
     const { account: sum, unowned } = meshAccount([
       sharding(4, [[7, { sent: 10, stored: 9, buffered: 1 }]], { sent: 2, unnumbered: 2, stored: 2 }),
       sharding(5, [[7, { sent: 12, stored: 12 }]], { duplicates: 3 }),
@@ -30,7 +30,7 @@ describe('the account of a mesh whose shards move', () => {
     expect(unowned).toBe(63);
   });
 
-  it('is the sum where they never move', () => {
+  it('is the sum when shards never move', () => {
     const { account: sum, unowned } = meshAccount([
       { account: account({ sent: 1 }) },
       { account: account({ sent: 2 }) },
@@ -39,7 +39,7 @@ describe('the account of a mesh whose shards move', () => {
   });
 });
 
-describe('the shards as people read them', () => {
+describe('the human-readable shard table', () => {
   const mesh: MeshShards = {
     map: {
       gateway: 'g1',
@@ -68,7 +68,7 @@ describe('the shards as people read them', () => {
     ],
   };
 
-  it('stand in one line when the same gateways have them', () => {
+  it('puts shards with the same gateways on one line', () => {
     const text = shardsText(mesh, false);
     expect(text).toMatch(/^g1 +1 +4 +0 +0 +2 +3 +2\.0 KiB$/m);
     expect(text).toMatch(/^g2 +2 × 0\.9 +1 +4 +0 +– +– +– +unreachable$/m);
@@ -78,7 +78,7 @@ describe('the shards as people read them', () => {
     expect(text).toMatch(/Shard map epoch 9, reported by g1\.$/);
   });
 
-  it('have a line each when that is asked for', () => {
+  it('shows one line per shard on request', () => {
     expect(shardsText(mesh, true)).toMatch(/^0 +g1 +g2 +– +2 +3$/m);
     expect(shardRows(mesh)[4]).toEqual({ shard: 5, owner: 'g2', standBy: null, next: null, devices: null, lag: null });
     expect(ranges([])).toBe('');

@@ -17,7 +17,7 @@ const well: StateStatus = {
   diverged: 0,
 };
 
-test('one line while all is well, and what is not stands below it', () => {
+test('shows one line while healthy, and problems below it', () => {
   expect(stateLines([{ id: 'a' }])).toEqual([]);
   expect(
     stateLines([

@@ -4,7 +4,7 @@ import { storesTable } from '../../../cli/views/stores-table.ts';
 const store = { name: 'influx http://i', isUp: true, behind: 2, rejected: 1, missed: 0 };
 
 describe('the table of stores', () => {
-  it('sums what the gateways know of a store, and says what becomes of a point that comes again', () => {
+  it("sums the gateways' reports of a store, and shows how it handles duplicate points", () => {
     const text = storesTable([
       { stores: [store, { ...store, name: 'vm', rewrites: 'keeps-both' }] },
       { stores: [{ ...store, isUp: false, behind: 3, rewrites: 'overwrites' }] },
@@ -44,7 +44,7 @@ describe('the table of stores', () => {
     ]);
   });
 
-  it('is left out where gateways do not tell', () => {
+  it('is omitted when gateways report no stores', () => {
     expect(storesTable([{}])).toBeUndefined();
   });
 });

@@ -20,7 +20,7 @@ export function faultsContract(bench: Bench): void {
       expect(await bench.store.get(bench.key('a'))).toBeUndefined();
     });
 
-    test('a store that is silent is COORDINATION_TIMEOUT in time, and works when it is back', async () => {
+    test('a silent store gives COORDINATION_TIMEOUT in time, and works when it is back', async () => {
       const goOn = await bench.cluster.hang();
       // This call has the default timeout and starts first, so it would end first if the later calls ignored their shorter
       // timeouts.
@@ -43,7 +43,7 @@ export function faultsContract(bench: Bench): void {
       expect((await bench.settle(bench.store.get(bench.key('b'))))?.value).toBe('1');
     });
 
-    test('a call under way ends at once when it is aborted', async () => {
+    test('an in-flight call ends at once when it is aborted', async () => {
       const goOn = await bench.cluster.hang();
       const aborter = new AbortController();
       const call = bench.code(bench.store.put(bench.key('a'), '1', { signal: aborter.signal }));
@@ -53,7 +53,7 @@ export function faultsContract(bench: Bench): void {
       await goOn();
     });
 
-    test('a watch lives through a restart of the store, and no revision is lost or comes twice', async () => {
+    test('a watch survives a restart of the store without lost or duplicate revisions', async () => {
       const { revision } = await bench.store.put(bench.key('a'), 'before');
       const watching = bench.take(bench.all, 11, revision, bench.other);
       await bench.elapse(100);
@@ -67,7 +67,7 @@ export function faultsContract(bench: Bench): void {
       expect(batches.map((batch) => batch.revision)).toEqual(revisions);
     });
 
-    test('what was acknowledged is there after a restart, leases too', async () => {
+    test('acknowledged writes and leases survive a restart', async () => {
       const lease = await bench.store.grantLease(60_000);
       const { revision } = await bench.store.put(bench.key('a'), '1', { leaseId: lease.id });
       await bench.cluster.restart();
@@ -81,7 +81,7 @@ export function faultsContract(bench: Bench): void {
       expect(await bench.store.get(bench.key('a'))).toBeUndefined();
     });
 
-    test('a client that is closed ends what is under way, and serves nothing more', async () => {
+    test('a closed client ends in-flight calls, and refuses new ones', async () => {
       const client = await bench.cluster.connect();
       await client.put(bench.key('a'), '1');
       const watching = bench.code(bench.collect(client.watch(bench.all, { signal: new AbortController().signal })));

@@ -23,7 +23,7 @@ export function historyContract(bench: Bench): void {
       ]);
     });
 
-    test('a range as of a revision has what was deleted since, and not what came since', async () => {
+    test('a range as of a revision includes keys deleted since, but not keys added since', async () => {
       await bench.store.put(bench.key('a'), '1');
       const { revision } = await bench.store.put(bench.key('b'), '1');
       await bench.store.delete({ key: bench.key('a') });
@@ -39,7 +39,7 @@ export function historyContract(bench: Bench): void {
       expect(await bench.code(bench.store.compact(revision + 10))).toBe('REVISION_IN_FUTURE');
     });
 
-    test('what was compacted cannot be read; the revision itself and later ones can', async () => {
+    test('compacted revisions cannot be read; the compaction revision and later ones can', async () => {
       const [one, two, three] = await threeLives();
       await bench.store.compact(two!);
       const at = (revision: number) => bench.store.get(bench.key('a'), { revision });
@@ -59,7 +59,7 @@ export function historyContract(bench: Bench): void {
       expect(batch?.revision).toBe(three! + 1);
     });
 
-    test('a watch that is under way lives through a compaction', async () => {
+    test('an active watch survives a compaction', async () => {
       const [, , three] = await threeLives();
       const watching = bench.take(bench.all, 3, three!);
       await bench.store.put(bench.key('a'), 'four');

@@ -7,7 +7,7 @@ export function keysContract(bench: Bench): void {
       expect(await bench.store.get(bench.key('nothing'))).toBeUndefined();
     });
 
-    test('gives back what was put, to every client', async () => {
+    test('returns the stored value to every client', async () => {
       const { revision } = await bench.store.put(bench.key('a'), 'one');
       const expected = {
         key: bench.key('a'),
@@ -38,7 +38,7 @@ export function keysContract(bench: Bench): void {
       expect(await bench.store.get(bench.key('a'))).toMatchObject({ version: 2, modRevision: revision });
     });
 
-    test('a key that comes back begins a new life', async () => {
+    test('a recreated key starts a new generation', async () => {
       const first = await bench.store.put(bench.key('a'), 'one');
       await bench.store.delete({ key: bench.key('a') });
       const second = await bench.store.put(bench.key('a'), 'two');
@@ -92,7 +92,7 @@ export function keysContract(bench: Bench): void {
       expect((await bench.store.range(bench.all)).keyValues).toEqual([]);
     });
 
-    test('refuses a value that is too large, and goes on', async () => {
+    test('refuses an oversized value, and keeps working', async () => {
       expect(await bench.code(bench.store.put(bench.key('a'), 'x'.repeat(4_000_000)))).toBe('COORDINATION_REJECTED');
       expect(await bench.store.get(bench.key('a'))).toBeUndefined();
       await bench.store.put(bench.key('a'), 'small');
@@ -108,7 +108,7 @@ export function keysContract(bench: Bench): void {
       expect(bench.names(keyValues)).toEqual(names);
     });
 
-    test('a prefix takes what begins with it, and the key itself', async () => {
+    test('a prefix matches the keys that begin with it, and itself', async () => {
       for (const name of ['a', 'a/1', 'a/2', 'a0', 'b', 'A']) await bench.store.put(bench.key(name), name);
       const under = async (prefix: string) =>
         bench.names((await bench.store.range({ prefix: bench.key(prefix) })).keyValues);
@@ -127,7 +127,7 @@ export function keysContract(bench: Bench): void {
       expect(await under('\u{7F}')).toEqual(['\u{7F}', '\u{7F}a']);
     });
 
-    test('from is in, to is out', async () => {
+    test('from is inclusive, to is exclusive', async () => {
       for (const name of ['a', 'b', 'c', 'd']) await bench.store.put(bench.key(name), name);
       const between = async (from: string, to: string) =>
         bench.names((await bench.store.range({ from: bench.key(from), to: bench.key(to) })).keyValues);
@@ -178,7 +178,7 @@ export function keysContract(bench: Bench): void {
       expect(await bench.store.delete({ key: bench.key('b') })).toEqual({ revision, deleted: 0 });
     });
 
-    test('a range goes at one revision, and its neighbours stay', async () => {
+    test('a range is deleted at one revision, and its neighbours stay', async () => {
       for (const name of ['a', 'b', 'c', 'd']) await bench.store.put(bench.key(name), name);
       const { revision } = await bench.store.range(bench.all);
       const gone = await bench.store.delete({ from: bench.key('b'), to: bench.key('d') });

@@ -5,7 +5,7 @@ export function leasesContract(bench: Bench): void {
   const exists = async (name: string): Promise<boolean> => (await bench.store.get(bench.key(name))) !== undefined;
 
   describe('leases', () => {
-    test('last at least as long as was asked, each with an id of its own', async () => {
+    test('last at least the requested TTL, each with a unique id', async () => {
       const one = await bench.store.grantLease(60_000);
       const two = await bench.other.grantLease(60_500);
       expect(one.ttlMs).toBeGreaterThanOrEqual(60_000);
@@ -22,7 +22,7 @@ export function leasesContract(bench: Bench): void {
       }
     });
 
-    test('a key tells its lease, and a later put without it leaves the lease', async () => {
+    test('a key reports its lease, and a later put without it detaches the key', async () => {
       const lease = await bench.store.grantLease(60_000);
       await bench.store.put(bench.key('a'), '1', { leaseId: lease.id });
       expect((await bench.other.get(bench.key('a')))?.leaseId).toBe(lease.id);
@@ -43,7 +43,7 @@ export function leasesContract(bench: Bench): void {
       expect(await exists('a')).toBe(false);
     });
 
-    test('that end take their keys with them, at one revision, and no others', async () => {
+    test('delete only their own keys on expiry, at one revision', async () => {
       const lease = await bench.store.grantLease(1_000);
       await bench.store.put(bench.key('stays'), '1');
       for (const name of ['a', 'b', 'c']) await bench.store.put(bench.key(name), '1', { leaseId: lease.id });
@@ -55,7 +55,7 @@ export function leasesContract(bench: Bench): void {
       expect(batch?.events.map((event) => event.type)).toEqual(['delete', 'delete', 'delete']);
     });
 
-    test('do not end before their time', async () => {
+    test('do not expire early', async () => {
       const lease = await bench.store.grantLease(2_000);
       await bench.store.put(bench.key('a'), '1', { leaseId: lease.id });
       await bench.elapse(lease.ttlMs * 0.7);
@@ -63,7 +63,7 @@ export function leasesContract(bench: Bench): void {
       await bench.store.revokeLease(lease.id);
     });
 
-    test('live on while they are renewed, by any client', async () => {
+    test('stay alive while any client renews them', async () => {
       const lease = await bench.store.grantLease(1_000);
       await bench.store.put(bench.key('a'), '1', { leaseId: lease.id });
       for (let n = 0; n < 6; n++) {
@@ -85,7 +85,7 @@ export function leasesContract(bench: Bench): void {
       expect(await exists('b')).toBe(false);
     });
 
-    test('that never were are not found', async () => {
+    test('that never existed are not found', async () => {
       for (const id of ['1', '123456789', 'none of ours', '99999999999999999999999']) {
         expect(await bench.code(bench.store.keepAlive(id))).toBe('LEASE_NOT_FOUND');
         expect(await bench.code(bench.store.revokeLease(id))).toBe('LEASE_NOT_FOUND');
@@ -104,14 +104,14 @@ export function leasesContract(bench: Bench): void {
       expect(await bench.code(bench.store.keepAlive(lease.id))).toBe('LEASE_NOT_FOUND');
     });
 
-    test('without keys end without a revision', async () => {
+    test('without keys expire without a revision', async () => {
       const lease = await bench.store.grantLease(60_000);
       const { revision } = await bench.store.put(bench.key('a'), '1');
       await bench.store.revokeLease(lease.id);
       expect((await bench.store.range(bench.all)).revision).toBe(revision);
     });
 
-    test('a key that was deleted no longer hangs on its lease', async () => {
+    test('a deleted key is detached from its lease', async () => {
       const lease = await bench.store.grantLease(60_000);
       await bench.store.put(bench.key('a'), '1', { leaseId: lease.id });
       await bench.store.delete({ key: bench.key('a') });

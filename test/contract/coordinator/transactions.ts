@@ -64,7 +64,7 @@ export function transactionsContract(bench: Bench): void {
       await bench.store.revokeLease(lease.id);
     });
 
-    test('a key that is not there has numbers of 0, no lease, and no value to compare', async () => {
+    test('a missing key has numbers of 0, no lease, and no value to compare', async () => {
       const key = bench.key('nothing');
       for (const target of ['version', 'createRevision', 'modRevision'] as const) {
         expect(await holds({ key, target, op: '=', value: 0 })).toBe(true);
@@ -78,7 +78,7 @@ export function transactionsContract(bench: Bench): void {
       }
     });
 
-    test('all must hold; none at all hold', async () => {
+    test('all must hold; an empty list holds', async () => {
       await bench.store.put(bench.key('a'), '1');
       const good: Compare = { key: bench.key('a'), target: 'value', op: '=', value: '1' };
       const bad: Compare = { key: bench.key('a'), target: 'version', op: '=', value: 7 };
@@ -129,7 +129,7 @@ export function transactionsContract(bench: Bench): void {
       expect(result.revision).toBe(revision);
     });
 
-    test('give back what was there before', async () => {
+    test('return the previous values', async () => {
       await bench.store.put(bench.key('a'), 'old');
       await bench.store.put(bench.key('gone/1'), '1');
       await bench.store.put(bench.key('gone/2'), '2');
@@ -151,7 +151,7 @@ export function transactionsContract(bench: Bench): void {
       ]);
     });
 
-    test('operations see what those before them did', async () => {
+    test('operations see the effects of earlier ones', async () => {
       const { results, revision } = await bench.store.transaction({
         compare: [],
         success: [
@@ -185,7 +185,7 @@ export function transactionsContract(bench: Bench): void {
       expect((await bench.store.range(bench.all)).keyValues).toEqual([]);
     });
 
-    test('change a key once: twice is refused, whole', async () => {
+    test('that change a key twice are refused entirely', async () => {
       const refused = async (...success: Operation[]) =>
         bench.code(bench.store.transaction({ compare: [], success, failure: [] }));
       expect(await refused(put('a', '1'), put('a', '2'))).toBe('COORDINATION_REJECTED');
@@ -213,7 +213,7 @@ export function transactionsContract(bench: Bench): void {
       expect((await bench.store.range(bench.all)).keyValues).toEqual([]);
     });
 
-    test('of a hundred operations are taken', async () => {
+    test('of a hundred operations are accepted', async () => {
       const success = Array.from({ length: 100 }, (_, n) => put(`a${n}`, '1'));
       await bench.store.transaction({ compare: [], success, failure: [] });
       expect((await bench.store.range(bench.all)).keyValues).toHaveLength(100);
@@ -248,7 +248,7 @@ export function transactionsContract(bench: Bench): void {
       expect(await bench.store.get(key)).toMatchObject({ value: String(total), version: total });
     });
 
-    test('one alone creates a key', async () => {
+    test('only one creates a key', async () => {
       const key = bench.key('a');
       const results = await Promise.all(
         Array.from({ length: 12 }, (_, n) =>
@@ -269,7 +269,7 @@ export function transactionsContract(bench: Bench): void {
       }
     });
 
-    test('writes at once each have a revision of their own', async () => {
+    test('concurrent writes each get their own revision', async () => {
       const revisions = await Promise.all(
         Array.from({ length: 60 }, async (_, n) => {
           const store = bench.cluster.coordinators[n % bench.cluster.coordinators.length]!;

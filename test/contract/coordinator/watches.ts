@@ -17,7 +17,7 @@ export function watchesContract(bench: Bench): void {
       );
     });
 
-    test('without a revision they begin in the present, and leave out nothing after their first change', async () => {
+    test('without a revision start now, and skip nothing after their first change', async () => {
       const past = (await bench.store.put(bench.key('past'), '1')).revision;
       const aborter = new AbortController();
       const seen: number[] = [];
@@ -37,7 +37,7 @@ export function watchesContract(bench: Bench): void {
       expect(seen).toEqual(put.slice(put.indexOf(seen[0]!)));
     });
 
-    test('a change is a put with the key as it is and as it was', async () => {
+    test('a change is a put with the current and previous entry', async () => {
       const from = await nextRevision();
       await bench.store.put(bench.key('a'), 'one');
       await bench.store.put(bench.key('a'), 'two');
@@ -64,7 +64,7 @@ export function watchesContract(bench: Bench): void {
       ]);
     });
 
-    test('a delete has the revision and the key as it was', async () => {
+    test('a delete has the revision and the previous entry', async () => {
       const { revision } = await bench.store.put(bench.key('a'), 'one');
       await bench.store.delete({ key: bench.key('a') });
       const [batch] = await bench.take({ key: bench.key('a') }, 1, revision + 1);
@@ -81,7 +81,7 @@ export function watchesContract(bench: Bench): void {
       });
     });
 
-    test('what a transaction changes comes in one batch', async () => {
+    test('the changes of a transaction come in one batch', async () => {
       await bench.store.put(bench.key('c'), 'old');
       const from = await nextRevision();
       await bench.store.transaction({
@@ -99,7 +99,7 @@ export function watchesContract(bench: Bench): void {
       expect(changesOf(batches[0]!)).toEqual(new Set([bench.key('a'), bench.key('b'), bench.key('c')]));
     });
 
-    test('what a range delete takes comes in one batch', async () => {
+    test('the keys of a range delete come in one batch', async () => {
       for (let n = 0; n < 50; n++) await bench.store.put(bench.key(`a${n}`), '1');
       const from = await nextRevision();
       await bench.store.delete(bench.all);
@@ -107,7 +107,7 @@ export function watchesContract(bench: Bench): void {
       expect(batch?.events).toHaveLength(50);
     });
 
-    test('see their range alone', async () => {
+    test('see only their range', async () => {
       const from = await nextRevision();
       for (const name of ['a', 'b/1', 'b/2', 'b0', 'c']) await bench.store.put(bench.key(name), name);
       const names = (batches: WatchBatch[]) =>
@@ -149,7 +149,7 @@ export function watchesContract(bench: Bench): void {
       for (const other of others) expect(other).toEqual(first);
     });
 
-    test('from a revision that is still to come begin there', async () => {
+    test('from a future revision begin there', async () => {
       const from = (await nextRevision()) + 2;
       const watching = bench.take(bench.all, 1, from);
       for (let n = 0; n < 3; n++) await bench.store.put(bench.key('a'), String(n));
@@ -187,14 +187,14 @@ export function watchesContract(bench: Bench): void {
       expect(await bench.settle(waiting)).toEqual([]);
     });
 
-    test('can be left in the midst', async () => {
+    test('can be exited midway', async () => {
       const from = await nextRevision();
       for (let n = 0; n < 5; n++) await bench.store.put(bench.key('a'), '1');
       expect(await bench.take(bench.all, 1, from)).toHaveLength(1);
       expect(await bench.take(bench.all, 5, from)).toHaveLength(5);
     });
 
-    test('the end of a lease is seen as deletes', async () => {
+    test('lease expiry is seen as deletes', async () => {
       const lease = await bench.store.grantLease(60_000);
       await bench.store.put(bench.key('a'), '1', { leaseId: lease.id });
       await bench.store.put(bench.key('b'), '1', { leaseId: lease.id });

@@ -83,7 +83,7 @@ export function electionsContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('who leads no more cannot proclaim', async () => {
+    test('a former leader cannot proclaim', async () => {
       const session = await bench.session();
       const leadership = await election().campaign(session, 'one');
       await leadership.resign();
@@ -92,7 +92,7 @@ export function electionsContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('an observer goes on where the history was compacted', async () => {
+    test('an observer continues after a compaction', async () => {
       let watches = 0;
       const store = altered(bench.other, {
         watch: (range, options) =>
@@ -109,7 +109,7 @@ export function electionsContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('a campaign may be given up', async () => {
+    test('a campaign can be aborted', async () => {
       const session = await bench.session();
       await election().campaign(session, 'one');
       const call = election().campaign(await bench.session(bench.other), 'two', { timeoutMs: 200 });

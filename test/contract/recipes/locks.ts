@@ -33,7 +33,7 @@ export function locksContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('go to those who wait in the order in which they came', async () => {
+    test('are granted to waiters in FIFO order', async () => {
       const sessions = [await bench.session(), await bench.session(bench.other), await bench.session()];
       const first = await lock(sessions[0]!).acquire();
       const order: string[] = [];
@@ -59,7 +59,7 @@ export function locksContract(bench: RecipeBench): void {
       await Promise.all(sessions.map((session) => session.close()));
     });
 
-    test('are one session’s own too: it waits for itself', async () => {
+    test('are not reentrant: a session waits for itself', async () => {
       const session = await bench.session();
       const held = await lock(session).acquire();
       expect(await bench.code(bench.settle(lock(session).acquire({ timeoutMs: 200 })))).toBe('LOCK_TIMEOUT');
@@ -67,7 +67,7 @@ export function locksContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('LOCK_TIMEOUT and a cancelled wait leave no place behind', async () => {
+    test('LOCK_TIMEOUT and a cancelled wait leave no queue entry', async () => {
       const [one, two] = [await bench.session(), await bench.session(bench.other)];
       const held = await lock(one).acquire();
       expect(await bench.code(bench.settle(lock(two).acquire({ timeoutMs: 200 })))).toBe('LOCK_TIMEOUT');
@@ -82,7 +82,7 @@ export function locksContract(bench: RecipeBench): void {
       await Promise.all([one.close(), two.close()]);
     });
 
-    test('who gives up in the midst of the queue does not let the next one in', async () => {
+    test('a waiter that aborts mid-queue does not let the next one in', async () => {
       const sessions = await Promise.all([bench.session(), bench.session(bench.other), bench.session()]);
       const held = await lock(sessions[0]!).acquire();
       const middle = bench.code(lock(sessions[1]!).acquire({ timeoutMs: 500 }));
@@ -104,7 +104,7 @@ export function locksContract(bench: RecipeBench): void {
       await Promise.all(sessions.map((session) => session.close()));
     });
 
-    test('twenty contenders: the tokens rise strictly, and never two hold it', async () => {
+    test('twenty contenders: tokens strictly increase, and holders never overlap', async () => {
       const sessions = await Promise.all(
         Array.from({ length: 20 }, (_, n) =>
           bench.session(bench.cluster.coordinators[n % bench.cluster.coordinators.length]!),
@@ -129,7 +129,7 @@ export function locksContract(bench: RecipeBench): void {
       await Promise.all(sessions.map((session) => session.close()));
     });
 
-    test('a release wakes the next one alone', async () => {
+    test('a release wakes only the next waiter', async () => {
       let ranges = 0;
       const counting = altered(bench.store, {
         range: (range, options) => {
@@ -157,7 +157,7 @@ export function locksContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('are given on when the process of the holder dies', async () => {
+    test("pass on when the holder's process dies", async () => {
       const client = await bench.cluster.connect();
       const dead = await lock(await bench.session(client)).acquire();
       const session = await bench.session(bench.other);
@@ -177,7 +177,7 @@ export function locksContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('of a holder that stands still go on, and its late write is refused by the fence', async () => {
+    test('of a stalled holder pass on, and its late write is fenced off', async () => {
       const resource = new Resource();
       const fence = await Fence.open(resource);
       // Simulates a paused process: its clock and timers are frozen.
@@ -223,7 +223,7 @@ export function locksContract(bench: RecipeBench): void {
       await one.close();
     });
 
-    test('whose names begin alike are different locks', async () => {
+    test('whose names share a prefix are different locks', async () => {
       const session = await bench.session();
       const held: HeldLock[] = [];
       for (const name of ['ab', 'a%2Fb', 'a/b', 'a/', 'a']) {
@@ -233,7 +233,7 @@ export function locksContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('a lost answer costs no second place', async () => {
+    test('a lost response adds no second queue entry', async () => {
       let lost = 0;
       const lossy = altered(bench.store, {
         transaction: async (transaction, options) => {
@@ -249,7 +249,7 @@ export function locksContract(bench: RecipeBench): void {
       await session.close();
     });
 
-    test('a request for a place that arrives after it was given up leaves none', async () => {
+    test('an enqueue request that arrives after its abort leaves no entry', async () => {
       const late: (() => Promise<unknown>)[] = [];
       const slow = altered(bench.store, {
         transaction: (transaction, options) => {

@@ -7,7 +7,7 @@ export function sessionsContract(bench: RecipeBench): void {
   const exists = async (name: string): Promise<boolean> => (await bench.other.get(bench.key(name))) !== undefined;
 
   describe('sessions', () => {
-    test('live far beyond their time to live, and take their keys with them when they are closed', async () => {
+    test('outlive their TTL by far, and delete their keys when closed', async () => {
       const session = await bench.session();
       await session.putEphemeral(bench.key('a'), 'here');
       await bench.elapse(TTL_MS * 3);
@@ -42,7 +42,7 @@ export function sessionsContract(bench: RecipeBench): void {
       expect(codeOf(session.lost.reason)).toBe('LEASE_NOT_FOUND');
     });
 
-    test('count from when the last good renewal was sent, not from its answer', async () => {
+    test('count from when the last good renewal was sent, not from its response', async () => {
       const clock = new VirtualClock();
       const slow = altered(bench.store, {
         grantLease: async (ttlMs) => {
@@ -58,7 +58,7 @@ export function sessionsContract(bench: RecipeBench): void {
       expect(session.lost.aborted).toBe(true);
     });
 
-    test('live through a store that is away for less than their time to live', async () => {
+    test('survive a store outage shorter than their TTL', async () => {
       let failures = 2;
       const session = await bench.session(
         altered(bench.store, {
@@ -112,7 +112,7 @@ export function sessionsContract(bench: RecipeBench): void {
       expect(session.lost.aborted).toBe(true);
     });
 
-    test('tell by the clock that they are lost, before any timer of theirs has fired', async () => {
+    test('detect their loss by the clock, before any of their timers fires', async () => {
       const { deps, skip } = standstill();
       const session = await bench.session(bench.store, deps);
       expect(session.isLost).toBe(false);

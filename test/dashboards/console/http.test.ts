@@ -44,7 +44,7 @@ describe('the console over HTTP', () => {
   const post = (path: string, body: Record<string, string>, headers: Record<string, string> = {}): Promise<Response> =>
     fetch(`${mesh.url}${path}`, { method: 'POST', body: new URLSearchParams(body), headers, redirect: 'manual' });
 
-  it('answers strangers with 401 in the form that they can read', async () => {
+  it('sends unauthenticated clients a 401 in a format they accept', async () => {
     for (const path of ['/api/mesh', '/api/stream', '/api/devices', '/api/history?device=a&metric=b', '/app.js']) {
       const response = await get(path);
       expect([path, response.status, (await response.json()).code]).toEqual([path, 401, 'AUTH_REQUIRED']);
@@ -55,7 +55,7 @@ describe('the console over HTTP', () => {
     expect((await get('/health')).status).toBe(200);
   });
 
-  it('forbids framing, sniffing and everything from elsewhere on every answer', async () => {
+  it('forbids framing, sniffing and cross-origin content on every response', async () => {
     for (const path of ['/', '/health', '/api/mesh', '/style.css', '/nowhere']) {
       const { headers } = await get(path, { authorization });
       expect(headers.get('content-security-policy')).toContain("default-src 'none'");
@@ -79,7 +79,7 @@ describe('the console over HTTP', () => {
     expect((await get('/api/mesh', { cookie: `${pair}x` })).status).toBe(401);
   });
 
-  it('knows its sessions after a restart', async () => {
+  it('keeps its sessions across a restart', async () => {
     const cookie = (await get(`/?token=${ACCESS_TOKEN}`)).headers.get('set-cookie')?.split(';')[0] as string;
     const second = await startTestConsole({ brokers: [broker], storeUrl: NOWHERE });
     expect((await fetch(`${second.url}/api/mesh`, { headers: { cookie } })).status).toBe(200);
@@ -150,7 +150,7 @@ describe('the console over HTTP', () => {
     expect((await get('/app.js', { authorization, 'if-none-match': etag })).status).toBe(304);
   });
 
-  it('says which query does not fit, and that the store is away', async () => {
+  it('reports an invalid query, and that the store is down', async () => {
     for (const query of [
       'device=a%27--&metric=t',
       'device=a&metric=t%22',
@@ -164,7 +164,7 @@ describe('the console over HTTP', () => {
     expect([away.status, (await away.json()).code]).toEqual([502, 'STORE_UNREACHABLE']);
   });
 
-  it('streams first everything, then only what has changed', async () => {
+  it('streams a snapshot, then only changes', async () => {
     await eventually(async () => {
       const { overview, matched } = (await (await get('/api/mesh', { authorization })).json()) as MeshSnapshot;
       expect([overview.listeningTo, matched]).toEqual(['b1', 3]);
@@ -183,7 +183,7 @@ describe('the console over HTTP', () => {
     await deltas.cancel();
   });
 
-  it('slows down guessing, but not for those who are in already', async () => {
+  it('throttles password guessing, but not logged-in users', async () => {
     const clock = new VirtualClock();
     const shared = mesh;
     mesh = await startTestConsole({ brokers: [broker], storeUrl: NOWHERE, clock });
@@ -227,7 +227,7 @@ function deltasOf(body: ReadableStream<Uint8Array>): { next(): Promise<MeshDelta
   };
 }
 
-describe('what guards the console', () => {
+describe("the console's guards", () => {
   it('knows its hosts and origins', () => {
     for (const host of ['localhost:8080', '127.0.0.1', '[::1]:8080', 'LOCALHOST', 'mesh.lan:80']) {
       expect([host, isKnownHost(host, ['mesh.lan'])]).toEqual([host, true]);

@@ -321,7 +321,7 @@ describe('unread topics', () => {
 });
 
 describe('a session follows its account', () => {
-  it('loses its rights when the user is demoted, and ends when the user is removed', async () => {
+  it('loses its permissions when the user is demoted, and ends when the user is removed', async () => {
     const accounts = `${mesh.endpoints.gateways[0]?.http}/v1/admin/accounts`;
     const { records } = await (await gatewayRequest(accounts, { account: mesh.endpoints })).json();
     const record = { ...Object.fromEntries(records)['ada'], role: 'reader', updatedMs: Date.now() };

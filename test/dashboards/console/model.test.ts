@@ -122,7 +122,7 @@ describe('devices', () => {
     expect(list({ ...ALL, query: 'cellar south' }).matched).toBe(0);
   });
 
-  it('are bounded: the one that was silent longest is forgotten and counted', () => {
+  it('are limited: the longest silent one is evicted and counted', () => {
     const clock = new VirtualClock();
     const table = new DeviceTable(2);
     const now = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
@@ -134,7 +134,7 @@ describe('devices', () => {
     expect(table.counts(now())).toMatchObject({ total: 2, forgotten: 1 });
   });
 
-  it('of another site, and nodes that say that they are there, are no devices', () => {
+  it('of another site, and node presence messages, are not listed', () => {
     const { apply, say, list } = modelWithClock();
     apply({ type: 'message', topic: 'mesh/v1/elsewhere/d1/state', payload: Buffer.from('{"temperature":1}') });
     say('b1', 'availability', 'online');
@@ -142,7 +142,7 @@ describe('devices', () => {
     expect(list(ALL).matched).toBe(0);
   });
 
-  it('that send nonsense change nothing but a count', () => {
+  it('that send invalid data change only a counter', () => {
     const { say, overview, list } = modelWithClock();
     for (const payload of ['{', '[]', '{"temperature":"warm"}', '{}']) say('d1', 'state', payload);
     say('d1', 'meta', '{"name":5}');
@@ -153,7 +153,7 @@ describe('devices', () => {
 });
 
 describe('rates', () => {
-  it('count whole seconds only, and fall to nothing', () => {
+  it('count whole seconds only, and fall to zero', () => {
     const meter = new RateMeter();
     for (let nowMs = 0; nowMs < 5_000; nowMs += 100) meter.add(nowMs);
     expect(meter.perS(5_000)).toBe(10);
@@ -163,7 +163,7 @@ describe('rates', () => {
     expect(meter.perS(60_000)).toBe(0);
   });
 
-  it('of a counter know no rate across a restart', () => {
+  it('of a counter are unknown across a restart', () => {
     const rate = new CounterRate();
     expect(rate.update(100, 0)).toBeNull();
     expect(rate.update(150, 5_000)).toBe(10);
@@ -172,7 +172,7 @@ describe('rates', () => {
   });
 });
 
-describe('a spark', () => {
+describe('a sparkline', () => {
   it('covers minutes in constant space, keeps order and the newest value', () => {
     const spark = new Spark();
     for (let second = 0; second < 3_600; second++) spark.add(second, second * 1_000);
@@ -185,7 +185,7 @@ describe('a spark', () => {
 });
 
 describe('the overview', () => {
-  it('sums the account over gateways and says whether it is closed', () => {
+  it('sums the delivery accounting over gateways and says whether it balances', () => {
     const { clock, apply, overview } = modelWithClock();
     apply({
       type: 'gatewayStatus',
@@ -238,7 +238,7 @@ describe('the overview', () => {
     expect(overview().words[0]).toBe('Broker b1, Broker b3 are down');
   });
 
-  it('tells what waits for a link, and which broker drains', () => {
+  it("reports a link's backlog, and which broker drains", () => {
     const { apply, say, overview } = modelWithClock();
     for (const id of ['b1', 'b2']) apply({ type: 'brokerConnection', id, up: true });
     const waiting = { backlogMessages: 5, backlogBytes: 640, backlogAgeMs: 3_000 };
@@ -252,7 +252,7 @@ describe('the overview', () => {
     expect(overview().words).toEqual(['Broker b1 is draining']);
   });
 
-  it('puts the worst first, and says so when all is well', () => {
+  it('puts the worst first, and says so when healthy', () => {
     const { apply, say, overview } = modelWithClock();
     for (const id of ['b1', 'b2']) apply({ type: 'brokerConnection', id, up: true });
     for (const id of ['g1', 'g2']) apply({ type: 'gatewayStatus', id, status: status(id) });
@@ -272,7 +272,7 @@ describe('the overview', () => {
     ]);
   });
 
-  it('keeps the newest hundred dead letters and goes on counting', () => {
+  it('keeps the newest hundred dead letters and keeps counting', () => {
     const { say, overview } = modelWithClock();
     for (let index = 0; index < 103; index++) {
       const payload = Buffer.from(`no\u0000 ${index}`);
@@ -285,14 +285,14 @@ describe('the overview', () => {
   });
 });
 
-describe('the time of the mesh', () => {
-  it('is not there while no gateway takes part', () => {
+describe('mesh time', () => {
+  it('is absent while no gateway participates', () => {
     const { apply, overview } = modelWithClock();
     apply({ type: 'gatewayStatus', id: 'g1', status: status('g1') });
     expect(overview().time).toBeNull();
   });
 
-  it('is told by the gateways that answer, with the master and its reference', () => {
+  it('is reported by the responding gateways, with the master and its reference', () => {
     const { apply, overview } = modelWithClock();
     const members = [memberStatus('g1')];
     const master = clockStatus({ master: 'g2', members, reference: NTP_REFERENCE });

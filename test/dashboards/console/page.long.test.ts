@@ -102,7 +102,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await influxd?.stop();
   });
 
-  it('shows a login page to strangers, and lets the operator in by name', async () => {
+  it('shows a login page to anonymous users, and logs the operator in by name', async () => {
     await page.goto(mesh.url);
     await page.fill('#username', OPERATOR.username);
     await page.fill('#password', 'wrong');
@@ -317,7 +317,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await open('Overview');
   });
 
-  it('shows what waits for a link, and that a broker drains', async () => {
+  it("shows a link's backlog, and that a broker drains", async () => {
     const waiting = { backlogMessages: 1_234, backlogBytes: 1_572_864, backlogAgeMs: 42_000 };
     const links = brokerHealth('broker-2', ['broker-1']).links.map((link) => ({ ...link, ...waiting }));
     secondBroker = { links, isDraining: true, weight: 0 };
@@ -340,7 +340,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     );
   });
 
-  it('goes on with the other broker when one is killed, and says which is down', async () => {
+  it('fails over to the other broker when one is killed, and says which is down', async () => {
     liveBroker = brokers[1];
     await brokers[0].kill();
     await page.locator('#attention').getByText('broker-1 is down').waitFor();
@@ -365,7 +365,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.screenshot({ path: `${ARTIFACTS}console-trouble.png` });
   });
 
-  it('asked nobody but the console, and logged no error', () => {
+  it('sent requests only to the console, and logged no error', () => {
     expect([...requestedHosts]).toEqual([new URL(mesh.url).host]);
     expect(consoleErrors).toEqual([]);
   });

@@ -56,7 +56,7 @@ describe('the process of the console', () => {
     store: { url: store.detail.url, database: 'lattice' },
   });
 
-  it('says where it listens, reads the embedded store with its own account, and ends when told', async () => {
+  it('reports its address, reads the embedded store with its own account, and stops on request', async () => {
     const nowMs = Date.now();
     const [device] = fleetOf(1);
     if (device === undefined) throw new Error('no device');
@@ -86,7 +86,7 @@ describe('the process of the console', () => {
     expect(stderr()).toBe('');
   });
 
-  it('names every fault of its configuration at once', async () => {
+  it('reports all configuration errors at once', async () => {
     const { child } = start({ ...good(), accessToken: 'short', brokers: [], stroe: 1 });
     // The exit event may fire before the last message is read.
     const exited = once(child, 'exit');

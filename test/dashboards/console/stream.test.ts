@@ -9,7 +9,7 @@ import { STREAMS_MAX } from '../../../dashboards/console/http/stream.ts';
 import { MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
 import { eventually } from '../../support/eventually.ts';
 
-it('keeps no place for pages that went before their stream began', async () => {
+it('holds no slot for pages that closed before their stream began', async () => {
   // Simulates a slow password check.
   const checked = Promise.withResolvers<User>();
   let waiting = 0;

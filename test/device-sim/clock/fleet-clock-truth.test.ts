@@ -3,7 +3,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { createFleet, parseScenario } from '../../../device-sim/index.ts';
 import type { Truth } from '../../../device-sim/truth/index.ts';
 
-it('a clock is set when the truth says so, however long the fleet took to begin', async () => {
+it('a clock is set at the ground-truth time, however long the fleet took to start', async () => {
   const clock = new VirtualClock(1_763_800_000_000);
   const truths: Truth[] = [];
   const stamps: { ts: number; trueMs: number }[] = [];

@@ -49,7 +49,7 @@ const simulated = (prefix: string, count: number, rest: object = {}) => ({
 });
 
 describe('a fleet', () => {
-  it('stamps by its own clocks unless it is told otherwise, and a faulty one by its fault', async () => {
+  it('timestamps with its own clocks by default, including their faults', async () => {
     await run({ fleets: [simulated('well', 2), simulated('odd', 1, { clock: { offsetMs: 60_000 } })] });
     await eventually(() => {
       expect(Math.abs(newest('well-001').aheadMs)).toBeLessThan(2_000);
@@ -59,7 +59,7 @@ describe('a fleet', () => {
     expect(server?.answers.counts.answered).toBe(0);
   });
 
-  it('follows the mesh, the healthy by one follower and the faulty by their own', async () => {
+  it('follows mesh time: healthy devices share a follower, faulty ones have their own', async () => {
     const fleets = [simulated('well', 40), simulated('odd', 2, { clock: { offsetMs: 60_000, ppm: 200 } })];
     await run({ time: 'mesh', fleets });
     await eventually(() => {

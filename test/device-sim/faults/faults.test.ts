@@ -26,8 +26,8 @@ async function run(faults: object[], fleet: object = {}): Promise<Run> {
 const temperatures = ({ readings }: Run): number[] => readings.map(({ metrics }) => metrics['temperature'] as number);
 const once = { atS: 100, durationS: 10 };
 
-describe('a fault on purpose', () => {
-  it('changes the values of its time, and no others', async () => {
+describe('an injected fault', () => {
+  it('changes only the values in its period', async () => {
     const healthy = temperatures(await run([]));
     const stuck = temperatures(await run([{ kind: 'stuck', metric: 'temperature', ...once }]));
     const spike = temperatures(await run([{ kind: 'spike', metric: 'temperature', size: 5, ...once }]));
@@ -43,7 +43,7 @@ describe('a fault on purpose', () => {
     }
   });
 
-  it('is told with its true time', async () => {
+  it('is reported with its true time', async () => {
     const { truths } = await run([{ kind: 'spike', metric: 'temperature', size: 5, ...once }], {
       clock: { offsetMs: 7_000, ppm: 20 },
     });
@@ -61,7 +61,7 @@ describe('a fault on purpose', () => {
     ]);
   });
 
-  it('leaves out readings without leaving out numbers', async () => {
+  it('skips readings without skipping sequence numbers', async () => {
     const { readings } = await run([{ kind: 'dropout', ...once }]);
     expect(readings.map(({ seq }) => seq)).toEqual(Array.from({ length: 591 }, (_, index) => index + 1));
     expect(readings[100]?.tsMs).toBe(1e12 + 110_000);
@@ -75,7 +75,7 @@ describe('a fault on purpose', () => {
     expect(new Set(swapped.readings.map(({ seq }) => seq)).size).toBe(601);
   });
 
-  it('runs a battery down, after which nothing more is heard', async () => {
+  it('drains a battery, after which the device is silent', async () => {
     const { readings, truths } = await run([{ kind: 'battery-death', ...once }]);
     expect(readings).toHaveLength(110);
     const charge = readings.slice(100).map(({ metrics }) => metrics['battery'] as number);
@@ -84,7 +84,7 @@ describe('a fault on purpose', () => {
     expect(truths).toMatchObject([{ kind: 'battery-death', toMs: null }]);
   });
 
-  it('comes by chance, as often as was said, to its share of the devices', async () => {
+  it('occurs randomly, at the given rate, on its share of the devices', async () => {
     const fault = { kind: 'dropout', everyS: 50, durationS: 10, share: 0.5 };
     const { truths } = await run([fault], { count: 200, intervalMs: 5_000 });
     const devices = new Set(truths.map(({ device }) => device)).size;

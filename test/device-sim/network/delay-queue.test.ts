@@ -16,8 +16,8 @@ function fixture(conditions: object | undefined) {
   return { clock, line, queue, arrived };
 }
 
-describe('a lane of the simulated network', () => {
-  it('gives on at once where nothing is wrong', () => {
+describe('a queue of the simulated network', () => {
+  it('forwards at once without impairments', () => {
     const { queue, arrived } = fixture(undefined);
     queue.push(Buffer.from('a'));
     expect(arrived).toEqual([['a', 0]]);
@@ -32,7 +32,7 @@ describe('a lane of the simulated network', () => {
     expect(arrived.map(([text]) => text).join('')).toBe('abcdefgh');
   });
 
-  it('carries so many bytes a second', async () => {
+  it('limits the bytes per second', async () => {
     const { clock, queue, arrived } = fixture({ bytesPerSecondMax: 10 });
     for (const text of ['12345', '67890']) queue.push(Buffer.from(text));
     await clock.advance(2_000);

@@ -54,7 +54,7 @@ describe('the replay of a CSV file', () => {
     ]);
   });
 
-  it('says what does not fit, and where', async () => {
+  it('reports what is invalid, and where', async () => {
     await expect(replay('t,co2\n1,1\n', { timeColumn: 'time' })).rejects.toThrow('no column "time"; available: t, co2');
     await expect(replay('t,co2\n1/2/2026,1\n', { timeColumn: 't' })).rejects.toThrow('dateFormat: dmy');
     await expect(replay('t,co2\nnever,1\n', { timeColumn: 't' })).rejects.toThrow(

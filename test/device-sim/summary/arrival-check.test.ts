@@ -21,8 +21,8 @@ function fixture() {
   return { stats, send, arrive, summary };
 }
 
-describe('what a subscriber receives', () => {
-  it('is counted as lost, duplicated and reordered, in the phase of its making', () => {
+describe('the messages that a subscriber receives', () => {
+  it('are counted as lost, duplicated and reordered, in the phase that produced them', () => {
     const { stats, send, arrive, summary } = fixture();
     stats.enterPhase('first');
     for (const seq of [1, 2, 3]) send(seq, 0);
@@ -42,7 +42,7 @@ describe('what a subscriber receives', () => {
     ]);
   });
 
-  it('is held to budgets', () => {
+  it('are checked against budgets', () => {
     const { send, arrive, summary } = fixture();
     for (let seq = 1; seq <= 100; seq++) send(seq, 0);
     for (let seq = 1; seq <= 99; seq++) arrive(seq, 50);
@@ -53,7 +53,7 @@ describe('what a subscriber receives', () => {
     ]);
   });
 
-  it('of several processes is one', () => {
+  it('are merged across processes', () => {
     const [one, other] = [fixture(), fixture()];
     for (const [index, { stats, send, arrive }] of [one, other].entries()) {
       stats.enterPhase('only');

@@ -26,7 +26,7 @@ const alert = (fields: Partial<DeviceAlert>): DeviceAlert => ({
 });
 
 describe('the score of alerts', () => {
-  it('counts what was found, and what was not there', () => {
+  it('counts true and false positives', () => {
     const truths = [fault({}), fault({ device: 'b' }), fault({ kind: 'drift', fromMs: 9_000, toMs: null })];
     const alerts = [
       alert({}),
@@ -48,7 +48,7 @@ describe('the score of alerts', () => {
     });
   });
 
-  it('wants the same metric where the fault has one, and allows for the tolerance', () => {
+  it('requires the same metric if the fault has one, and allows for the tolerance', () => {
     const truths = [fault({ metric: 'humidity' })];
     expect(score(truths, [alert({})], 0)).toMatchObject({ found: 0, falseAlerts: 1 });
     const late = [alert({ metric: 'humidity', fromMs: 2_900, tsMs: 2_900 })];
@@ -56,7 +56,7 @@ describe('the score of alerts', () => {
     expect(score(truths, late, 1_000).recall).toBe(1);
   });
 
-  it('has nothing to say about nothing', () => {
+  it('has no score for empty input', () => {
     expect(score([], [], 0)).toMatchObject({ precision: null, recall: null });
   });
 });

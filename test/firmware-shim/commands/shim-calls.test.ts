@@ -57,7 +57,7 @@ async function call(id: string, method: string, params = {}): Promise<unknown> {
   });
 }
 
-it('answers once for all, also after a restart', async () => {
+it('responds only once, also after a restart', async () => {
   expect(await call('a', 'reboot')).toEqual({ result: 'rebooting' });
   await eventually(async () => expect(await readFile(join(folder, 'reboots'), 'utf8')).toBe('again\n'));
   await shim.stop();
@@ -74,7 +74,7 @@ it('reads its sensors when asked, and publishes what it read', async () => {
   expect(await call('c', 'logs', { lines: 5 })).toMatchObject({ result: [expect.stringContaining('connected')] });
 });
 
-it('knows after a crash what it had begun, and forgets the oldest', async () => {
+it('remembers started calls after a crash, and evicts the oldest', async () => {
   const directory = join(folder, 'calls');
   const first = await CallLog.open(directory, systemClock);
   await first.noteBegun('begun');

@@ -30,7 +30,7 @@ afterAll(async () => {
 });
 
 describeWithPeers('the example in Python', ['python3'], () => {
-  it('hands in a reading, and says why one is refused', async () => {
+  it('submits a reading, and says why one is refused', async () => {
     await run('python3', [example('reading.py'), path, 'soil_moisture=41.5', 'pump=true']);
     expect(taken.pop()).toEqual({ soil_moisture: 41.5, pump: true });
     await expect(run('python3', [example('reading.py'), path, 'temperature="warm"'])).rejects.toThrow('READING_SCHEMA');
@@ -38,7 +38,7 @@ describeWithPeers('the example in Python', ['python3'], () => {
 });
 
 describeWithPeers('the example for the shell', ['nc'], () => {
-  it('hands in a reading, and says why one is refused', async () => {
+  it('submits a reading, and says why one is refused', async () => {
     await run(example('reading.sh'), [path, 'reading soil_moisture=41.5,pump=true']);
     expect(taken.pop()).toEqual({ soil_moisture: 41.5, pump: true });
     await expect(run(example('reading.sh'), [path, 'reading'])).rejects.toThrow('LINE_PROTOCOL');
@@ -46,7 +46,7 @@ describeWithPeers('the example for the shell', ['nc'], () => {
 });
 
 describeWithPeers('the example in C', ['cc'], () => {
-  it('hands in a reading, and says why one is refused', async () => {
+  it('submits a reading, and says why one is refused', async () => {
     const program = join(folder, 'reading');
     await run('cc', ['-Wall', '-Werror', '-o', program, example('reading.c')]);
     await run(program, [path, 'soil_moisture', '41.5']);

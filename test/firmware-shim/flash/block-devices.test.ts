@@ -21,7 +21,7 @@ it.each([
   ['/dev/sdg', 'is part of md0'],
   ['/dev/loop0', 'is virtual (loop); pass --allow-virtual'],
   ['/dev/sdz', 'is not listed'],
-])('%s %s, and those that could be are named', (path, reason) => {
+])('%s %s, and the candidates are named', (path, reason) => {
   let error: unknown;
   try {
     chooseTarget(devices, path, limits);
@@ -33,7 +33,7 @@ it.each([
   expect(String(error)).toContain('/dev/sdb 29.7 GiB Generic STORAGE_DEVICE 000000001536; /dev/mmcblk0 59.5 GiB');
 });
 
-it('a card in a reader is taken, and a loop device when that is said; neither the root disk nor memory nor a disk that is built in ever are', () => {
+it('accepts a card in a reader, and a loop device on request, but never the root disk, memory or a built-in disk', () => {
   expect(confirmationOf(chooseTarget(devices, '/dev/sdb', limits))).toBe('sdb 000000001536');
   expect(chooseTarget(devices, '/dev/mmcblk0', limits).name).toBe('mmcblk0');
   const all = { sizeBytesMax: Number.MAX_SAFE_INTEGER, allowVirtual: true };
@@ -42,7 +42,7 @@ it('a card in a reader is taken, and a loop device when that is said; neither th
     expect(() => chooseTarget(devices, path, all)).toThrow(path);
 });
 
-it('a chip that is soldered in is no card, though it is on the bus of cards', () => {
+it('a soldered chip is not a card, though it is on the MMC bus', () => {
   const card = { ro: false, rm: false, hotplug: true, type: 'disk' };
   const sizes = { mmcblk0: 64e9, mmcblk0boot0: 4e6, mmcblk0boot1: 4e6, mmcblk1: 32e9 };
   const found = Object.entries(sizes).map(([name, size]) => ({ ...card, name, path: `/dev/${name}`, size }));

@@ -106,7 +106,7 @@ describeWithPeers('a card', ['mcopy', 'fsck.fat', 'sfdisk', 'xz'], () => {
   afterEach(() => vi.restoreAllMocks());
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  it('is whole for fsck and mtools, keeps its secrets, and is found out when a bit changes', async () => {
+  it('passes fsck and mtools, keeps its secrets, and fails verification when a bit flips', async () => {
     const many = ['--count', '2', '--labels', at('labels.html')];
     const args = [LATTICE, 'flash', image, at('card.img'), ...settings, ...many, '--json'];
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
@@ -186,7 +186,7 @@ exec sleep 60
     expect(spawnSync('sfdisk', ['--dump', at('cut.img')], { env }).status).not.toBe(0);
   });
 
-  it('is shown by a dry run without its secrets, and no file is written over without a yes', async () => {
+  it('is shown by a dry run without its secrets, and no file is overwritten unconfirmed', async () => {
     const shown = await outputOf(() => flash(image, at('dry.img'), options({ dryRun: true })));
     expect(shown).toContain('dtoverlay=i2c-sensor,bme280');
     expect(shown).toMatch(/--- network-config \(.*not shown/);
@@ -201,7 +201,7 @@ exec sleep 60
     expect(readFileSync(at('dear.txt'), 'utf8')).toBe('dear');
   });
 
-  it('is never the image itself, nor a file that came while questions were asked', async () => {
+  it('is never the image itself, nor a file that appeared during the prompts', async () => {
     const own = at('own.img');
     execFileSync('cp', [image, own]);
     const before = sha256(readFileSync(own));
@@ -222,7 +222,7 @@ exec sleep 60
     expect(readFileSync(at('late.txt'), 'utf8')).toBe('dear');
   });
 
-  it('gets a new identity without being written anew, and the old one is locked out', async () => {
+  it('gets a new identity without being rewritten, and the old one is locked out', async () => {
     const broker = await new PlainBroker().start();
     const data = at('mesh');
     mkdirSync(data);
@@ -299,7 +299,7 @@ exec sleep 60
     });
   });
 
-  it('comes from an image that is packed or not, with the digest that it should have', async () => {
+  it('comes from a compressed or raw image with the expected digest', async () => {
     const plain = at('plain.img');
     const content = randomBytes(2_000_000);
     writeFileSync(plain, content);

@@ -38,7 +38,7 @@ function install(device: string): void {
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
 }
 
-it('readings that wait stay with a device that gets a new password, and are not published as those of another', () => {
+it('buffered readings survive a new password, and are not published as those of another device', () => {
   install('kitchen');
   mkdirSync(at('root/var/lib/lattice/readings'), { recursive: true });
   install('kitchen');

@@ -46,7 +46,7 @@ describe('Node.js for a card', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('is fetched once, and kept', async () => {
+  it('is fetched once, and cached', async () => {
     for (const _ of [1, 2]) {
       expect(gunzipSync(await nodeRuntime(cache(), undefined, source)).toString()).toBe(NODE);
     }
@@ -54,7 +54,7 @@ describe('Node.js for a card', () => {
     expect(readdirSync(cache())).toEqual([`${RELEASE}.gz`]);
   });
 
-  it('is not taken when it is not what was signed, or is not there, and nothing of it stays', async () => {
+  it('is refused when it is missing or not the signed file, and leaves nothing behind', async () => {
     const bad: [Partial<RuntimeSource>, string][] = [
       [{ sha256: '0'.repeat(64) }, 'does not match the Node.js release checksum'],
       [{ url: source.url.replace('node.', 'gone.') }, 'the server returned HTTP 404'],

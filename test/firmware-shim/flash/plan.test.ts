@@ -40,7 +40,7 @@ function plan(form: FirstBoot, changes: Partial<NodeIdentity> = {}, before: Reco
 }
 
 describe.each(FIRST_BOOTS)('an image that is set up by %s', (form) => {
-  it('is known by its contents, and keeps one line in cmdline.txt however often it is written', () => {
+  it('is detected by its contents, and keeps one line in cmdline.txt however often it is written', () => {
     const { firstBoot, texts } = plan(form);
     expect(firstBoot).toBe(form);
     expect(texts['cmdline.txt']).toMatch(/^console=serial0,115200 [^\n]+\n$/);
@@ -66,7 +66,7 @@ describe.each(FIRST_BOOTS)('an image that is set up by %s', (form) => {
   });
 });
 
-it('what cloud-init reads is YAML with the names as they are', () => {
+it('the cloud-init files are YAML with the names unchanged', () => {
   const { texts } = plan('cloud-init');
   const userData = parse(texts['user-data'] as string);
   expect(texts['user-data']).toMatch(/^#cloud-config\n/);
@@ -160,7 +160,7 @@ it.each([
   expect(texts['cmdline.txt']).toContain(' systemd.run=/boot/firstrun.sh systemd.run_success_action=reboot ');
 });
 
-it('rpi-preseed.toml is TOML with the names as they are', ({ skip }) => {
+it('rpi-preseed.toml is TOML with the names unchanged', ({ skip }) => {
   skip(
     !ARE_PEERS_REQUIRED && spawnSync('python3', ['-c', 'import tomllib']).status !== 0,
     'needs Python 3.11 or newer',
@@ -185,13 +185,13 @@ it('rpi-preseed.toml is TOML with the names as they are', ({ skip }) => {
   });
 });
 
-it('an image that tells nothing, and what is no image of a Pi, are refused with what to do', () => {
+it('an unidentifiable image and a non-Pi image are refused with advice', () => {
   const of = (files: Record<string, string>) => () => findFirstBoot((path) => files[path]);
   expect(of({ 'cmdline.txt': 'root=/dev/mmcblk0p2' })).toThrow('--init (cloud-init, firstrun, rpi-preseed)');
   expect(of({})).toThrow('no cmdline.txt');
 });
 
-it('sensors become overlays for all models, below what is there', () => {
+it('sensors become overlays for all models, after the existing lines', () => {
   expect(overlaysOf(['bme280@0x77', 'sht3x', 'dht22', 'ds18b20@17', 'ds18b20@GPIO17', 'ads1115@0x49'])).toEqual([
     'dtparam=i2c_arm=on',
     'dtoverlay=i2c-sensor,bme280,addr=0x77',
@@ -207,7 +207,7 @@ it('sensors become overlays for all models, below what is there', () => {
   expect(configText(after, [])).toBe('[cm5]\ndtoverlay=dwc2\n');
 });
 
-it('the key of a Wi-Fi is that of IEEE 802.11i, H.4', () => {
+it('the Wi-Fi key matches IEEE 802.11i, H.4', () => {
   expect(pskOf('IEEE', 'password')).toBe(PSK);
   expect(pskOf('any', PSK.toUpperCase())).toBe(PSK);
   expect(() => pskOf('any', 'short')).toThrow('8 to 63');

@@ -19,7 +19,7 @@ afterEach(async () => {
 });
 
 describe.each([1, 2] as const)('inputs by the programs of libgpiod %i', (version) => {
-  it('tell what they are, each change once it has settled, and that they are gone', async () => {
+  it('report their state, each debounced change, and their removal', async () => {
     const tools = await FakeGpioTools.create(folder, version);
     await writeFile(join(folder, 'line17'), '1\n');
     execFileSync('mkfifo', [join(folder, 'edges17')]);
@@ -45,7 +45,7 @@ describe.each([1, 2] as const)('inputs by the programs of libgpiod %i', (version
   });
 });
 
-it('an input whose chip is not there is unavailable from the beginning', async () => {
+it('an input whose chip is missing is unavailable from the start', async () => {
   const faults: unknown[] = [];
   inputs = new GpioInputs({
     lines: { door: gpioInputLineSchema.parse(17) },

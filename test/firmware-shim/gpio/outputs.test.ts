@@ -14,7 +14,7 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true }));
 
 describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (version) => {
-  it('keep their value until they are set anew, one process at a line', async () => {
+  it('keep their value until set again, with one process per line', async () => {
     const tools = await FakeGpioTools.create(folder, version);
     const lines = { fan: gpioLineSchema.parse({ line: 18, activeLow: true, bias: 'pull-up' }) };
     const clock = new VirtualClock();
@@ -41,7 +41,7 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
     expect(await tools.log()).toEqual([...all, '18 released']);
   });
 
-  it('say what is wrong', async () => {
+  it('report errors', async () => {
     const lines = { fan: gpioLineSchema.parse({ line: 18, chip: 'gpiochip9', bias: 'pull-down' }) };
     const tools = await FakeGpioTools.create(folder, version);
     const outputs = new GpioOutputs({ lines, clock: new VirtualClock(), folder: tools.folder });

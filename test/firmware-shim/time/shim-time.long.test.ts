@@ -115,7 +115,7 @@ describe('a machine that starts in 1970', () => {
     expect(two).toMatchObject({ ts: MESH_MS, tq: 'est' });
   });
 
-  it('publishes without a stamp when nobody tells it the time for long enough', async () => {
+  it('publishes without a timestamp when no time source responds for long enough', async () => {
     await start(machine(0), { waitMsMax: 50 });
     await handIn('reading x=0');
     await eventually(() => expect(published()).toHaveLength(1));
@@ -124,7 +124,7 @@ describe('a machine that starts in 1970', () => {
     expect(JSON.stringify(published())).not.toContain('@');
   });
 
-  it('stamps what an earlier life of the machine has left, between what is known of that and its own start', async () => {
+  it("timestamps readings of an earlier boot between that boot's last known time and its own start", async () => {
     await broker.kill();
     const bootMs = meshNow();
     await start(machine(0));
@@ -149,7 +149,7 @@ describe('a machine that starts in 1970', () => {
     expect(one?.ts).toBeLessThanOrEqual(two?.ts as number);
   });
 
-  it('publishes the same bytes again after a crash that lost what was acknowledged, although the mesh says otherwise by then', async () => {
+  it('republishes the same bytes after a crash that lost acknowledgements, although mesh time has changed', async () => {
     const [data, crashed] = [join(folder, 'data'), join(folder, 'crashed')];
     const clock = machine(0);
     await start(clock);
@@ -174,7 +174,7 @@ describe('a machine that starts in 1970', () => {
 describe('a machine whose wall clock is right enough', () => {
   const WALL_MS = 1_763_800_000_000;
 
-  it('is believed when nobody tells the time, and that is said', async () => {
+  it('is trusted when no time source responds, and that is reported', async () => {
     await start(machine(WALL_MS), { waitMsMax: 50 });
     await handIn('reading x=0');
     await eventually(() => expect(published()).toHaveLength(1));
@@ -208,7 +208,7 @@ describe('a machine whose wall clock is right enough', () => {
     await answers.stop();
   });
 
-  it('publishes what an older shim, or the mode `system`, has stored as it is', async () => {
+  it('publishes records of an older shim, or of the mode `system`, unchanged', async () => {
     await broker.kill();
     await start(machine(WALL_MS), { mode: 'system' });
     await handIn('reading x=0');
@@ -219,7 +219,7 @@ describe('a machine whose wall clock is right enough', () => {
     expect(published()[0]).toMatchObject({ x: 0, tq: 'est' });
   });
 
-  it('opens although what it knew of the time is damaged', async () => {
+  it('opens although its saved time state is damaged', async () => {
     await start(machine(WALL_MS));
     await end();
     await writeFile(join(folder, 'data', 'time-lines'), '{"torn');

@@ -29,7 +29,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true }));
 
-it('returns from a release that ends at once though the disk is full', async () => {
+it('rolls back a release that exits at once, even on a full disk', async () => {
   const write = () => Promise.reject(new Error('ENOSPC: no space left on device'));
   const launched = launchRelease({
     folder: new ReleaseFolder({ directory, fs: { ...nodeSlotFs, write }, onDamaged: expect.fail }),
@@ -41,7 +41,7 @@ it('returns from a release that ends at once though the disk is full', async () 
   await expect(launched).resolves.toBeUndefined();
 });
 
-it('does not take a release for well because the program is well that runs in its place', async () => {
+it('does not consider a release healthy because its fallback program is healthy', async () => {
   const config = shimConfigSchema.parse({ dataDir, updates: { keys: ['0'.repeat(64)], stayMs: 100 } });
   let acknowledged = 0;
   const updater = await openShimUpdates(config, {

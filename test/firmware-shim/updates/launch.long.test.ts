@@ -34,14 +34,14 @@ async function install(version: number, program: string): Promise<void> {
 }
 const launch = () => run(process.execPath, [fileURLToPath(new URL('launch-entry.ts', import.meta.url)), directory]);
 
-it('starts what a device came with, and then the release that is proven, in its place', async () => {
+it('starts the factory version, and then the confirmed release in its place', async () => {
   expect(await launch()).toMatchObject({ code: 0, stdout: 'as it came\n' });
   await install(1, 'console.log("one", process.env.LATTICE_RELEASE, process.argv[2]); process.exit(7);');
   await take({ type: 'well' });
   expect(await launch()).toMatchObject({ code: 7, stdout: `one a ${directory}\n` });
 });
 
-it('ends a release on trial that hangs and says nothing, and returns', async () => {
+it('kills a trial release that hangs silently, and rolls back', async () => {
   await install(1, 'console.log("one"); process.exit(0);');
   await take({ type: 'well' });
   await install(2, 'process.on("SIGTERM", () => process.exit(0)); setInterval(() => {}, 1e6);');
@@ -54,7 +54,7 @@ it('ends a release on trial that hangs and says nothing, and returns', async () 
   });
 });
 
-it('goes on with the release before when the program is gone', async () => {
+it('falls back to the previous release when the program is missing', async () => {
   for (const version of [1, 2]) {
     await install(version, `console.log(${version}); process.exit(0);`);
     await take({ type: 'well' });
@@ -65,7 +65,7 @@ it('goes on with the release before when the program is gone', async () => {
   expect(await launch()).toMatchObject({ stdout: 'as it came\n' });
 });
 
-it('goes on with the release before when the card has lost bytes of the program', async () => {
+it('falls back to the previous release when the card has lost bytes of the program', async () => {
   for (const version of [1, 2]) {
     await install(version, `console.log(${version}); process.exit(0);`);
     await take({ type: 'well' });
@@ -81,7 +81,7 @@ it('goes on with the release before when the card has lost bytes of the program'
   expect(await launch()).toMatchObject({ code: 0, stdout: '1\n' });
 });
 
-it('updates a real shim to a release of itself, and returns from one that ends at once', async () => {
+it('updates a real shim to a release of itself, and rolls back one that exits at once', async () => {
   const site = await UpdatingSite.start(1);
   const config = join(directory, 'shim.yaml');
   const updates = { stayMs: 500, withinMs: 60_000 };

@@ -75,7 +75,7 @@ for (const isWell of [true, false]) {
   });
 }
 
-it('goes on with a release that was fetched in part', () =>
+it('resumes a partly downloaded release', () =>
   inFolder(async (directory) => {
     const folder = new ReleaseFolder({ directory, onDamaged: (reason) => expect.fail(reason) });
     const chunks = [1, 2].map((filling) => Buffer.alloc(CHUNK_BYTES, filling));

@@ -44,7 +44,7 @@ it('steps no clock that is nearly right when most gateways restart together (see
   expect(counts['looks']).toBeGreaterThan(50);
 });
 
-it('goes the same way twice from the same seed', () => {
+it('is deterministic for the same seed', () => {
   const lines: string[] = [];
   const first = simulateClock({ seed: 7, scenario: 'masterKilled', onLine: (line) => lines.push(line) });
   const second = simulateClock({ seed: 7, scenario: 'masterKilled' });
@@ -64,7 +64,7 @@ describe('a planted bug is caught:', () => {
     expect(simulateClock({ seed: 1, scenario: 'lan' }).violation).toMatch(/was set again/);
   });
 
-  it('a target that is taken for the clock itself in the uncertainty', () => {
+  it('an uncertainty that treats the target as the clock itself', () => {
     const honest = SlewedClock.prototype.at;
     vi.spyOn(SlewedClock.prototype, 'at').mockImplementation(function (this: SlewedClock, ms) {
       return { ...honest.call(this, ms), uncertaintyMs: this.targetUncertaintyMs(ms) };
@@ -72,7 +72,7 @@ describe('a planted bug is caught:', () => {
     expect(caught('reference')).toMatch(/off UTC|apart/);
   });
 
-  it('a new master that takes what it followed for exact', () => {
+  it('a new master that treats the time it followed as exact', () => {
     const honest = Master.prototype.endRound;
     vi.spyOn(Master.prototype, 'endRound').mockImplementation(function (this: Master, nowMs) {
       return honest.call(this, nowMs).map(({ to, adjust }) => ({
@@ -83,7 +83,7 @@ describe('a planted bug is caught:', () => {
     expect(caught('masterKilled')).toMatch(/apart/);
   });
 
-  it('members that are told half of what they are behind, by the master of a mesh with a reference', () => {
+  it('a master with a reference that reports only half of their lag to members', () => {
     const honest = Master.prototype.endRound;
     vi.spyOn(Master.prototype, 'endRound').mockImplementation(function (this: Master, nowMs) {
       return honest.call(this, nowMs).map(({ to, adjust }) => ({

@@ -6,7 +6,7 @@ import { PLANTED_BUGS } from './planted-bugs/index.ts';
 const SEEDS_MAX = Number(process.env['LATTICE_SIM_SEEDS'] ?? 60);
 const TIMEOUT_MS = 120_000;
 
-describe('a bug that is planted', () => {
+describe('a planted bug', () => {
   const table: string[] = [];
   afterAll(() => console.log(`planted bug, seed that shows it, check that catches it\n${table.join('\n')}`));
 

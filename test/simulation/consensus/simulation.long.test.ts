@@ -6,7 +6,7 @@ import { RESTLESS } from './scenario.ts';
 /** `npm run simulate` runs more seeds. */
 const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? 150);
 
-describe('a group of gateways that is simulated', () => {
+describe('a simulated group of gateways', () => {
   it(`keeps what it promises under ${SEEDS} schedules of faults`, { timeout: 600_000 }, () => {
     const total = new Map<string, number>();
     for (let seed = 1; seed <= SEEDS; seed++) {
@@ -24,7 +24,7 @@ describe('a group of gateways that is simulated', () => {
     expect(total.get('undecidedHistories')).toBeLessThanOrEqual(SEEDS / 100);
   });
 
-  it('goes on without a member whose disk has rotted, which does not pass for well', () => {
+  it('continues without a member whose disk is corrupt, which does not appear healthy', () => {
     let disksLost = 0;
     for (let seed = 1; seed <= SEEDS / 3; seed++) {
       const { violation, counts } = simulate({ seed, profile: 'corruption' });
@@ -42,7 +42,7 @@ describe('a group of gateways that is simulated', () => {
     }
   });
 
-  it('has clients that wait for as long as far members with slow disks take', () => {
+  it('has clients that wait long enough for distant members with slow disks', () => {
     const far = { members: 7, farMembers: 7, wayMs: 150 };
     const slow = { slowDisks: 9, diskSlowness: 400, hasPace: false, faultsEndMs: 3_000 };
     for (const seed of [8_000_032, 8_000_113, 8_000_149, 8_000_191]) {
@@ -51,7 +51,7 @@ describe('a group of gateways that is simulated', () => {
     }
   });
 
-  it('does the same for the same seed', () => {
+  it('is deterministic for the same seed', () => {
     for (const seed of [2, 4, 11]) {
       const lines: string[] = [];
       const first = simulate({ seed, profile: 'everything', onLine: (line) => lines.push(line) });

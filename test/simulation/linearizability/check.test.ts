@@ -49,7 +49,7 @@ const history = fc.array(
 );
 
 describe('checkHistory', () => {
-  it('says what the definition says, of small random histories', () => {
+  it('matches the definition on small random histories', () => {
     let linearizable = 0;
     fc.assert(
       fc.property(history, (operations) => {
@@ -63,16 +63,16 @@ describe('checkHistory', () => {
     expect(linearizable).toBeLessThan(1_900);
   });
 
-  it('takes a history without operations', () => {
+  it('accepts an empty history', () => {
     expect(checkHistory(registerModel, [])).toBe('linearizable');
   });
 
-  it('refuses a stale read after a write returned, and takes it while the write is under way', () => {
+  it('refuses a stale read after a write returned, and accepts it while the write is in flight', () => {
     expect(checkHistory(registerModel, [write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)])).toBe('not-linearizable');
     expect(checkHistory(registerModel, [write(1, 0, 1), write(2, 2, 6), read(1, 4, 5)])).toBe('linearizable');
   });
 
-  it('takes operations that touch at one instant as overlapping', () => {
+  it('treats operations that touch at one instant as overlapping', () => {
     expect(checkHistory(registerModel, [write(1, 0, 1), read(null, 1, 2)])).toBe('linearizable');
   });
 
@@ -89,7 +89,7 @@ describe('checkHistory', () => {
     expect(checkHistory(registerModel, [...twice, lostWrite(7, 4)])).toBe('linearizable');
   });
 
-  it('says unknown when the steps do not suffice', () => {
+  it('returns unknown when the step budget runs out', () => {
     const operations = Array.from({ length: 30 }, (_, index) => write(index, 0, 100));
     expect(checkHistory(registerModel, [...operations, read(77, 50, 60)], { stepsMax: 20_000 })).toBe('unknown');
   });
@@ -108,7 +108,7 @@ describe('checkHistory', () => {
     expect(checkHistory(registerModel, [...reads, read(5, 0, 20)], { stepsMax: 500 })).toBe('not-linearizable');
   });
 
-  it('judges keys apart, and names the key and the operation that does not fit', () => {
+  it('checks keys separately, and names the offending key and operation', () => {
     const on = (asked: KvInput, output: string, at: number): Operation<KvInput, string> => ({
       process: `client ${at}`,
       input: asked,
@@ -128,7 +128,7 @@ describe('checkHistory', () => {
     expect(text.split('\n').at(-1)).toContain('process client 4: get b -> ""');
   });
 
-  it('judges 5,000 operations of one key, one in fifty of unknown outcome, in a million steps', () => {
+  it('checks 5,000 operations of one key, one in fifty of unknown outcome, in a million steps', () => {
     const random = seededRandom('many operations');
     const operations: RegisterOperation[] = [];
     let value: number | null = null;

@@ -32,7 +32,7 @@ describeRecorded('the verdicts of recorded histories', 'linearizability', () => 
     expect(wrong).toEqual([]);
   });
 
-  it('and what is wrong is shown', () => {
+  it('and the violation is shown', () => {
     const text = explainHistory(registerModel, registerHistory(read('etcd-register/etcd_000.log')));
     expect(text).toMatch(/^not-linearizable, \d+ operations/);
     expect(text).toContain('does not fit');

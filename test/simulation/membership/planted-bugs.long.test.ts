@@ -33,7 +33,7 @@ function withoutOneself(name: string, event: SwimEvent): SwimEvent {
 describe('a planted bug is caught:', () => {
   afterEach(() => vi.restoreAllMocks());
 
-  it('none, so none is', () => {
+  it('none without a planted bug', () => {
     expect(caught(LOSSY)).toBeUndefined();
   });
 
@@ -58,7 +58,7 @@ describe('a planted bug is caught:', () => {
     expect(caught({ scenario: 'slow', changed: { endMs: 10_000 } })).toMatch(/suspicions a minute|dead, which lives/);
   });
 
-  it('a time-out that is the least for every suspicion', () => {
+  it('the minimum timeout for every suspicion', () => {
     vi.spyOn(Suspicion.prototype, 'deadlineMs', 'get').mockImplementation(function (this: Suspicion) {
       return this.startMs + 750;
     });

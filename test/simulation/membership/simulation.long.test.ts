@@ -10,7 +10,7 @@ const SHORTER: Partial<Record<ScenarioName, Partial<MembershipScenario>>> = {
 };
 
 describe.each(SCENARIOS)('gateways that watch each other: %s', (scenario) => {
-  it('find out who died, in time, and declare nobody dead who lives', () => {
+  it('detect dead members in time, and declare no live member dead', () => {
     for (let seed = 1; seed <= (SEEDS[scenario] ?? 1); seed++) {
       const changed = SHORTER[scenario] ?? {};
       const { violation } = simulateMembership({ seed, scenario, changed });
@@ -28,7 +28,7 @@ it('each sends as much in a large site as in a small one', () => {
   for (const rate of larger) expect(rate / small).toBeLessThan(1.2);
 });
 
-it('goes the same way twice from the same seed', () => {
+it('is deterministic for the same seed', () => {
   const lines: string[] = [];
   const first = simulateMembership({ seed: 7, scenario: 'faults', onLine: (line) => lines.push(line) });
   const second = simulateMembership({ seed: 7, scenario: 'faults' });

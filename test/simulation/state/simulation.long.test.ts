@@ -131,7 +131,7 @@ function onlyWhatIsNew(join: Join): Join {
   };
 }
 
-describe('a bug that is planted', () => {
+describe('a planted bug', () => {
   it.each(BUGS)('is caught: $name', { timeout: TIMEOUT_MS }, ({ name, shows, run, plant }) => {
     const takeOut = plant?.();
     try {

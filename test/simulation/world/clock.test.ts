@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { SimClock } from './clock.ts';
 
 describe('SimClock', () => {
-  it('runs both clocks wrong by the drift, from when it is set', () => {
+  it('applies the drift to both clocks from when it is set', () => {
     const clock = new SimClock();
     const startMs = clock.wallMs(0);
     clock.setDrift(1_000, 500);
@@ -32,7 +32,7 @@ describe('SimClock', () => {
     expect(clock.monotonicMs(100)).toBe(100);
   });
 
-  it('counts monotonic time from the start of a process, and wall time on', () => {
+  it('counts monotonic time from process start, while wall time continues', () => {
     const clock = new SimClock();
     const startMs = clock.wallMs(0);
     clock.startOver(700);

@@ -9,7 +9,7 @@ function disk(seed = 'disk'): SimDisk<string> {
 const values = (of: SimDisk<string>): string[] => of.contents.records.map(({ value }) => value);
 
 describe('SimDisk', () => {
-  it('gives what waits together one fsync, and has nothing before it is over', () => {
+  it('batches pending writes into one fsync, and has nothing until it completes', () => {
     const it = disk();
     expect(it.append('a', 10)).toBe(1);
     expect(it.begin()).toBeGreaterThanOrEqual(SSD.minMs);
@@ -42,7 +42,7 @@ describe('SimDisk', () => {
     expect(values(it)).toEqual(['d']);
   });
 
-  it('keeps of what was not synced some front part when the power fails, torn or not', () => {
+  it('keeps a prefix of the unsynced data on power failure, torn or not', () => {
     const kept = new Set<number>();
     let torn = 0;
     for (let seed = 0; seed < 200; seed++) {
@@ -66,7 +66,7 @@ describe('SimDisk', () => {
     expect(torn).toBeLessThan(180);
   });
 
-  it('keeps what was handed over when the process is killed, and not what waited in it', () => {
+  it('keeps data handed to the OS when the process is killed, but not its buffers', () => {
     const it = disk();
     it.append('handed over', 1);
     it.begin();
@@ -107,7 +107,7 @@ describe('SimDisk', () => {
     expect(values(it)).toEqual(['a']);
   });
 
-  it('takes longer by the bytes and in a slow spell', () => {
+  it('takes longer with more bytes and in a slow period', () => {
     const took = (bytes: number, factor: number): number => {
       const it = disk();
       it.slowness.begin(factor);
@@ -118,7 +118,7 @@ describe('SimDisk', () => {
     expect(took(0, 100)).toBeCloseTo(100 * took(0, 1), 6);
   });
 
-  it('shows which record or checkpoint rotted, to the next start', () => {
+  it('reports the corrupt record or checkpoint at the next start', () => {
     const it = disk();
     expect(it.corrupt('record')).toBe(false);
     expect(it.corrupt('checkpoint')).toBe(false);

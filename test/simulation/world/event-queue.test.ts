@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { EventQueue, type Queued } from './event-queue.ts';
 
 describe('EventQueue', () => {
-  it('gives entries by time, and those of one instant in the order in which they came', () => {
+  it('orders entries by time, and simultaneous ones by insertion', () => {
     const action = fc.oneof(fc.constant('pop' as const), fc.integer({ min: 0, max: 5 }));
     fc.assert(
       fc.property(fc.array(action, { maxLength: 60 }), (actions) => {

@@ -36,7 +36,7 @@ describe('Network', () => {
     expect(delays.reduce((sum, each) => sum + each) / delays.length).toBeLessThan(2 * LAN.meanMs);
   });
 
-  it('loses and doubles the share that is asked for, until the spell ends', () => {
+  it('drops and duplicates the given share until the period ends', () => {
     const { net, arrivals, sendMany } = network('rates');
     const heal = [net.loss.begin(0.1), net.loss.begin(0.3), net.duplication.begin(0.5)];
     sendMany(10_000);
@@ -59,7 +59,7 @@ describe('Network', () => {
     expect(numbers).not.toEqual(numbers.toSorted((one, other) => one - other));
   });
 
-  it('cuts one way, and opens when the last cut is mended', () => {
+  it('cuts one way, and reopens when the last cut is healed', () => {
     const { net, arrivals } = network('cut');
     const first = net.cut(1, 2);
     const second = net.cut(1, 2);
@@ -74,7 +74,7 @@ describe('Network', () => {
     expect(arrivals.map(({ message }) => message)).toEqual([8, 9]);
   });
 
-  it('holds what is sent through a clogged link, and lets it go in order', () => {
+  it('holds messages on a clogged link, and releases them in order', () => {
     const { net, arrivals, inOrder, setNow } = network('clog');
     const unclog = net.clog(1, 2);
     for (let message = 0; message < 20; message++) net.send(1, 2, message);

@@ -58,7 +58,7 @@ function single(
 }
 
 describe('a world', () => {
-  it.each(Object.keys(FAULT_PROFILES) as FaultProfile[])('of one seed goes the same way twice: %s', (profile) => {
+  it.each(Object.keys(FAULT_PROFILES) as FaultProfile[])('is deterministic for one seed: %s', (profile) => {
     for (const seed of ['a', 'b', 'c']) {
       const lines: string[] = [];
       const first = chat(seed, profile, (line) => lines.push(line));
@@ -69,7 +69,7 @@ describe('a world', () => {
     }
   });
 
-  it('of another seed goes another way', () => {
+  it('differs for another seed', () => {
     const hashes = ['a', 'b', 'c', 'd'].map((seed) => chat(seed, 'calm').trace.hash);
     expect(new Set(hashes).size).toBe(4);
   });
@@ -82,7 +82,7 @@ describe('a world', () => {
     expect(lines.some((line) => /^ +\d+\.\d{3} \d {4}<- \d "count \d+"$/.test(line))).toBe(true);
   });
 
-  it('is whole again when its schedule is over', () => {
+  it('is healed when its schedule is over', () => {
     for (let seed = 0; seed < 20; seed++) {
       const world = chat(`${seed}`, 'everything');
       expect(world.processes.map(({ isUp, isPaused }) => isUp && !isPaused)).toEqual([true, true, true, true, true]);
@@ -92,7 +92,7 @@ describe('a world', () => {
     }
   });
 
-  it('calls back in order, and stops where it is told to', () => {
+  it('calls back in order, and stops at the given point', () => {
     const world = new World<string, string>({ seed: 1 });
     const calls: number[] = [];
     world.after(5, () => calls.push(2));
@@ -158,7 +158,7 @@ describe('a process', () => {
     ]);
   });
 
-  it('that is paused can still be spared a timer by what came before it', () => {
+  it('that is paused can still have a timer cancelled by an earlier event', () => {
     const seen: string[] = [];
     let cancel = (): void => {};
     const { world, process } = single(
@@ -232,7 +232,7 @@ describe('a process', () => {
     expect([starts, process.isUp]).toEqual([3, true]);
   });
 
-  it('does not get what was on its way when the link was cut', () => {
+  it('does not get messages in flight when the link was cut', () => {
     const seen: string[] = [];
     const { world } = single((event) => seen.push(event.type));
     world.network.send(1, 1, 'hello');
@@ -242,7 +242,7 @@ describe('a process', () => {
     expect([seen, world.network.counts.dropped]).toEqual([[], 1]);
   });
 
-  it('that is away misses its messages', () => {
+  it('that is down misses its messages', () => {
     const seen: string[] = [];
     const { world, process } = single((event) => seen.push(event.type));
     process.crash('kill');

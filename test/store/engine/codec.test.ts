@@ -27,7 +27,7 @@ const whole = fc.oneof(
 const finite = fc.double({ noNaN: true, noDefaultInfinity: true }).map((value) => (value === 0 ? 0 : value));
 const decimal = fc.tuple(fc.integer(), fc.integer({ min: 0, max: 9 })).map(([value, digits]) => value / 10 ** digits);
 
-test('a full chunk of what does not pack comes back, however large it is', () => {
+test('a full chunk of incompressible data round-trips, however large it is', () => {
   const random = seededRandom('chunk');
   const rows = 8_192;
   const column = () => ({ values: Float64Array.from({ length: rows }, () => random.next()) });
@@ -49,8 +49,8 @@ test('a full chunk of what does not pack comes back, however large it is', () =>
   expect(writer.length).toBeGreaterThan(200_000);
 });
 
-describe('packed numbers', () => {
-  test('whole ones come back', () => {
+describe('compressed numbers', () => {
+  test('integers round-trip', () => {
     fc.assert(
       fc.property(fc.array(whole, { minLength: 1, maxLength: 700 }), (values) => {
         expect(thereAndBack(packIntegers, unpackIntegers, values).values).toEqual(values);
@@ -58,7 +58,7 @@ describe('packed numbers', () => {
     );
   });
 
-  test('all others too, decimal or not', () => {
+  test('all others round-trip too, decimal or not', () => {
     const some = fc.oneof(
       fc.array(decimal, { minLength: 1, maxLength: 700 }),
       fc.array(finite, { minLength: 1, maxLength: 700 }),
@@ -71,7 +71,7 @@ describe('packed numbers', () => {
     );
   });
 
-  test('what sensors send takes a byte, and what counts up a bit', () => {
+  test('a sensor value takes a byte, and a counter a bit', () => {
     const temperatures = Array.from({ length: 8_192 }, (_, at) => Math.round(2_150 + 100 * Math.sin(at / 50)) / 100);
     expect(thereAndBack(writeNumbers, readNumbers, temperatures).bytes).toBeLessThan(8_192);
     const counter = Array.from({ length: 8_192 }, (_, at) => 1_000_000 + at * 5);

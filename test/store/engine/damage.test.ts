@@ -72,7 +72,7 @@ describe.each([false, true])('encrypted: %s', (isEncrypted) => {
     expect(contentsOf(engine)).toEqual(before);
   });
 
-  test('a spoiled chunk is named before any query, and only reads that touch it get a warning', async () => {
+  test('a corrupt chunk is named before any query, and only reads that touch it get a warning', async () => {
     await restart(() => spoilFirstChunk(file));
     const what =
       '256 points of db.autogen (reading,device=a) from 2025-10-09T08:53:20.000Z to 2025-10-09T08:57:35.000Z';

@@ -99,7 +99,7 @@ describe('a store whose files were damaged', () => {
     },
   );
 
-  test('keeps its points when somebody looks into its catalogue while it works', async () => {
+  test('keeps its points when its catalogue is read externally while it runs', async () => {
     const path = join(folder.path, 'data');
     engine = await openHere(path);
     await engine.createDatabase('db');
@@ -118,7 +118,7 @@ describe('a store whose files were damaged', () => {
     expect(engine.stats().damaged).toBe(0);
   });
 
-  test('does not start without its catalogue, and keeps its points for when that is back', async () => {
+  test('does not start without its catalogue, and keeps its points until it is restored', async () => {
     const path = join(folder.path, 'data');
     engine = await openHere(path);
     await engine.createDatabase('db');
@@ -139,7 +139,7 @@ describe('a store whose files were damaged', () => {
   });
 
   test.each([false, true])(
-    'keeps merged points when the thread that noted them died (closed at once: %s)',
+    'keeps merged points when the thread that recorded them died (closed at once: %s)',
     async (isClosed) => {
       const path = join(folder.path, 'data');
       const clock = new VirtualClock();
@@ -172,7 +172,7 @@ describe('a store whose files were damaged', () => {
     },
   );
 
-  test('does not bring deleted points back that were packed twice, since the thread died in between', async () => {
+  test('does not resurrect deleted points that were flushed twice because the thread died in between', async () => {
     const path = join(folder.path, 'data');
     const clock = new VirtualClock();
     let hasDied = false;
@@ -202,7 +202,7 @@ describe('a store whose files were damaged', () => {
     expect(numbersIn(contentsOf(engine)).size).toBe(250);
   });
 
-  test('keeps what is written to a database that it could not note at first', async () => {
+  test('keeps writes to a database that it could not record at first', async () => {
     const fs = new PowerCutFs();
     engine = await openHere(join(folder.path, 'data'), { fs });
     fs.failing.writes = 1;
@@ -213,7 +213,7 @@ describe('a store whose files were damaged', () => {
     expect(numbersIn(contentsOf(engine)).size).toBe(100);
   });
 
-  test('has the points of a database whose making can no longer be read', async () => {
+  test('has the points of a database whose creation record is unreadable', async () => {
     const path = join(folder.path, 'data');
     engine = await openHere(path);
     await engine.createDatabase('db');
@@ -230,7 +230,7 @@ describe('a store whose files were damaged', () => {
     expect(engine.database('db')?.policy('long')?.measurement('reading')?.series()).toHaveLength(7);
   });
 
-  test('does not delete again what was written after a deletion when its log has lost its end', async () => {
+  test('does not delete points written after a deletion when its log has lost its tail', async () => {
     const path = join(folder.path, 'data');
     engine = await openHere(path);
     await engine.createDatabase('db');

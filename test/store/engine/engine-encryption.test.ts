@@ -65,7 +65,7 @@ it('still counts a chunk that was damaged before the rewrite', async () => {
 it.each([
   ['its ciphertext', (frame: Buffer) => frame.fill(0xee, 80, 84)],
   ['its magic', (frame: Buffer) => frame.write('CHNK')],
-])('takes a chunk with a valid CRC for damaged when %s was changed', async (_what, edit) => {
+])('treats a chunk with a valid CRC as damaged when %s was changed', async (_what, edit) => {
   const dataDir = await scratchFolder();
   await useEncryption({ dataDir, encryptionKeyFile: newKeyFile() });
   await fill(dataDir);

@@ -33,7 +33,7 @@ const write = (lines: string) => engine.write({ database: 'db', body: Buffer.fro
 
 const pointsIn = (): number => [...contentsOf(engine).values()].reduce((sum, points) => sum + points.size, 0);
 
-test('what was acknowledged comes back though the limits are lower by now, and what was refused does not', async () => {
+test('acknowledged points are recovered despite lowered limits, and refused ones are not', async () => {
   const many = Array.from({ length: 50 }, (_, n) => `m,s=${n} a=1,b=${n} ${n}`).join('\n');
   const tooManyFields = `m,s=0 ${Array.from({ length: 11 }, (_, n) => `f${n}=1`)} 1`;
   await write(`${tooManyFields}\n${many}\nbroken\nm,s=0 a="text" 2`);
@@ -46,7 +46,7 @@ test('what was acknowledged comes back though the limits are lower by now, and w
   expect((await write('m,s=new a=1 1')).dropReason).toContain('max-series-per-database');
 });
 
-test('lines that are read slowly, time and again, do not fill the index of keys', () => {
+test('repeated slow-path lines do not fill the key index', () => {
   const state = new StoreState(LIMITS);
   state.change({ type: 'createDatabase', name: 'db' });
   const withoutStamps = Buffer.from('m,s=1 a=1\nm,s=2 a=1\n'.repeat(50));
@@ -54,7 +54,7 @@ test('lines that are read slowly, time and again, do not fill the index of keys'
   expect(state.catalogue.databases.get('db')?.policies.get('autogen')?.keys.owners).toHaveLength(2);
 });
 
-test('a long body does not keep others waiting until all of it is read', async () => {
+test('a long body does not block others until it is fully read', async () => {
   const order: string[] = [];
   // These numbers need the general parser, which is the only path that yields to other requests.
   const lines = Array.from({ length: 24_000 }, (_, n) => `m,s=${n % 7} a=${n}e-300 ${n}`);
@@ -86,7 +86,7 @@ test('the index of keys is cleared once for all series that are dropped', async 
   expect([...contentsOf(engine)]).toEqual([['m,s=7', new Map([[1_000_000n, { a: 2 }]])]]);
 });
 
-test('points that are small in memory and long in the log are packed before the log is full', async () => {
+test('points that are small in memory and long in the log are flushed before the log is full', async () => {
   await engine.close();
   engine = await openHere(join(folder.path, 'long'), { clock, logBytesMax: 4_000_000 });
   await engine.createDatabase('db');
@@ -95,7 +95,7 @@ test('points that are small in memory and long in the log are packed before the 
   expect(pointsIn()).toBe(100);
 });
 
-test('what is deleted is not read for that', async () => {
+test('deleting points does not read them', async () => {
   const lines = Array.from({ length: 3 }, (_, n) => `m,s=${n} a=1 1\nm,s=${n} a=2 5`);
   await write(lines.join('\n'));
   await engine.check();
@@ -126,7 +126,7 @@ test.each(['dropMeasurement', 'dropSeries', 'deleteRange'] as const)(
   },
 );
 
-test('series leave with their last point, and make room for others', async () => {
+test('series are removed with their last point, and make room for others', async () => {
   await engine.close();
   const options = { clock, limits: { ...LIMITS, seriesMax: 5 } };
   engine = await openHere(join(folder.path, 'data'), options);
@@ -165,7 +165,7 @@ test('series leave with their last point, and make room for others', async () =>
   }
 });
 
-test('what was deleted stays so when other files are merged', async () => {
+test('deleted points stay deleted when other files are merged', async () => {
   // The large file expires much sooner than the small ones that follow, so it is not merged with them.
   await engine.alterPolicy('db', 'autogen', { durationNs: 40n * NS_PER_DAY });
   const nowMs = clock.wallMs();
@@ -182,7 +182,7 @@ test('what was deleted stays so when other files are merged', async () => {
   }
 });
 
-test('a device whose clock is years ahead neither keeps old points on disk nor files apart', async () => {
+test('a device whose clock is years ahead blocks neither expiry nor compaction', async () => {
   await engine.alterPolicy('db', 'autogen', { durationNs: NS_PER_DAY });
   const nowMs = clock.wallMs();
   for (let part = 0; part < 5; part++) {
@@ -199,7 +199,7 @@ test('a device whose clock is years ahead neither keeps old points on disk nor f
   expect(await engine.expire()).toBe(0);
 });
 
-test('a device whose clock is days behind does not keep files apart', async () => {
+test('a device whose clock is days behind does not block compaction', async () => {
   await engine.alterPolicy('db', 'autogen', { durationNs: 4n * NS_PER_DAY });
   for (let part = 0; part < 8; part++) {
     const nowMs = clock.wallMs();
@@ -211,7 +211,7 @@ test('a device whose clock is days behind does not keep files apart', async () =
   expect(pointsIn()).toBe(16);
 });
 
-test('packing that fails leaves no files behind, since it is tried again and again', async () => {
+test('a failed flush leaves no files behind, since it is retried repeatedly', async () => {
   const chunks = join(folder.path, 'chunks');
   mkdirSync(chunks);
   const table = new HeadTable(0, 1, { bytes: 0 });
@@ -223,7 +223,7 @@ test('packing that fails leaves no files behind, since it is tried again and aga
   expect(readdirSync(chunks)).toEqual([]);
 });
 
-test('a store opens and answers while its disk is full, however much is not packed', async () => {
+test('a store opens and answers while its disk is full, however much is unflushed', async () => {
   await engine.close();
   const full = () => Promise.reject(new LatticeError('DISK_FULL', 'No space is left.'));
   const options = {
@@ -242,7 +242,7 @@ test('a store opens and answers while its disk is full, however much is not pack
   expect(pointsIn()).toBe(written);
 });
 
-test('a backup has its name once it is whole', async () => {
+test('a backup gets its name only once it is complete', async () => {
   await write('m a=1 1');
   const target = join(folder.path, 'backup');
   // Left over from a killed backup.
@@ -255,7 +255,7 @@ test('a backup has its name once it is whole', async () => {
   expect(codeOf(await engine.backup(target).catch((error) => error))).toBe('CONFIG_INVALID');
 });
 
-test('the last value of a field that a device never sends is looked for no further back than is asked', async () => {
+test('the search for the last value of a never-sent field stays within the queried range', async () => {
   const nowMs = clock.wallMs();
   const old = Array.from({ length: 1_000 }, (_, n) => `m,s=1 a=${n} ${nowMs - DAY_MS - n}`);
   await write(old.join('\n'));
@@ -270,7 +270,7 @@ test('the last value of a field that a device never sends is looked for no furth
   expect(lastOf('m,s=2')).toBe(1);
 });
 
-test('the newest value is that of the points, whatever happens to them after it was asked for', async () => {
+test('the newest value matches the points, however they change after it was queried', async () => {
   const newest = (name = 'a'): unknown => {
     const measurement = engine.database('db')?.defaultPolicy?.measurement('m');
     const [series] = measurement?.series() ?? [];

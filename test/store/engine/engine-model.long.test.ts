@@ -135,7 +135,7 @@ afterEach(async () => {
   folder.remove();
 });
 
-test('holds what a map of points holds', async () => {
+test('matches a reference map of points', async () => {
   let stores = 0;
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25 }), async (steps) => {

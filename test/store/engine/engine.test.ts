@@ -62,12 +62,12 @@ describe('the columnar engine', () => {
     expect(engine.stats()).toMatchObject({ databases: 1, measurements: 1, series: 1 });
   });
 
-  test('a line without a stamp gets the wall time', async () => {
+  test('a line without a timestamp gets the wall time', async () => {
     await write('m v=1');
     expect(rows('m')).toEqual([['m', BigInt(clock.wallMs()) * 1_000_000n, 1]]);
   });
 
-  test('hides what is older than its policy keeps, removes it later, and refuses it when it comes', async () => {
+  test('hides points past their retention, removes them later, and refuses them on write', async () => {
     await engine.createPolicy('db', 'day', { durationNs: 24n * NS_PER_HOUR });
     const startMs = clock.wallMs();
     await write(`m v=1 ${startMs}\nm v=2 ${startMs + HOUR_MS}`, 'day');
@@ -87,7 +87,7 @@ describe('the columnar engine', () => {
     });
   });
 
-  test('does not take everything for expired when its clock is suddenly years ahead', async () => {
+  test('does not expire everything when its clock jumps years ahead', async () => {
     await engine.createPolicy('db', 'day', { durationNs: 24n * NS_PER_HOUR });
     const startMs = clock.wallMs();
     await write(`m v=1 ${startMs}`, 'day');
@@ -106,14 +106,14 @@ describe('the columnar engine', () => {
     expect(rows('m', 'day')).toEqual([]);
   });
 
-  test('writes that come together share a transaction', async () => {
+  test('concurrent writes share a transaction', async () => {
     const before = engine.stats().commits;
     const outcomes = await Promise.all(Array.from({ length: 10 }, (_, n) => write(`m v=${n} ${n}`)));
     expect(outcomes.map((outcome) => outcome.stored)).toEqual(Array(10).fill(1));
     expect(engine.stats().commits - before).toBe(1);
   });
 
-  test('refuses what does not fit its queue, and takes it later', async () => {
+  test('refuses writes that overflow its queue, and accepts them later', async () => {
     const big = `m s="${'x'.repeat(6_000)}" 1`;
     const [first, second] = await Promise.allSettled([write(big), write(big)]);
     expect(first.status).toBe('fulfilled');
@@ -121,7 +121,7 @@ describe('the columnar engine', () => {
     expect((await write(big)).stored).toBe(1);
   });
 
-  test('fields and series are bounded, and what is known is still taken', async () => {
+  test('fields and series are limited, and known ones are still accepted', async () => {
     await write('m a=1,b=1,c=1,d=1,e=1 1');
     expect(await write('m f=1 2\nm a=2 2')).toMatchObject({ stored: 1, dropped: 1 });
     const many = Array.from({ length: 150 }, (_, n) => `n,s=${n} v=1 1`).join('\n');
@@ -129,13 +129,13 @@ describe('the columnar engine', () => {
     expect(await write('n,s=5 v=2 2')).toMatchObject({ stored: 1, dropped: 0 });
   });
 
-  test('tells of some bad lines only, and stores the good ones', async () => {
+  test('reports only some bad lines, and stores the good ones', async () => {
     const outcome = await write(`${'bad\n'.repeat(10)}m v=1 1`);
     expect(outcome.stored).toBe(1);
     expect(outcome.malformed).toEqual(Array(3).fill("unable to parse 'bad': missing fields"));
   });
 
-  test('after close nothing is taken', async () => {
+  test('accepts nothing after close', async () => {
     await engine.close();
     expect(codeOf(await write('m v=1').catch((error) => error))).toBe('LOG_CLOSED');
     engine = await open();

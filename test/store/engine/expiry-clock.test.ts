@@ -15,7 +15,7 @@ beforeEach(() => {
   expiry = new ExpiryClock({ clock, seenMs: clock.wallMs(), onAhead: (aheadMs) => told.push(aheadMs) });
 });
 
-test('goes on from what it was while the clock is far ahead, and follows when that is put right', () => {
+test('continues from its last time while the clock is far ahead, and follows once it is corrected', () => {
   const startMs = clock.wallMs();
   clock.setWallMs(startMs + YEAR_MS);
   expect(expiry.nowMs()).toBe(startMs);
@@ -26,7 +26,7 @@ test('goes on from what it was while the clock is far ahead, and follows when th
   expect(told).toEqual([YEAR_MS]);
 });
 
-test('believes a clock that has stayed ahead for an hour, each time anew', () => {
+test('trusts a clock that has stayed ahead for an hour, per jump', () => {
   for (const years of [1, 2]) {
     clock.setWallMs(clock.wallMs() + YEAR_MS);
     expect(expiry.nowMs()).toBe(clock.wallMs() - YEAR_MS);
@@ -36,7 +36,7 @@ test('believes a clock that has stayed ahead for an hour, each time anew', () =>
   }
 });
 
-test('believes a clock that is set back, or ahead by less than an hour, at once', () => {
+test('trusts a clock that is set back, or ahead by less than an hour, at once', () => {
   for (const stepMs of [-YEAR_MS, HOUR_MS]) {
     clock.setWallMs(clock.wallMs() + stepMs);
     expect(expiry.nowMs()).toBe(clock.wallMs());

@@ -23,7 +23,7 @@ const write = (engine: Engine, line: string): Promise<unknown> =>
 
 describe.skipIf(!isMounted)(`a store on a full disk${reason}`, () => {
   test.each([false, true])(
-    'opens whole, also with flipped bits, and goes on when there is room (encrypted: %s)',
+    'opens intact, also with flipped bits, and resumes when there is room (encrypted: %s)',
     async (isEncrypted) => {
       const dataDir = mkdtempSync(join(disk, 'store-'));
       if (isEncrypted) await useEncryption({ dataDir, encryptionKeyFile: newKeyFile() });

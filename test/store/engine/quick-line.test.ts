@@ -51,7 +51,7 @@ it('leaves a timestamp with any other byte to the parser', () => {
   }
 });
 
-it('tells keys apart by every byte, whatever their length', () => {
+it('distinguishes keys by every byte, whatever their length', () => {
   for (let length = 1; length <= 13; length++) {
     const key = 'k'.repeat(length);
     const line = (): Buffer => Buffer.from(`${key} v=1 1767225600123456789\n`);

@@ -25,7 +25,7 @@ const points = Array.from({ length: 30 }, (_, n): Point => {
 });
 
 describe('a group as the one store that a leader writes to', () => {
-  it('keeps an older leader out of all of its stores, and has policies everywhere', async () => {
+  it('fences an older leader out of all its stores, and has policies everywhere', async () => {
     await store.query('CREATE RETENTION POLICY "1m" ON lattice DURATION INF REPLICATION 1');
     const fence = (token: number) => ({ scope: 'site/leader', token });
     expect(await store.writeFenced(fence(2), points, { policy: '1m' })).toEqual({ rejected: [] });
@@ -43,7 +43,7 @@ describe('a group as the one store that a leader writes to', () => {
     }
   });
 
-  it('is asked by way of another when the first is away', async () => {
+  it('is queried through another store when the first is down', async () => {
     await group.servers[0]?.stop();
     expect((await store.query('SELECT sum(v) FROM "1m".rollup'))[0]?.values[0]?.[1]).toBe(435);
     expect(await store.write([{ ...(points[0] as Point), measurement: 'later' }])).toEqual({ rejected: [] });

@@ -11,7 +11,7 @@ import { eventually } from '../../support/eventually.ts';
 import { contentsOf, openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
 
-test('what the store that is asked had no room for, and another one took, is not missing in it later', async () => {
+test('points that the receiving store had no room for, but another accepted, are backfilled later', async () => {
   const folder = tempFolder();
   const engines = await Promise.all(['s1', 's2'].map((name) => openHere(join(folder.path, name))));
   const [first, second] = engines as [Engine, Engine];

@@ -35,7 +35,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-test('answers have both, each point once', async () => {
+test('responses have both, each point once', async () => {
   const statements = [
     'SELECT count(v), min(v), max(v), median(v) FROM m',
     'SELECT count(v) FROM m GROUP BY device',

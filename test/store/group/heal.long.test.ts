@@ -77,7 +77,7 @@ test('a store gets the points of a lost log record back from the others', async 
   await expectHealed(0);
 });
 
-test('damage that every store has is not taken for healed, and queries over it warn through any store', async () => {
+test('damage in every store is not considered healed, and queries over it warn through any store', async () => {
   for (const at of ALL) await call(at, 'POST', '/store/check');
   await Promise.all(ALL.map(stop));
   for (const at of ALL) spoilFirstChunk(chunkFiles(dataDir(at))[0] as string);

@@ -18,8 +18,8 @@ afterEach(() => group.stop());
 const resultOf = async (at: number, q: string, more: Record<string, string> = {}) =>
   JSON.parse((await ask(group.urls[at] as string, { q, db: 'lattice', epoch: 'ns', ...more })).text).results[0];
 
-describe('stores of a group that are away', () => {
-  it('one of three is not missed by those who ask, nor by those who write', async () => {
+describe('offline stores of a group', () => {
+  it('one of three affects neither queries nor writes', async () => {
     const statements = ['SELECT count(v), sum(v), median(v) FROM reading', 'SELECT v, s FROM reading', 'SHOW SERIES'];
     const before = await Promise.all(statements.map((q) => resultOf(0, q)));
     await group.servers[2]?.stop();
@@ -30,7 +30,7 @@ describe('stores of a group that are away', () => {
     expect((await resultOf(0, 'SELECT count(v) FROM later')).series[0].values[0][1]).toBe(DEVICES);
   });
 
-  it('one that goes while it is asked costs nobody an answer', async () => {
+  it('one that goes down mid-query fails no query', async () => {
     const asking = Array.from({ length: 60 }, async (_, n) => {
       await new Promise((resolve) => setTimeout(resolve, 5 * n));
       return resultOf(n % 2, 'SELECT count(v), median(v) FROM reading');
@@ -43,14 +43,14 @@ describe('stores of a group that are away', () => {
     }
   });
 
-  it('what is deleted must be deleted everywhere, so it waits until all are there', async () => {
+  it('a delete must apply everywhere, so it waits until all are online', async () => {
     await group.servers[2]?.stop();
     const { error } = await resultOf(0, 'DROP MEASUREMENT reading');
     expect(error).toContain('s3 did not respond; nothing was deleted');
     expect((await resultOf(0, 'SELECT count(v) FROM reading')).series[0].values[0][1]).toBe(DEVICES);
   });
 
-  it('when nobody has some part the answer is an error, or a part by choice', async () => {
+  it('when no store has some part, the response is an error, or partial on request', async () => {
     await group.servers[1]?.stop();
     await group.servers[2]?.stop();
     const q = 'SELECT count(v) FROM reading';
@@ -65,7 +65,7 @@ describe('stores of a group that are away', () => {
     expect(series[0].values[0][1]).toBeLessThan(DEVICES);
   });
 
-  it('is deleted in all of them, and a line without a stamp has the same one in each', async () => {
+  it('is deleted in all of them, and a line without a timestamp gets the same one in each', async () => {
     await sendLines(group.urls[0] as string, 'lattice', 'now,device=a v=1\nnow,device=b v=2');
     const own = await Promise.all(
       [0, 1, 2].map((at) => resultOf(at, 'SELECT v FROM now GROUP BY device', { own: 'true' })),

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { WriteRequest } from '../../../store/engine/index.ts';
 import { HintedHandoff } from '../../../store/group/hinted-handoff.ts';
 
-test('what another owner took in the name of an earlier leader is not refused to the one that missed it', async () => {
+test('a write that another owner accepted under an earlier leader is not fenced off on catch-up', async () => {
   const missed = new HintedHandoff();
   const request = { database: 'db', body: Buffer.from('m v=1 1'), stampUnitNs: 1n, fence: { scope: 'site', token: 3 } };
   missed.keep(1, request);

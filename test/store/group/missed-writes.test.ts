@@ -32,7 +32,7 @@ async function countIn(at: number, more: Record<string, string> = {}): Promise<n
   return JSON.parse(text).results[0].series[0].values[0][1];
 }
 
-test('a store that was away for a moment has what it missed before it is asked again', async () => {
+test('a store that was briefly down catches up before it is queried again', async () => {
   const write = (timeNs: number) => sendLines(urls[0] as string, 'lattice', linesAt(timeNs));
   expect((await write(1)).status).toBe(204);
   const share = await countIn(1, { own: 'true' });

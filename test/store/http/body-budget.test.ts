@@ -33,18 +33,15 @@ const writePacked = async (): Promise<number> => {
   return (await fetch(`${server.url}/write?db=db`, { method: 'POST', headers, body })).status;
 };
 
-test.each(['gzip', 'identity'])(
-  'bodies that come slowly (%s) have a bound together, of any way in',
-  async (encoding) => {
-    begin('/write?db=db', { ...credentials, 'content-length': QUEUE_BYTES_MAX, 'content-encoding': encoding });
-    await eventually(async () => expect(await writePacked()).toBe(503));
-    begun.pop()?.destroy();
-    await eventually(async () => expect(await writePacked()).toBe(204));
-    expect((await sendLines(server.url, 'db', 'm v=1 1')).status).toBe(204);
-  },
-);
+test.each(['gzip', 'identity'])('slow bodies (%s) share one limit across all entry points', async (encoding) => {
+  begin('/write?db=db', { ...credentials, 'content-length': QUEUE_BYTES_MAX, 'content-encoding': encoding });
+  await eventually(async () => expect(await writePacked()).toBe(503));
+  begun.pop()?.destroy();
+  await eventually(async () => expect(await writePacked()).toBe(204));
+  expect((await sendLines(server.url, 'db', 'm v=1 1')).status).toBe(204);
+});
 
-test('strangers cannot fill the memory with queries', async () => {
+test('unauthenticated clients cannot fill the memory with queries', async () => {
   const headers = { 'content-length': 1024 * 1024 };
   const body = new URLSearchParams({ q: 'SHOW DATABASES', u: USERNAME, p: PASSWORD });
   const post = async () => (await fetch(`${server.url}/query`, { method: 'POST', body })).status;

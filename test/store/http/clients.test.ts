@@ -59,7 +59,7 @@ describe('headers', () => {
   });
 
   test.each(['/write?db=db', '/api/v2/write?bucket=db'])(
-    'a token has the rights of its account on %s',
+    'a token has the permissions of its account on %s',
     async (path) => {
       const statuses: number[] = [];
       for (const token of [TOKEN, CONSOLE_TOKEN, `${USERNAME}:wrong`, 'no-colon']) {

@@ -39,7 +39,7 @@ describe('the HTTP API of the embedded store', () => {
     expect(await (await fetch(`${server.url}/health`)).json()).toMatchObject({ status: 'pass', site: 'test' });
   });
 
-  test('roles: gateways read and write, the console reads, devices and strangers do neither', async () => {
+  test('roles: gateways read and write, the console reads, devices and unknown clients do neither', async () => {
     const db = await newDatabase();
     const write = async (headers: Record<string, string>) =>
       (await fetch(`${server.url}/write?db=${db}`, { method: 'POST', headers, body: 'm v=1 1' })).status;
@@ -98,7 +98,7 @@ describe('the HTTP API of the embedded store', () => {
     }
   });
 
-  test('takes gzip, within the bound of the unpacked body', async () => {
+  test('accepts gzip, within the limit on the decompressed body', async () => {
     const db = await newDatabase();
     const lines = (count: number) => Array.from({ length: count }, (_, n) => `m v=${n} ${n + 1}`).join('\n');
     const gzip = (text: string) =>
@@ -111,7 +111,7 @@ describe('the HTTP API of the embedded store', () => {
     expect(JSON.parse(text).results[0].series[0].values[0][1]).toBe(100);
   });
 
-  test('a bad line does not touch the good ones, and the answer says both', async () => {
+  test('a bad line does not affect the good ones, and the response reports both', async () => {
     const db = await newDatabase();
     const answer = await sendLines(server.url, db, 'm v=1 1\nm v= 2\nm v=3 3');
     expect(answer.status).toBe(400);
@@ -121,7 +121,7 @@ describe('the HTTP API of the embedded store', () => {
     expect((await ask(server.url, { db, q: 'SELECT v FROM m', epoch: 'ns' })).text).toContain('[[1,1],[3,3]]');
   });
 
-  test('precisions of stamps, in and out', async () => {
+  test('timestamp precisions, in and out', async () => {
     const db = await newDatabase();
     const headers = headersOf('gateway', 'g1');
     for (const [precision, factor] of [
@@ -148,7 +148,7 @@ describe('the HTTP API of the embedded store', () => {
     expect(wrong.status).toBe(400);
   });
 
-  test('databases and policies that are not there', async () => {
+  test('missing databases and policies', async () => {
     const db = await newDatabase();
     expect((await sendLines(server.url, 'nowhere', 'm v=1')).status).toBe(404);
     const answer = await sendLines(server.url, db, 'm v=1', {}, { rp: 'nope' });
@@ -159,7 +159,7 @@ describe('the HTTP API of the embedded store', () => {
     expect((await ask(server.url, { q: 'SHOW MEASUREMENTS' })).text).toContain('database name required');
   });
 
-  test('what is written without a policy is not taken while there is no default one', async () => {
+  test('a write without a policy is refused while there is no default one', async () => {
     const db = await newDatabase();
     await ask(server.url, { q: `DROP RETENTION POLICY autogen ON ${db}` });
     for (const headers of [{}, { 'x-past-the-lane': '1' }]) {
@@ -182,7 +182,7 @@ describe('the HTTP API of the embedded store', () => {
     }
   });
 
-  test('bounds: series, rows of an answer, windows', async () => {
+  test('limits: series, response rows, windows', async () => {
     const db = await newDatabase();
     for (let part = 0; part < 4; part++) {
       const lines = Array.from({ length: 300 }, (_, n) => `m,s=${part * 300 + n} v=1 ${n + 1}`).join('\n');
@@ -197,7 +197,7 @@ describe('the HTTP API of the embedded store', () => {
     await ask(server.url, { q: `DROP DATABASE ${db}` });
   });
 
-  test('what functions hold at once is bounded too, and not only what they come to', async () => {
+  test('the working memory of functions is limited too, not only their results', async () => {
     const db = await newDatabase();
     const first = async (q: string) => JSON.parse((await ask(server.url, { q, db, epoch: 'ns' })).text).results[0];
     const lines = Array.from({ length: 4_000 }, (_, n) => `m,s=${n % 9} v=${n % 7},w=${n} ${(n + 1) * 1_000_000_000}`);
@@ -260,7 +260,7 @@ describe('the HTTP API of the embedded store', () => {
     expect((await q(`SHOW RETENTION POLICIES ON ${db}`)).series[0].values).toHaveLength(1);
   });
 
-  test('keeps points for an hour at least, whoever takes 6m for six months', async () => {
+  test('keeps points for at least an hour, in case 6m is mistaken for six months', async () => {
     const db = await newDatabase();
     const q = async (text: string) => JSON.parse((await ask(server.url, { q: text, db })).text).results[0];
     await sendLines(server.url, db, `m v=1 ${BigInt(Date.now() - 1_800_000) * 1_000_000n}`);
@@ -275,7 +275,7 @@ describe('the HTTP API of the embedded store', () => {
     expect((await q(`SHOW RETENTION POLICIES ON ${db}_half`)).error).toContain('database not found');
   });
 
-  test('packs long answers for clients that take gzip, whole or in chunks', async () => {
+  test('compresses long responses for clients that accept gzip, whole or chunked', async () => {
     const db = await newDatabase();
     await sendLines(
       server.url,
@@ -303,7 +303,7 @@ describe('the HTTP API of the embedded store', () => {
     expect(JSON.parse((await ask(server.url, { q, db })).text).results).toEqual([{ statement_id: 0 }]);
   });
 
-  test('nor does a question within questions about what is not there', async () => {
+  test('nor does a nested subquery over missing data', async () => {
     const db = await newDatabase();
     let q = 'SELECT x FROM m';
     // Resolving each reference separately would take 4^18 steps, and never finish.

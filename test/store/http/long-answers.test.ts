@@ -27,7 +27,7 @@ function encode(encoder: Encoder): string {
   ].join('');
 }
 
-test.each([false, true])('JSON that is written in parts is the same to the byte (pretty: %s)', (isPretty) => {
+test.each([false, true])('JSON written in parts is byte-identical (pretty: %s)', (isPretty) => {
   const documents = (...all: object[][]) =>
     all.map((results) => `${JSON.stringify({ results }, null, isPretty ? 4 : 0)}\n`).join('');
   const second = { ...head, name: 'n', values: rows(5) };
@@ -62,7 +62,7 @@ test('CSV has one header for a series in parts, and a table for each late warnin
   expect([tables[1], tables[3]]).toEqual(['warning\ncareful', 'error\nfailed\n']);
 });
 
-test('others get their turn while a long answer is encoded', async () => {
+test('others get their turn while a long response is encoded', async () => {
   const server = await startEmbedded({ database: 'db' });
   const encoded = vi.spyOn(JSON, 'stringify');
   try {

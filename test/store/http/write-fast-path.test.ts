@@ -71,7 +71,7 @@ const CASES: Record<string, string> = {
   'a question': `GET /ping HTTP/1.1\r\nhost: store\r\n\r\n`,
 };
 
-describe('a write has the same answer past the HTTP server', () => {
+describe('a write that bypasses the HTTP server gets the same response', () => {
   it.each(Object.keys(CASES))('%s', async (name) => {
     const request = CASES[name] as string;
     const slow = request.replace('host: store\r\n', `host: store\r\n${SLOW}`);
@@ -102,7 +102,7 @@ it('refuses a wrong password, and a body that is too long, before it is sent', a
   expect((await answersTo([head.slice(0, -7)], () => 10_000))[0]).toContain('413');
 });
 
-it('lets go of a connection as soon as its sender does, and not before the last answer', async () => {
+it('closes a connection as soon as its sender does, but not before the last response', async () => {
   const { hostname, port } = new URL(server.url);
   for (const request of ['', write('m v=1 1')]) {
     // Half-close the connection, and wait for the server to close its side.

@@ -8,7 +8,7 @@ function endOf(time: string): bigint | undefined {
 }
 
 test.each(['2026-02-30', '2026-02-29 12:00:00', '2026-04-31T00:00:00Z', '2026-03-02 24:00:00'])(
-  'a time that no calendar has is refused, and not taken for a later one: %s',
+  'an impossible date is refused, and not read as a later one: %s',
   (time) => {
     expect(() => endOf(time)).toThrow('invalid timestamp string');
   },

@@ -47,7 +47,7 @@ const RANGE = `time >= ${BORDER_S - 4_000}s AND time < ${BORDER_S + 4_500}s`;
 
 describe('functions over columns', () => {
   test.each(['', 'GROUP BY host', 'GROUP BY time(7m)', 'GROUP BY time(1h, 5m), room fill(none)'])(
-    'come to the same as row by row: %s',
+    'match row-by-row evaluation: %s',
     async (groups) => {
       for (const field of FIELDS) {
         const calls = FUNCTIONS.map((name) => `${name}(${field})`).join(', ');
@@ -63,7 +63,7 @@ describe('functions over columns', () => {
     },
   );
 
-  test('of truths', async () => {
+  test('of booleans', async () => {
     const statement = (condition: string) =>
       `SELECT first(flag), last(flag), count(flag) FROM m WHERE ${RANGE} ${condition} GROUP BY time(3m), host`;
     const [fast, slow] = await Promise.all(

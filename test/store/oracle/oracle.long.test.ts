@@ -59,7 +59,7 @@ describeWithPeers(`influxd as the oracle, LATTICE_TEST_SEED=${SEED}`, ['influxd'
     compare('generated', generateStatements(seededRandom(SEED).fork('statements'), STATEMENT_COUNT)),
   );
 
-  test('the answers have the keys in the order that Grafana reads them in', async () => {
+  test('responses have their keys in the order that Grafana reads them', async () => {
     for (const q of [
       'select mean(v) from m group by host',
       'select v from m; select w from m limit 1',
@@ -70,7 +70,7 @@ describeWithPeers(`influxd as the oracle, LATTICE_TEST_SEED=${SEED}`, ['influxd'
     }
   });
 
-  test('chunked answers and CSV are the same to the byte', async () => {
+  test('chunked responses and CSV are byte-identical', async () => {
     const q =
       'select v, w, s from m group by host; select mean(v) as "a, b" from m where time < 0; select f2 from /odd/; show series';
     for (const [accept, parameters] of [
@@ -110,7 +110,7 @@ describeWithPeers(`influxd as the oracle, LATTICE_TEST_SEED=${SEED}`, ['influxd'
     expect(refused).toBeGreaterThan(LINE_COUNT / 10);
   });
 
-  describe('a line alone has the same answer and the same effect', () => {
+  describe('a single line has the same response and the same effect', () => {
     test.each(LINES)('%j', async (line) => {
       const db = `line_${LINES.indexOf(line)}`;
       const [expected, actual] = await Promise.all(

@@ -83,7 +83,7 @@ afterEach(async () => {
   folder.remove();
 });
 
-test('questions that rollups answer have the answers of the readings', async () => {
+test('queries served from rollups match those over raw readings', async () => {
   let stores = 0;
   const rowsRead = { readings: 0, '1m': 0, '1h': 0 };
   await fc.assert(

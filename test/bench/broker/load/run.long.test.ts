@@ -23,7 +23,7 @@ async function specFor(parts: Partial<LoadSpec>): Promise<LoadSpec> {
 }
 
 describe('runLoad', () => {
-  it('publishes so many messages, and counts each delivery to each subscriber', async () => {
+  it('publishes the given number of messages, and counts each delivery per subscriber', async () => {
     const reached: string[] = [];
     const result = await runLoad(await specFor({}), async (checkpoint) => {
       reached.push(checkpoint);

@@ -23,7 +23,7 @@ const options = (parts: { qos: 0 | 1; payloadBytes?: number }) => ({
 });
 
 describe('PacketSheet', () => {
-  it('makes packets that another codec reads: topics in turn, ids by slot, the stamp of the moment', () => {
+  it('makes packets that another codec reads: topics in turn, ids by slot, the current timestamp', () => {
     const sheet = new PacketSheet(options({ qos: 1 }));
     const packets = decoded(Buffer.from(sheet.take(1, 3, 42)));
     expect(packets.map(({ topic, messageId, qos }) => [topic, messageId, qos])).toEqual([
@@ -41,7 +41,7 @@ describe('PacketSheet', () => {
     expect(packet?.messageId).toBeUndefined();
   });
 
-  it('gives values anew each time, the same for the same seed', () => {
+  it('generates new values each time, the same for the same seed', () => {
     const first = new PacketSheet(options({ qos: 1 }));
     const second = new PacketSheet(options({ qos: 1 }));
     const taken = Buffer.from(first.take(0, 5, 7));
@@ -49,7 +49,7 @@ describe('PacketSheet', () => {
     expect(first.take(0, 5, 7)).not.toEqual(taken);
   });
 
-  it('refuses topics of several lengths, which would not lie side by side', () => {
+  it('refuses topics of different lengths, which would misalign the packets', () => {
     expect(() => new PacketSheet({ ...options({ qos: 0 }), topics: ['a', 'bb'] })).toThrow(RangeError);
   });
 });

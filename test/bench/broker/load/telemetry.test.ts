@@ -13,7 +13,7 @@ describe('telemetry', () => {
     expect(() => telemetry(63, seededRandom(1))).toThrow(RangeError);
   });
 
-  it('stays JSON when every place that may differ does, and takes a stamp', () => {
+  it('stays valid JSON when every variable byte changes, and takes a timestamp', () => {
     const { payload, stampAt, digitsAt } = telemetry(64, seededRandom(1));
     for (const at of digitsAt) payload[at] = 0x39;
     writeStamp(payload.subarray(stampAt), 123_456_789);
@@ -27,7 +27,7 @@ describe('telemetry', () => {
     expect(readStamp(payload, stampAt)).toBe(123_456_789);
   });
 
-  it('keeps whole microseconds of a stamp', () => {
+  it('keeps whole microseconds of a timestamp', () => {
     const into = Buffer.alloc(20);
     for (const elapsedUs of [0, 9, 10, 999_999.9, 86_400_000_000]) {
       writeStamp(into.subarray(3), elapsedUs);

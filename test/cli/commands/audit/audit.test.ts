@@ -19,7 +19,7 @@ async function gateway(answer?: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('the ledger is read from another gateway while the first ones are dead or stand still', async () => {
+test('the audit log is read from another gateway while the first ones are dead or hung', async () => {
   vi.stubEnv('LATTICE_USERNAME', 'operator');
   vi.stubEnv('LATTICE_PASSWORD', 'a word');
   const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);

@@ -35,7 +35,7 @@ it('does not wait for readings that arrive after it began', async () => {
   expect(await wait([view(2, 0, 0)], [view(9, 2, 2)])).toEqual({ missing: [], polls: 2 });
 });
 
-it('goes by the gateway that knows most', async () => {
+it('uses the most up-to-date gateway', async () => {
   const stale = view(3, 3, 3);
   expect(await wait([stale, view(5, 3, 3)], [stale], [stale, view(5, 5, 5)])).toEqual({ missing: [], polls: 3 });
 });

@@ -17,7 +17,7 @@ import { lattice } from '../../../support/mesh.ts';
 const READER = { username: 'rita', password: 'only looking' };
 
 describe('lattice device call', () => {
-  it('has a device answer, and says why when it cannot', async () => {
+  it('returns the response of a device, or the reason for failure', async () => {
     const folder = await newFolder();
     const { accounts } = (await testConfig(folder)) as { accounts: object[] };
     const reader = { username: READER.username, passwordHash: await hashPassword(READER.password), role: 'reader' };

@@ -17,7 +17,7 @@ afterAll(async () => {
 
 const accessTold = () => broker.received.filter(({ kind }) => kind === 'access').map(({ payload }) => payload);
 
-it('locks a device out and lets it in again, and the ledger tells of both', async () => {
+it('locks a device out and readmits it, and audits both', async () => {
   const beforeS = Math.floor(Date.now() / 1_000);
   const out = await site.run('device lock-out kitchen');
   expect(out).toMatchObject({ code: 0, stderr: '', stdout: expect.stringMatching(/^kitchen is locked out\./) });
@@ -31,7 +31,7 @@ it('locks a device out and lets it in again, and the ledger tells of both', asyn
   expect(stdout).toMatch(/operator +device\.let-in .*"device":"kitchen"/);
 });
 
-it('enters a drain, and what became of it', async () => {
+it('audits a drain and its outcome', async () => {
   expect((await site.run('drain b9')).code).toBe(2);
   const { stdout } = await site.run('audit list');
   expect(stdout).toMatch(/broker\.drain +\{"broker":"b9"\}/);

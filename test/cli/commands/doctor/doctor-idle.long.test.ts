@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
 import { ENTRY } from '../../../support/mesh.ts';
 
-it('ends also when a gateway is silent that has no shard by hashing, as gateway-1 of sixteen', async () => {
+it('also ends when a gateway with no shard by hashing is silent, as gateway-1 of sixteen', async () => {
   const data = await mkdtemp(join(tmpdir(), 'lattice-doctor-'));
   const silent = 'http://127.0.0.1:1';
   await saveEndpoints(data, {

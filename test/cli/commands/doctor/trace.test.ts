@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => server.stop());
 
 describe("the doctor's dashboard query", () => {
-  it('finds the mark of its own probe, and takes no other for it', async () => {
+  it('finds the marker of its own probe, and accepts no other', async () => {
     const stampMs = Math.floor(Date.now() / 10_000) * 10_000 - 60_000;
     const lines = [7, 4_000_000_000].map(
       (mark, index) => `${MEASUREMENTS.probe},device=d probe=${mark} ${stampMs + index}000000`,

@@ -24,7 +24,7 @@ async function setUp(): Promise<{ data: string; port: number }> {
 }
 
 describe('lattice drain', () => {
-  it('tells how many clients are left, and with --wait ends when none is', async () => {
+  it('reports the remaining clients, and with --wait exits when none is left', async () => {
     const { data, port } = await setUp();
     const client = await connect(port, credentials('device', 'd1'));
     const { code, stdout } = await lattice('drain', 'b1', '--wait', '--data', data);
@@ -36,7 +36,7 @@ describe('lattice drain', () => {
     await connect(port, credentials('device', 'd1'));
   });
 
-  it('names the brokers that there are when it does not know one, with exit code 2', async () => {
+  it('lists the existing brokers for an unknown name, and exits with 2', async () => {
     const { data } = await setUp();
     const { code, stderr } = await lattice('drain', 'b9', '--data', data);
     expect(stderr).toContain('There is no broker "b9"; the mesh has b1.');

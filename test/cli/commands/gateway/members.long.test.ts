@@ -11,7 +11,7 @@ beforeAll(async () => {
 afterAll(() => site?.stop());
 
 describe('lattice gateway and lattice audit', () => {
-  it('adds a learner, promotes it and removes it, hands the lead over, and enters each in the ledger', async () => {
+  it('adds, promotes and removes a learner, transfers leadership, and audits each change', async () => {
     const { raft } = site.gateways;
     await raft.startMember('gateway-4');
     const added = await site.run(`gateway add gateway-4 ${raft.addressOf('gateway-4')} --learner --json`);
@@ -39,7 +39,7 @@ describe('lattice gateway and lattice audit', () => {
     expect([...audit.stdout.matchAll(/(ledger|gateway)\.[a-z]+/g)].map(([act]) => act)).toEqual(acts);
   });
 
-  it('adds a voter once it follows, and one that cannot be reached as a learner, which is as easily removed', async () => {
+  it('adds a voter once it has caught up, and an unreachable one as a removable learner', async () => {
     const { raft } = site.gateways;
     await raft.startMember('gateway-5');
     const added = await site.run(`gateway add gateway-5 ${raft.addressOf('gateway-5')}`);
@@ -56,7 +56,7 @@ describe('lattice gateway and lattice audit', () => {
     await eventually(() => expect(raft.member('gateway-5').group.status).toBeUndefined());
   });
 
-  it('says why a change is refused, and enters that too', async () => {
+  it('says why a change is refused, and audits that too', async () => {
     const { code, stderr } = await site.run('gateway promote gateway-1');
     expect(stderr).toMatch(/^MEMBER_CHANGE_REFUSED: gateway-1 is already a voter/);
     expect(code).toBe(1);
@@ -65,7 +65,7 @@ describe('lattice gateway and lattice audit', () => {
     expect((await site.run('audit list')).stdout).toMatch(/gateway\.remove\.failed .*MEMBER_CHANGE_REFUSED/);
   });
 
-  it('revokes who may sign, once, and says who may not any more', async () => {
+  it('revokes a signer once, and lists the revoked signers', async () => {
     const revoked = await site.run('audit revoke operator');
     expect(revoked).toMatchObject({
       code: 0,
@@ -78,7 +78,7 @@ describe('lattice gateway and lattice audit', () => {
     );
   });
 
-  it('verifies the ledger of the mesh and an exported one, and names the entry that was changed', async () => {
+  it('verifies the live audit log and an exported one, and names the altered entry', async () => {
     expect((await site.run('audit verify')).stdout).toMatch(/^Verified \d+ entries/);
     const file = join(site.data, 'ledger.ndjson');
     await writeFile(file, (await site.run('audit list --json')).stdout);

@@ -25,14 +25,14 @@ describe('lattice kv', () => {
     expect((await site.run('kv delete a/x')).code).toBe(1);
   });
 
-  it('puts only over the version that is named', async () => {
+  it('puts only if the given version matches', async () => {
     expect((await site.run('kv put once 1 --if-version 0')).code).toBe(0);
     const late = await site.run('kv put once 2 --if-version 0');
     expect(late).toMatchObject({ code: 1, stderr: 'Not written: once has version 1, not 0.\n' });
     expect((await site.run('kv get once')).stdout).toBe('1\n');
   });
 
-  it('takes a value from a file or a pipe, and no bytes that are no text', async () => {
+  it('reads a value from a file or a pipe, and refuses non-text bytes', async () => {
     const value = `${'long '.repeat(40_000)}\n`;
     const put = (input: string | Buffer) =>
       run(process.execPath, [ENTRY, 'kv', 'put', 'piped', '--file', '-', '--data', site.data], input);
@@ -61,7 +61,7 @@ describe('lattice kv', () => {
     expect(code).toBe(1);
   });
 
-  it('watches on when the leader dies, and misses nothing', async () => {
+  it('keeps watching when the leader dies, and misses nothing', async () => {
     const { coordinator } = await site.gateways.raft.leader();
     const { revision } = await coordinator.put('w/before', '0');
     const watch = site.begin(`kv watch w/ --prefix --from ${revision}`);

@@ -16,7 +16,7 @@ const keysOf = async (name: string) => {
 };
 
 describe('lattice lock', () => {
-  it('ends with the exit code of the command, which knows the lock and its token', async () => {
+  it('exits with the code of the command, which gets the lock name and token', async () => {
     const first = await site.run(
       'lock backup',
       '--',
@@ -32,7 +32,7 @@ describe('lattice lock', () => {
     expect(token(second.stdout)).toBeGreaterThan(token(first.stdout));
   });
 
-  it('keeps its lock when the leader dies, and others out', async () => {
+  it('keeps its lock exclusive when the leader dies', async () => {
     const holder = site.begin('lock shared', '--', 'sh', '-c', 'echo held; sleep 8; echo done');
     await eventually(() => expect(holder.stdout).toBe('held\n'));
     const killed = await site.killLeader();
@@ -49,7 +49,7 @@ describe('lattice lock', () => {
     await site.gateways.startAgain(killed);
   });
 
-  it('ends the command when the lock is lost, and says so', async () => {
+  it('kills the command when the lock is lost, and says so', async () => {
     const holder = site.begin(
       'lock lost',
       '--',
@@ -65,7 +65,7 @@ describe('lattice lock', () => {
     expect(holder.stderr).toMatch(/^LOCK_LOST: /m);
   });
 
-  it('ends what the command has started too, and gives the lock on afterwards', async () => {
+  it("also kills the command's children, and then releases the lock", async () => {
     const work = 'trap "" TERM; i=0; while [ $i -lt 20 ]; do i=$((i+1)); sleep 0.1; done; echo ended';
     const holder = site.begin('lock group', '--', 'sh', '-c', `sh -c '${work}' & echo held; wait; echo after`);
     await eventually(() => expect(holder.stdout).toBe('held\n'));
@@ -75,7 +75,7 @@ describe('lattice lock', () => {
     expect(await keysOf('group')).toEqual([]);
   });
 
-  it('passes an interrupt on, and releases', async () => {
+  it('forwards an interrupt, and releases', async () => {
     const holder = site.begin(
       'lock told',
       '--',
@@ -89,7 +89,7 @@ describe('lattice lock', () => {
     expect(await keysOf('told')).toEqual([]);
   });
 
-  it('can be told to end when no gateway answers while it gives the lock back', async () => {
+  it('can be terminated while it releases the lock and no gateway responds', async () => {
     const command = ['sh', '-c', 'trap "exit 3" TERM; echo held; while :; do sleep 0.1; done'];
     const holder = site.begin('lock cut --ttl-s 3600', '--', ...command);
     await eventually(() => expect(holder.stdout).toBe('held\n'));
@@ -105,7 +105,7 @@ describe('lattice lock', () => {
     }
   });
 
-  it('names a command that is not there', async () => {
+  it('names a command that is not found', async () => {
     const { code, stderr } = await site.run('lock none', '--', '/no/such/command');
     expect(stderr).toContain('/no/such/command cannot be run');
     expect(code).toBe(2);

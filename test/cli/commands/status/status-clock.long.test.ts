@@ -6,7 +6,7 @@ import { ShiftedClock } from '../../../support/shifted-clock.ts';
 
 const HOUR_MS = 3_600_000;
 
-it('knows a broker for alive whose mesh time is behind the wall clock, as after a sleep of the machine', async () => {
+it('reports a broker as alive when its mesh time lags the wall clock, as after a suspend', async () => {
   const { port } = await startBroker({ id: 'b1' }, { clock: new ShiftedClock(-HOUR_MS) });
   const { brokers, brokersDown } = await meshStatus(
     {

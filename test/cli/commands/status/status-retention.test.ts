@@ -14,7 +14,7 @@ afterEach(async () => {
   for (const each of undo.splice(0).reverse()) await each();
 });
 
-it('takes readings that the store was told to let go for no loss', async () => {
+it('does not count readings expired by retention as lost', async () => {
   const store = await startEmbedded();
   undo.push(() => store.stop());
   const plain = plainStatus('gateway-1');

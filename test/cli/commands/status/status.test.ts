@@ -27,13 +27,13 @@ const parts: MeshStatus = {
   closed: true,
 };
 
-describe('the account beside the store', () => {
-  it('is closed when the store has every numbered reading that was written to it', () => {
+describe('reconciliation with the store', () => {
+  it('balances when the store has every numbered reading written to it', () => {
     expect(withStore(parts, { storeCount: 100 })).toMatchObject({ closed: true, storeLacks: 0 });
     expect(withStore(parts, { storeCount: 103 })).toMatchObject({ closed: true, storeLacks: 0 });
   });
 
-  it('is open when the store lacks some, or does not answer', () => {
+  it('does not balance when the store lacks some or is down', () => {
     expect(withStore(parts, { storeCount: 40 })).toMatchObject({ closed: false, storeLacks: 60 });
     expect(withStore(parts, { storeError: 'away' })).toMatchObject({ closed: false, storeError: 'away' });
   });
@@ -71,7 +71,7 @@ describe('delivery accounting', () => {
   });
 });
 
-describe('gateways that do not answer', () => {
+describe('unresponsive gateways', () => {
   const sharding: ShardsStatus = {
     epoch: 1,
     owned: [],
@@ -92,7 +92,7 @@ describe('gateways that do not answer', () => {
       gateways: [{ ...plainStatus('g1'), ...(moves ? { sharding } : {}) }],
     });
 
-  it('are told of with what has become of their devices', () => {
+  it('are reported with the state of their devices', () => {
     expect(text(0)).toContain('Other gateways have taken over the devices of g2.');
     expect(text(21)).toContain('The devices of g2 have not failed over yet');
     expect(text(0, false)).not.toContain('devices of g2');

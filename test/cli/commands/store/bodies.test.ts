@@ -19,7 +19,7 @@ it.each([
   ['escaped in a text', ['m s="a\\"b" 1']],
   ['around a text with a line break', ['m s="a', '# no comment', 'b" 1']],
   ['around two texts, one with a backslash at its end', ['m s="a\\\\",u="b', 'c",v=1 1']],
-])('a quote %s leaves the lines behind it where they belong', async (_, lines) => {
+])('a quote %s does not displace the following lines', async (_, lines) => {
   expect(await piecesOf(...lines, OTHER, 'm v=2 2')).toEqual([
     [undefined, lines.join('\n')],
     ['1h', 'm v=2 2'],

@@ -63,7 +63,7 @@ const contents = async (): Promise<string> =>
 
 const LINES = 'm,t=a\\ b v=1.5,n=9007199254740993i,s="two\nlines, \\"quoted\\"",f=t 1\nm v=2 2\nn,x=ü v=-0.1 3';
 
-test('the store is packed, checked and copied while it runs, and the copy is a store', async () => {
+test('the store is compacted, checked and copied online, and the copy is a valid store', async () => {
   expect((await sendLines(urlOf(), 'lattice', LINES)).status).toBe(204);
   const before = await contents();
   expect(await storeCompact({ data, json: true })).toBe(0);
@@ -80,7 +80,7 @@ test('the store is packed, checked and copied while it runs, and the copy is a s
   expect((await sendLines(urlOf(), 'lattice', 'm v=3 3')).status).toBe(204);
 });
 
-test('gets what another store has and it lacks, and the other way round', async () => {
+test('syncs missing points with another store in both directions', async () => {
   await sendLines(urlOf(), 'lattice', LINES);
   const before = await contents();
   const first = urlOf();
@@ -102,7 +102,7 @@ test('gets what another store has and it lacks, and the other way round', async 
   }
 });
 
-test('an export is an import, also of a store that does not run', async () => {
+test('an export can be imported, also from a stopped store', async () => {
   await sendLines(urlOf(), 'lattice', LINES);
   await ask(urlOf(), { q: 'CREATE RETENTION POLICY "two weeks" ON lattice DURATION 336h REPLICATION 1' });
   const before = await contents();

@@ -31,7 +31,7 @@ beforeEach(() => {
 });
 
 describe('lattice time set', () => {
-  it('sets the time at the master, and enters it in the ledger', async () => {
+  it('sets the time at the master, and audits it', async () => {
     const text = '2030-01-31T13:00:00+01:00';
     const set = await site.run('time set --yes', '--to', text);
     expect(set).toMatchObject({ code: 0, stdout: 'gateway-2 has set mesh time to 2030-01-31T12:00:00.000Z.\n' });
@@ -45,14 +45,14 @@ describe('lattice time set', () => {
     expect(audit.stdout).toMatch(/operator +time\.set +\{"to":"2030-01-31T13:00:00\+01:00"\}/);
   });
 
-  it('does nothing without --yes, and ends with 4', async () => {
+  it('does nothing without --yes, and exits with 4', async () => {
     const { code, stderr } = await site.run('time set', '--to', 'wall');
     expect(stderr).toMatch(/^REFUSED_FOR_SAFETY: .*backwards.*--yes/);
     expect(code).toBe(4);
     expect(asked).toEqual([]);
   });
 
-  it('says what the master refuses', async () => {
+  it('reports a refusal by the master', async () => {
     isReferenceHeard = false;
     const { code, stderr } = await site.run('time set --yes', '--to', 'reference');
     expect(stderr).toMatch(/^TIME_NO_REFERENCE: It has none\./);
@@ -60,14 +60,14 @@ describe('lattice time set', () => {
     expect((await site.run('audit list')).stdout).toMatch(/time\.set\.failed .*TIME_NO_REFERENCE/);
   });
 
-  it('ends with 3 while nobody is the master', async () => {
+  it('exits with 3 while there is no master', async () => {
     master = undefined;
     const { code, stderr } = await site.run('time set --yes', '--to', 'wall');
     expect(stderr).toMatch(/^COORDINATION_UNAVAILABLE: No time master is reachable/);
     expect(code).toBe(3);
   });
 
-  it('knows a command without a mesh: help with examples, and faults of usage', async () => {
+  it('shows help with examples and usage errors without a mesh', async () => {
     expect((await site.run('time set --help')).stdout).toContain('$ lattice time set --to reference --yes');
     const { code, stderr } = await site.run('time set --yes', '--to', 'noon');
     expect(stderr).toMatch(/^USAGE: Invalid time "noon"/);
@@ -75,7 +75,7 @@ describe('lattice time set', () => {
   });
 });
 
-describe('what the time is set to', () => {
+describe('the time argument', () => {
   it.each<[string, TimeTarget]>([
     ['reference', 'reference'],
     ['wall', 'wall'],

@@ -36,7 +36,7 @@ const show = (options: Partial<TimeOptions> = {}) =>
 const text = () => printed.join('');
 
 describe('lattice time', () => {
-  it('tells the time with its uncertainty, where it comes from, and how every clock goes', async () => {
+  it('shows the time with its uncertainty, its source, and the state of every clock', async () => {
     expect(await show()).toBe(0);
     expect(text()).toMatch(
       /^Mesh time {2}\d{4}-\d\d-\d\dT[\d:.]+Z ± .* absolute \(gateway-2 is the master, term 7, round 1 204\)$/m,
@@ -50,7 +50,7 @@ describe('lattice time', () => {
     expect(text()).toMatch(/^gateway-3 +member +absolute +-1\.50 ms .* 210 µs tcp +64 +accepted +malformed 2$/m);
   });
 
-  it('tells it to programs', async () => {
+  it('has machine-readable output', async () => {
     expect(await show({ json: true })).toBe(0);
     const told = JSON.parse(text());
     expect(told).toMatchObject({
@@ -77,13 +77,13 @@ describe('lattice time', () => {
       () => now({ ms: Date.now() - 60_000 }),
       /gateway-1 and gateway-2 report inconsistent times\..*gateway-1 and gateway-3/s,
     ],
-  ])('ends with 1 when a clock %s, and names it', async (_what, clock, words) => {
+  ])('exits with 1 when a clock %s, and names it', async (_what, clock, words) => {
     mesh.times.set('gateway-1', clock);
     expect(await show()).toBe(1);
     expect(text()).toMatch(words);
   });
 
-  it('ends with 1 when the master finds a clock apart', async () => {
+  it('exits with 1 when the master finds a diverged clock', async () => {
     const apart = [memberStatus('gateway-1', { verdict: 'apart' })];
     mesh.times.set('gateway-2', () => now({ members: apart }));
     expect(await show()).toBe(1);
@@ -91,7 +91,7 @@ describe('lattice time', () => {
     expect(text()).toContain("gateway-1's clock disagrees with the others.");
   });
 
-  it('passes over a gateway that takes no part, and says so when none does', async () => {
+  it('skips a non-participating gateway, and says so when none participates', async () => {
     mesh.times.set('gateway-1', () => undefined);
     expect(await show()).toBe(0);
     expect(text()).toMatch(/^gateway-1 +– +sync disabled$/m);
@@ -101,7 +101,7 @@ describe('lattice time', () => {
     expect(text()).toContain('No gateway has clock sync enabled.');
   });
 
-  it('goes by the clocks that there are while the master is away, and ends with 3 when nobody answers', async () => {
+  it('uses the available clocks while the master is down, and exits with 3 when none responds', async () => {
     await mesh.kill('gateway-2');
     expect(await show()).toBe(1);
     expect(text()).toMatch(/^Mesh time {2}\d.* absolute \(no master\)$/m);
@@ -112,7 +112,7 @@ describe('lattice time', () => {
     expect(await show()).toBe(3);
   });
 
-  it('says that a gateway answers in a form that it does not know, and does not show half of it', async () => {
+  it('reports a gateway response of unknown format, and shows no partial data', async () => {
     mesh.times.set('gateway-3', () => ({ ...now(), kind: 'perfect' }) as never);
     expect(await show()).toBe(1);
     expect(text()).toMatch(/^gateway-3 +DOWN +gateway-3 sent an invalid response/m);
@@ -121,7 +121,7 @@ describe('lattice time', () => {
     expect(text()).toContain('Reference  unrecognised format');
   });
 
-  it('watches, and ends by the last picture', async () => {
+  it('watches, and exits by the last status', async () => {
     let asked = 0;
     mesh.times.set('gateway-1', () => (asked++ === 0 ? unsynchronised() : now()));
     expect(await show({ watch: true, intervalS: 0.01, iterations: 3, json: true })).toBe(0);
@@ -141,14 +141,14 @@ describe('the time in lattice status and lattice doctor', () => {
       account: sumAccounts([]),
     });
 
-  it('is a line for each gateway, and none where nobody takes part', () => {
+  it('is one line per gateway, and absent when none participates', () => {
     const lines = status(meshClocks().map(({ id, time: clock }) => plainStatus(id, clock)));
     expect(lines).toMatch(/^CLOCK +ROLE +KIND +BEHIND +±$/m);
     expect(lines).toMatch(/^gateway-2 +master +absolute +\+0 µs +420 µs$/m);
     expect(status([plainStatus('gateway-1')])).not.toContain('CLOCK');
   });
 
-  it('is a fault that the doctor names when a clock cannot be relied on', async () => {
+  it('is a fault that the doctor reports when a clock is unreliable', async () => {
     const check = () => doctor({ data: mesh.data, timeoutS: 1, json: false });
     expect(await check()).toBe(0);
     mesh.times.set('gateway-1', () => unsynchronised());

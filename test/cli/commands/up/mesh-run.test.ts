@@ -39,7 +39,7 @@ afterAll(async () => {
 });
 
 describe('MeshRun', () => {
-  it('warns of a path that is not open, and starts the devices all the same', async () => {
+  it('warns of a broken path, and still starts the devices', async () => {
     const endpoints = await run.start();
     expect(warnings).toEqual([
       expect.stringMatching(
@@ -51,7 +51,7 @@ describe('MeshRun', () => {
     expect(readCounts(dataDir)).toEqual({ brokers: 1, gateways: 1, stores: 1 });
   });
 
-  it('keeps the file of the endpoints up to date when processes are started again', async () => {
+  it('updates the endpoints file when processes restart', async () => {
     const before = loadEndpoints(dataDir);
     const pids = [before.store.pid, before.brokers[0]?.pid, before.gateways[0]?.pid] as number[];
     for (const pid of pids) process.kill(pid, 'SIGKILL');

@@ -16,7 +16,7 @@ afterEach(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-it('starts no devices behind the stop of a mesh that was still starting', async () => {
+it('starts no devices after a mesh is stopped during startup', async () => {
   process.env['FAKE_PROCESS_NOTES'] = notesPath;
   const portBase = await freePortBase();
   let stopped: Promise<void> | undefined;

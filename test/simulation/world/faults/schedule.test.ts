@@ -73,7 +73,7 @@ describe('faultSchedule', () => {
     expect(Math.max(...counts)).toBeGreaterThan(150);
   });
 
-  it('takes a group of one', () => {
+  it('accepts a group of one', () => {
     const faults = faultSchedule(seededRandom('one'), {
       profile: 'everything',
       members: [1],

@@ -24,13 +24,13 @@ describe('shrinkSchedule', () => {
     expect(shrinkSchedule(faults, () => true, 1_000)).toEqual([]);
   });
 
-  it('leaves out one that could go only after another had gone', () => {
+  it('removes a fault that becomes removable only after another', () => {
     const fails = (schedule: readonly Fault[]): boolean =>
       has(schedule, 1) && has(schedule, 3) && (has(schedule, 0) || !has(schedule, 2));
     expect(shrinkSchedule(faults.slice(0, 4), fails, 1_000)).toEqual([crash(1, 1), crash(3, 1)]);
   });
 
-  it('returns what it has when its runs are used up, which still fails', () => {
+  it('returns its best failing schedule when it runs out of runs', () => {
     let runs = 0;
     const fails = (schedule: readonly Fault[]): boolean => {
       runs += 1;

@@ -162,7 +162,7 @@ describe('a wrong clock', () => {
     expectRollups(old);
   });
 
-  it('is believed once the store has run with it for as long as it jumped', async () => {
+  it('is trusted once the store has run with it for as long as it jumped', async () => {
     store.errorMs = 12 * DAY;
     await runFor(11 * 24);
     // Despite the wrong clock, the first day's readings have expired, because the store's running time alone makes them too old.
@@ -226,7 +226,7 @@ describe('rollups', () => {
     ]);
   });
 
-  it('are what the readings come to after any writes, deletes and restarts, also during a run', async () => {
+  it('match the readings after any writes, deletes and restarts, also during a run', async () => {
     const offset = fc.integer({ min: 1, max: 4 * 360 }).map((tens) => START_MS - tens * 10_000);
     const range = { device: fc.constantFrom('a', 'b'), fromMs: offset, toMs: offset };
     const step = fc.oneof(
