@@ -57,7 +57,7 @@ async function call(id: string, method: string, params = {}): Promise<unknown> {
   });
 }
 
-it('responds only once, also after a restart', async () => {
+it('runs a repeated call only once, also after a restart', async () => {
   expect(await call('a', 'reboot')).toEqual({ result: 'rebooting' });
   await eventually(async () => expect(await readFile(join(folder, 'reboots'), 'utf8')).toBe('again\n'));
   await shim.stop();
