@@ -34,7 +34,7 @@ const point: fc.Arbitrary<Point> = fc.record({
 });
 
 describe('line protocol', () => {
-  test('what the encoder writes, the parser reads', () => {
+  test("the parser reads the encoder's output", () => {
     fc.assert(
       fc.property(fc.array(point, { minLength: 1, maxLength: 5 }), (points) => {
         const text = points.map(encodePoint).join('\n');
@@ -57,7 +57,7 @@ describe('line protocol', () => {
     );
   });
 
-  test('a reading has the line that any other point of the same would have', () => {
+  test('a reading encodes to the same line as an equivalent point', () => {
     const text = fc.oneof(fc.stringMatching(/^[A-Za-z0-9_.-]{1,12}$/), name);
     const metric = fc.oneof(fc.double({ noNaN: true }), fc.integer(), fc.boolean(), fc.string({ maxLength: 5 }));
     const reading: fc.Arbitrary<StampedReading> = fc.record({
@@ -86,7 +86,7 @@ describe('line protocol', () => {
 
   const pieces = ['m', ',', ' ', '=', '\\', '\n', '1', 'i', 'é', 't', '-', '.', 'e', '#', '\0', '\r', 'm v=1 1\n'];
 
-  test('every line is either taken or refused, or is empty or a comment', () => {
+  test('every line is accepted or refused, or is empty or a comment', () => {
     const isLine = (line: string): boolean => /^[^#]/.test(line.replace(/\r$/, '').replace(/^[ \t\0]+/, ''));
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 60 }), (some) => {

@@ -11,7 +11,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('writeFileAtomic', () => {
-  it('lets writes of one file at the same time all succeed, and one of them stays whole', async () => {
+  it('lets concurrent writes of one file all succeed, and one remains intact', async () => {
     const path = join(directory, 'it.json');
     const contents = Array.from({ length: 8 }, (_, n) => String(n).repeat(10_000));
     await Promise.all(contents.map((content) => writeFileAtomic(path, content)));
@@ -27,7 +27,7 @@ describe('writeFileAtomic', () => {
     expect(readdirSync(directory)).toEqual(['it.json']);
   });
 
-  it('removes what a process that is gone has left, and nothing else', async () => {
+  it('removes the leftovers of a dead process, and nothing else', async () => {
     const pidMax = Number(readFileSync('/proc/sys/kernel/pid_max', 'utf8'));
     const left = `it.json.${pidMax + 1}-3.tmp`;
     const others = [`it.json.${process.ppid}-1.tmp`, 'it.json.mine', `other.${pidMax + 1}-3.tmp`];

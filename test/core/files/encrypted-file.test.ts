@@ -80,7 +80,7 @@ describe('an encrypted file', () => {
     for (const cut of [8, 39, 50, file.length - 1]) expect(outcome(file.subarray(0, cut))).toBe('DATA_DAMAGED');
   });
 
-  it('tells a wrong key, a missing key and a later version apart', () => {
+  it('distinguishes a wrong key, a missing key and a later version', () => {
     const file = encryptBytes(key, Buffer.from('content'));
     expect(outcome(file, newKey)).toBe('ENCRYPTION_KEY_WRONG');
     expect(outcome(file, () => undefined)).toBe('ENCRYPTION_KEY_MISSING');

@@ -58,7 +58,7 @@ it('repairs either file on a load, privately, and logs a restored file', async (
   expect(log.warn).toHaveBeenCalledTimes(1);
 });
 
-it('does not take a flipped version for a later format', async () => {
+it('does not mistake a flipped version for a later format', async () => {
   const { path } = await mirrored();
   writeFileSync(path, TEXT.replace('1', '3'));
   await checkJsonVersion(path);

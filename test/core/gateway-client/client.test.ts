@@ -84,6 +84,6 @@ it.each([
   [errno('ETIMEDOUT', 'read'), false],
   [errno('UND_ERR_SOCKET'), false],
   [undefined, false],
-])('takes %s for never sent: %s', (cause, expected) => {
+])('treats %s as never sent: %s', (cause, expected) => {
   expect(neverSent(new TypeError('fetch failed', { cause }))).toBe(expected);
 });

@@ -20,7 +20,7 @@ describe('unread topics', () => {
     ...['homeassistant/light/0x01/light/config', 'mote/debug', 'esphome/discover/mote', 'mote/switch/fan/command'],
     ...['shellies/announce', 'shellies/plug/relay/0/command', 'pro/status/cloud', 'pro/rpc', 'homie/mote/$fw/name'],
     ...['spBv1.0/g/NCMD/edge', 'v3/app/devices/d/join', 'home/omg/LOGtoMQTT', 'rtl_433/pi/events', 'boiler/log/boot'],
-  ])('says nothing of %s', (topic) => expect(isUnread(topic)).toBe(false));
+  ])('does not list %s', (topic) => expect(isUnread(topic)).toBe(false));
 
   it.each(['boiler/flow', 'tele/plug/CUSTOM', 'homeassistant/sensor/x/state', 'home/cellar/temperature'])(
     'lists %s',
@@ -171,7 +171,7 @@ describe('a rule that refines a decoder', () => {
     expect(summary(decode('tele/plug/LWT', 'Online'))).toEqual([['plug', 'online']]);
   });
 
-  it('says nothing of messages that lack a field which has matched before', () => {
+  it('does not report messages that lack a field which has matched before', () => {
     const decode = refined({ pick: ['ANALOG', 'uptime', 'humidity'], rename: { humidity: 'air' } });
     decode('tele/plug/SENSOR', { ...SENSOR, ANALOG: { A0: 1 } });
     expect(summary(decode('tele/plug/STATE', { Heap: 20 }))).toEqual([['plug', undefined]]);

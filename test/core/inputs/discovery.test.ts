@@ -80,7 +80,7 @@ test('follows an entity to another topic, and removes one component', () => {
   expect(['x/a', 'x/b', 'x/c'].flatMap((topic) => summary(send(topic, 1)))).toEqual([['d', { a: 1 }]]);
 });
 
-test('leaves alone what a rule reads or ignores, and a decoder that is off', () => {
+test('skips topics that a rule reads or ignores, and a decoder that is off', () => {
   const rules = [
     { topic: 'x/ruled', format: 'value', device: 'r', metric: 'v' },
     { topic: 'x/ignored', format: 'ignore' },

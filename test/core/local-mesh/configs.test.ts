@@ -59,7 +59,7 @@ describe('meshConfigs', () => {
     [2, 3, 3],
     [8, 16, 8],
   ])(
-    'gives each process of %i brokers, %i gateways and %i stores a file that its own schema takes',
+    'gives each process of %i brokers, %i gateways and %i stores a file that its schema accepts',
     async (...counts) => {
       const [brokers, gateways, stores] = counts;
       const layout = plan(brokers, gateways, stores);
@@ -92,7 +92,7 @@ describe('meshConfigs', () => {
     expect(urls).toEqual([21_000, 21_001, 21_002, 21_000].map((port) => `mqtt://127.0.0.1:${port}`));
   });
 
-  it('tells the gateways how long readings are kept, when somebody has said so', () => {
+  it('passes the retention period to the gateways, if one is set', () => {
     const choice = { brokers: 1, gateways: 1, devices: 0, demo: true, portBase: 21_000 };
     const retentionOf = (keepDays?: number): unknown =>
       meshConfigs(planMesh({ ...choice, keepDays }), secrets, directory).flatMap(({ kind, config }) =>

@@ -35,7 +35,7 @@ describe('EndpointsFile', () => {
     expect(readdirSync(directory)).toEqual(['mesh.json']);
   });
 
-  it('tells a failure, rejects nothing, and goes on', async () => {
+  it('reports a failure, rejects nothing, and continues', async () => {
     mkdirSync(join(directory, 'mesh.json'));
     const failures: unknown[] = [];
     const file = new EndpointsFile({

@@ -63,7 +63,7 @@ it.each([
   [SETTINGS.replace('30', '70'), { gateway: { retention: { readingsDays: 70 } }, tls: { required: true } }],
   [SETTINGS.slice(0, SETTINGS.indexOf('gateway')), { tls: { required: true } }],
   ['', {}],
-])('takes %j for an edit, unless nothing has written the file', async (text, expected) => {
+])('treats %j as an edit, unless nothing has written the file', async (text, expected) => {
   const { dataDir, path } = await folderWithSettings();
   const before = readSettings(dataDir);
   writeFileSync(path, text);

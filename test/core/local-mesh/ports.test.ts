@@ -6,7 +6,7 @@ import { faultText } from '../../../core/local-mesh/ports.ts';
 import { freePortBase } from '../../support/free-port.ts';
 
 describe('checkPorts', () => {
-  it('names the port that another program has, and what it is for', async () => {
+  it('names the port that another program uses, and its purpose', async () => {
     const layout = planMesh({ brokers: 1, gateways: 1, devices: 0, demo: true, portBase: await freePortBase() });
     await checkPorts(layout);
     const server = createServer().listen(0, '127.0.0.1');
@@ -20,7 +20,7 @@ describe('checkPorts', () => {
     server.close();
   });
 
-  it('does not call another failure taken', async () => {
+  it('does not report other failures as a port in use', async () => {
     const layout = planMesh({ brokers: 1, gateways: 1, devices: 0, demo: true, portBase: 21_000 });
     // TEST-NET-1 (RFC 5737) is never a local address.
     const fault = await checkPorts({ ...layout, host: '192.0.2.1' }).catch((error) => error);

@@ -23,7 +23,7 @@ describe('the saved numbers of brokers and gateways', () => {
     expect(() => readCounts(directory)).toThrow(expect.objectContaining({ code: 'CONFIG_UNREADABLE' }));
   });
 
-  it('stand for what is not chosen', () => {
+  it('are the defaults for omitted options', () => {
     const saved = { brokers: 1, gateways: 5, stores: 1 };
     expect(settleCounts('d', undefined, { forceLayout: false })).toEqual(DEFAULT_COUNTS);
     expect(settleCounts('d', undefined, { gateways: 5, forceLayout: false })).toEqual({
@@ -36,7 +36,7 @@ describe('the saved numbers of brokers and gateways', () => {
   });
 
   it.each([{ gateways: 4 }, { gateways: 6 }, { brokers: 2 }, { stores: 3 }])(
-    'are not changed unasked: %o',
+    'are not changed implicitly: %o',
     (wanted) => {
       const saved = { brokers: 1, gateways: 5, stores: 1 };
       expect(() => settleCounts('/data', saved, { ...wanted, forceLayout: false })).toThrow(

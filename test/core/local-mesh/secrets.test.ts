@@ -14,7 +14,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('loadSecrets', () => {
-  it('makes them once, for the owner alone', async () => {
+  it('creates them once, owner-only', async () => {
     expect(readSecrets(directory)).toBeUndefined();
     const made = await loadSecrets(directory);
     expect(statSync(path).mode & 0o777).toBe(0o600);

@@ -24,7 +24,7 @@ it('leaves configurations as they are without a file', () => {
   expect(withSettings(directory, CONFIGS)).toEqual(CONFIGS);
 });
 
-it('merges what is said of a kind of process, and then of one by its name', () => {
+it('merges the settings for a kind of process, then those for one by name', () => {
   const text = 'gateway: { buffer: { atBound: thin }, members: [a] }\ngateway-2: { buffer: { atBound: reject } }';
   expect(settle(text)).toEqual([
     { id: 'gateway-1', members: ['a'], buffer: { wear: 'none', atBound: 'thin' } },
@@ -32,7 +32,7 @@ it('merges what is said of a kind of process, and then of one by its name', () =
   ]);
 });
 
-it('a group that names another driver takes the place of the former', () => {
+it('a group that names another driver replaces the former', () => {
   const agreement = { driver: 'etcd', endpoints: ['http://127.0.0.1:2379'] };
   const raft = { driver: 'raft', listen: { port: 1 }, members: [] };
   const configs = CONFIGS.map((process) => ({ ...process, config: { agreement: raft } }));
@@ -46,7 +46,7 @@ it.each([
   ['gatewy: { a: 1 }', 'unknown section gatewy; expected one of gateway, gateway-1, gateway-2'],
   ['gateway: 7', 'gateway'],
   ['gateway: {', 'settings.yaml'],
-])('says what is wrong with %s', (text, message) => {
+])('reports what is wrong with %s', (text, message) => {
   expect(() => settle(text)).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
   expect(() => settle(text)).toThrow(message);
 });

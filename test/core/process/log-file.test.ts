@@ -13,7 +13,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('LogFile', () => {
-  it('goes on after a failure, at most one try every 10 s', async () => {
+  it('recovers after a failure, with at most one attempt every 10 s', async () => {
     const clock = new VirtualClock();
     const path = join(directory, 'logs', 'it.log');
     const emit = vi.spyOn(WriteStream.prototype, 'emit');
@@ -38,7 +38,7 @@ describe('LogFile', () => {
     await log.close();
   });
 
-  it('is moved aside at 10 MiB', async () => {
+  it('is rotated at 10 MiB', async () => {
     const path = join(directory, 'it.log');
     const log = new LogFile(path);
     const chunk = Buffer.alloc(1024 * 1024, 'x');

@@ -33,13 +33,13 @@ process.disconnect?.();
 `;
 
 describe('Supervised', () => {
-  it('tells what the process said when it was ready, and keeps what it printed', async () => {
+  it('returns the ready message of the process, and keeps its output', async () => {
     supervised = child(WELL);
     expect(await supervised.start()).toEqual({ answer: 42 });
     await eventually(() => expect(readFileSync(join(directory, 'it.log'), 'utf8')).toContain('hello'));
   });
 
-  it('starts a process again that was killed', async () => {
+  it('restarts a process that was killed', async () => {
     supervised = child(WELL);
     await supervised.start();
     const { pid } = supervised;
@@ -52,7 +52,7 @@ describe('Supervised', () => {
     expect(reasons).toEqual(['was killed by SIGKILL']);
   });
 
-  it('hands on the coded error of a process that cannot start', async () => {
+  it('propagates the coded error of a process that cannot start', async () => {
     const errors = new URL('../../../core/errors/index.ts', import.meta.url).href;
     supervised = child(
       `import { LatticeError } from '${errors}';\nawait hostService(async () => { throw new LatticeError('PORT_TAKEN', 'Port 1 is taken.'); });`,
@@ -60,7 +60,7 @@ describe('Supervised', () => {
     await expect(supervised.start()).rejects.toMatchObject({ code: 'PORT_TAKEN', message: 'it: Port 1 is taken.' });
   });
 
-  it('stops a process in order, and one that does not end by force', async () => {
+  it('stops a process gracefully, and kills one that does not exit', async () => {
     supervised = child(WELL);
     await supervised.start();
     const { pid } = supervised;
@@ -76,7 +76,7 @@ describe('Supervised', () => {
     expect(isRunning(stubborn)).toBe(false);
   });
 
-  it('keeps trying when it cannot be started again, and can be stopped meanwhile', async () => {
+  it('keeps retrying when a restart fails, and can be stopped meanwhile', async () => {
     const execPath = join(directory, 'node');
     symlinkSync(process.execPath, execPath);
     supervised = child(WELL, { execPath });
@@ -100,7 +100,7 @@ describe('Supervised', () => {
     expect(supervised.pid).toBeUndefined();
   });
 
-  it('tells why it cannot be started at all', async () => {
+  it('reports why it cannot be started at all', async () => {
     supervised = child(WELL, { execPath: join(directory, 'no-node') });
     await expect(supervised.start()).rejects.toThrow(/could not be started.*ENOENT/);
     // An oversized argument makes spawn throw synchronously.

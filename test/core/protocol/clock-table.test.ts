@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { clockFaults, clockRows, masterOf, timeTargetSchema } from '../../../core/protocol/index.ts';
 import { clockStatus, memberStatus, meshClocks, unsynchronised } from '../../support/clocks.ts';
 
-describe('the table of the clocks', () => {
-  it('tells of a member what its master has measured, and of the master its own word', () => {
+describe('the clock table', () => {
+  it("shows the master's measurement for a member, and the master's own report", () => {
     const rows = clockRows(meshClocks());
     expect(rows.map(({ id, isMaster, behindMs, path }) => [id, isMaster, behindMs, path])).toEqual([
       ['gateway-1', false, 0.012, 'udp'],
@@ -13,14 +13,14 @@ describe('the table of the clocks', () => {
     expect(rows[0]).toMatchObject({ uncertaintyMs: 0.42, roundTripMsMin: 0.21, samples: 64, verdict: 'accepted' });
   });
 
-  it('has no row for a gateway that takes no part, and the own word of those that no master knows', () => {
+  it('has no row for a non-participating gateway, and self-reports for those no master knows', () => {
     const rows = clockRows([{ id: 'gateway-1', time: clockStatus() }, { id: 'gateway-2' }]);
     expect(rows).toEqual([expect.objectContaining({ id: 'gateway-1', isMaster: false, behindMs: 0.004 })]);
     expect(rows[0]).not.toHaveProperty('samples');
     expect(clockRows([{ id: 'gateway-1' }])).toEqual([]);
   });
 
-  it('counts what was refused by the gateway, and of its probes, leaving out what is 0', () => {
+  it("counts the gateway's rejections and those of its probes, omitting zeros", () => {
     const time = clockStatus({ refused: { malformed: 2, staleTerm: 0 } });
     const members = [memberStatus('gateway-1', { impossible: 3 })];
     const [row] = clockRows([
@@ -30,7 +30,7 @@ describe('the table of the clocks', () => {
     expect(row?.refused).toEqual({ malformed: 2, impossible: 3 });
   });
 
-  it('takes the master of the later term when two think that they are', () => {
+  it('uses the master of the later term when two claim to be master', () => {
     const deposed = { id: 'gateway-1', time: clockStatus({ master: 'gateway-1', term: 6 }) };
     const present = { id: 'gateway-2', time: clockStatus() };
     expect(masterOf([deposed, present])).toBe(present);
@@ -39,8 +39,8 @@ describe('the table of the clocks', () => {
   });
 });
 
-describe('what is wrong with the clocks', () => {
-  it('is nothing when all go well, or take no part', () => {
+describe('a clock problem', () => {
+  it('is not reported when all are healthy or not participating', () => {
     expect(clockFaults([...meshClocks(), { id: 'gateway-4' }])).toEqual([]);
   });
 
@@ -60,7 +60,7 @@ describe('what is wrong with the clocks', () => {
   });
 });
 
-describe('what the time is set to', () => {
+describe('the value to set the time to', () => {
   it.each(['reference', 'wall', 1_767_225_600_000, 946_684_800_000])('may be %s', (to) => {
     expect(timeTargetSchema.parse({ to })).toEqual({ to });
   });

@@ -24,7 +24,7 @@ it.each(DISCOVERY_FORMS)('announces a device to %s as the golden file says', asy
   await expect(text).toMatchFileSnapshot(`golden/${form}.txt`);
 });
 
-it('gives two sensors of a kind names that tell them apart', () => {
+it('gives two sensors of a kind distinct names', () => {
   const [message] = discoveryMessages(
     {
       site: 'home',

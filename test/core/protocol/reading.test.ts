@@ -21,7 +21,7 @@ const readings: fc.Arbitrary<Reading> = fc.record({
 });
 
 describe('readings', () => {
-  it('come back from the wire as they were', () => {
+  it('round-trip through the wire format', () => {
     fc.assert(
       fc.property(readings, (reading) => {
         expect(parseReading(Buffer.from(encodeReading(reading)), NOW_MS)).toEqual(reading);
@@ -29,12 +29,12 @@ describe('readings', () => {
     );
   });
 
-  it('may have metrics that are called like what every object has', () => {
+  it('may have metrics named like Object.prototype members', () => {
     const metrics = { constructor: 'Ferrari', valueOf: true };
     expect(parseReading(Buffer.from(JSON.stringify(metrics)), NOW_MS).metrics).toEqual(metrics);
   });
 
-  it('never bring the parser down, whatever the bytes: a reading or a coded error', () => {
+  it('never crash the parser, whatever the bytes: a reading or a coded error', () => {
     fc.assert(
       fc.property(
         fc.oneof(
@@ -52,11 +52,11 @@ describe('readings', () => {
     );
   });
 
-  it('leave out a sensor without a value', () => {
+  it('omit a sensor without a value', () => {
     expect(parseReading(Buffer.from('{"temperature":null,"humidity":40}'), NOW_MS).metrics).toEqual({ humidity: 40 });
   });
 
-  it('are points whose identity tells two readings of one millisecond apart', () => {
+  it('are points whose identity distinguishes two readings of one millisecond', () => {
     const reading = {
       site: 's',
       device: 'd',

@@ -19,7 +19,7 @@ describe('shards', () => {
     expect(shardOfTopic('mesh/v1/home')).toBeUndefined();
   });
 
-  it('builds what it parses, and refuses a shard that is none', () => {
+  it('builds what it parses, and refuses an invalid shard', () => {
     expect(parseShardTopic(shardTopic(63, 'mesh/v1/#'))).toEqual({ shard: 63, topic: 'mesh/v1/#' });
     expect(parseShardTopic('$shard/64/a')).toBeUndefined();
     expect(parseShardTopic('$shard/x/a')).toBeUndefined();
@@ -39,7 +39,7 @@ describe('shards', () => {
     expect(shardsOwnedBy('gateway-2', [...MEMBERS].reverse())).toEqual(owned[1]);
   });
 
-  it('moves only the shards of a member that goes, each to its stand-by', () => {
+  it('moves only the shards of a member that leaves, each to its standby', () => {
     const left = MEMBERS.filter((member) => member !== 'gateway-2');
     for (let shard = 0; shard < SHARD_COUNT; shard++) {
       const [owner, standBy] = shardPreference(shard, MEMBERS);

@@ -16,7 +16,7 @@ describe('topics', () => {
     'mesh/v1/ho me/d/state',
     'mesh/v1//d/state',
     'mesh/v1/home/d/state/x',
-  ])('does not take %s for a topic of the mesh', (topic) => {
+  ])('does not treat %s as a mesh topic', (topic) => {
     expect(parseMeshTopic(topic)).toBeUndefined();
   });
 

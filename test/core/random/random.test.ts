@@ -21,7 +21,7 @@ describe('seededRandom', () => {
     `);
   });
 
-  it('is uniform in [0, 1) and normal where it says so', () => {
+  it('is uniform in [0, 1) and normal where specified', () => {
     const random = seededRandom(7);
     const uniform = Array.from({ length: 20_000 }, () => random.next());
     expect(Math.min(...uniform)).toBeGreaterThanOrEqual(0);

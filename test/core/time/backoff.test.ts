@@ -3,8 +3,8 @@ import { ConnectGate } from '../../../core/device/link/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { BACKOFF, backoffMs } from '../../../core/time/index.ts';
 
-describe('the wait before the next attempt', () => {
-  it('doubles up to its bound, half of it at random', () => {
+describe('retry backoff', () => {
+  it('doubles up to its limit, half of it jitter', () => {
     const random = seededRandom(1);
     for (let attempt = 0; attempt < 12; attempt++) {
       const ceilingMs = Math.min(BACKOFF.lastMs, BACKOFF.firstMs * 2 ** attempt);
@@ -17,7 +17,7 @@ describe('the wait before the next attempt', () => {
 });
 
 describe('the connect gate', () => {
-  it('lets in as many as allowed, the others in their order, each place once', async () => {
+  it('admits up to the limit, the others in order, and frees each slot once', async () => {
     const gate = new ConnectGate(2);
     const entered: number[] = [];
     const leave: (() => void)[] = [];

@@ -14,7 +14,7 @@ function create(parts: { aheadMsMax?: number; uncertaintyMs?: () => number } = {
 }
 
 describe('the hybrid logical clock of a node', () => {
-  it('follows peers within the bound, a minute unless told otherwise', () => {
+  it('follows peers within the limit, a minute by default', () => {
     const { clock, hlc } = create();
     const wallMs = clock.wallMs();
     expect(hlc.receive(wallMs + 60_000, 'b')).toBe(true);
@@ -23,7 +23,7 @@ describe('the hybrid logical clock of a node', () => {
     expect(hlc.refused.size).toBe(0);
   });
 
-  it('counts what it refuses by peer, tells of each once a minute, and stays where it is', () => {
+  it('counts rejections by peer, reports each once a minute, and does not advance', () => {
     const { clock, hlc, refusals } = create();
     const farMs = clock.wallMs() + HOUR_MS;
     const before = hlc.now();
@@ -42,7 +42,7 @@ describe('the hybrid logical clock of a node', () => {
     expect(Object.fromEntries(hlc.refused)).toEqual({ b: 5, c: 1 });
   });
 
-  it('counts under one name when peers are more than anybody has', () => {
+  it('counts under one name when there are too many peers', () => {
     const { clock, hlc, refusals } = create();
     for (let peer = 0; peer < 300; peer++) hlc.receive(clock.wallMs() + HOUR_MS, `p${peer}`);
     expect(hlc.refused.size).toBe(257);
@@ -50,7 +50,7 @@ describe('the hybrid logical clock of a node', () => {
     expect(refusals).toHaveLength(257);
   });
 
-  it('allows for what it does not know of its own wall time', () => {
+  it('allows for the uncertainty of its own wall time', () => {
     let uncertaintyMs = 5_000;
     const { clock, hlc, putBacks } = create({ aheadMsMax: 1_000, uncertaintyMs: () => uncertaintyMs });
     expect(hlc.receive(clock.wallMs() + 6_000, 'b')).toBe(true);
@@ -64,7 +64,7 @@ describe('the hybrid logical clock of a node', () => {
     expect(putBacks).toHaveLength(1);
   });
 
-  it('goes on where it was when the wall time steps back a little, and tells nobody', () => {
+  it('continues silently when the wall time steps back a little', () => {
     const { clock, hlc, putBacks } = create();
     const before = hlc.now();
     clock.setWallMs(clock.wallMs() - 60_000);
@@ -72,7 +72,7 @@ describe('the hybrid logical clock of a node', () => {
     expect(putBacks).toEqual([]);
   });
 
-  it('begins anew when the wall time was put right, and tells so once, before the next stamp', () => {
+  it('resets when the wall time is corrected, and reports it once, before the next timestamp', () => {
     const { clock, hlc, putBacks } = create();
     const rightMs = clock.wallMs();
     clock.setWallMs(rightMs + HOUR_MS);
@@ -85,7 +85,7 @@ describe('the hybrid logical clock of a node', () => {
     expect(putBacks).toHaveLength(1);
   });
 
-  it('believes an earlier life within the bound, and puts it back beyond', () => {
+  it("accepts an earlier incarnation's timestamp within the limit, and resets beyond it", () => {
     const near = create();
     near.hlc.restore(near.clock.wallMs() + 30_000);
     expect(near.hlc.now()).toBeGreaterThan(near.clock.wallMs() + 30_000);

@@ -112,7 +112,7 @@ describe('a hybrid logical clock', () => {
     expect(clock.driftMs(20)).toBe(0);
   });
 
-  it('grows with each local event and each receipt, and what happened before has the lesser stamp', () => {
+  it('grows with each local event and each receipt, and what happened before has the smaller timestamp', () => {
     const property = fc.property(histories(20_000), (steps) => {
       const { events } = run(steps, 10_000);
       const last = new Map<number, number>();
@@ -145,7 +145,7 @@ describe('a hybrid logical clock', () => {
     fc.assert(property, { numRuns: 300 });
   });
 
-  it('is never dragged further ahead than the bound, however wrong others are', () => {
+  it('is never dragged further ahead than the limit, however wrong others are', () => {
     const property = fc.property(histories(10_000_000), (steps) => {
       const right = steps.filter((step) => step.type !== 'err' || step.node !== 0);
       for (const { node: at, stampMs, wallMs } of run(right, 1_000).events) {
@@ -168,7 +168,7 @@ describe('a hybrid logical clock', () => {
     expect(clock.now(START_MS + 10)).toBe(START_MS + 10);
   });
 
-  it('refuses what lies further ahead than the bound and its own uncertainty, and what is no number', () => {
+  it('refuses a time further ahead than the limit plus its own uncertainty, and a non-number', () => {
     const clock = new Hlc({ aheadMsMax: 1_000 });
     clock.now(START_MS);
     expect(clock.receive(START_MS + 1_000, START_MS)).toBe(START_MS + 1_000 + TICK_MS);
@@ -180,7 +180,7 @@ describe('a hybrid logical clock', () => {
     expect(clock.receive(START_MS + 1_500, START_MS, 500)).toBe(START_MS + 1_500 + TICK_MS);
   });
 
-  it('lies above a stamp that is finer than its own', () => {
+  it('exceeds a timestamp that is finer than its own', () => {
     const clock = new Hlc({ aheadMsMax: 1_000 });
     const property = fc.property(fc.double({ min: START_MS, max: START_MS + 1_000, noNaN: true }), (stampMs) => {
       const ownMs = clock.receive(stampMs, START_MS);
@@ -190,7 +190,7 @@ describe('a hybrid logical clock', () => {
     fc.assert(property);
   });
 
-  it('goes on above an earlier life, and begins anew at the wall time when it is put back', () => {
+  it('continues above an earlier incarnation, and restarts at the wall time when reset', () => {
     const clock = new Hlc({ aheadMsMax: 1_000 });
     clock.restore(START_MS + 3_600_000);
     expect(clock.now(START_MS)).toBe(START_MS + 3_600_000 + TICK_MS);
@@ -199,7 +199,7 @@ describe('a hybrid logical clock', () => {
     expect(clock.now(START_MS)).toBe(START_MS + TICK_MS);
   });
 
-  it('keeps its order under a wall clock from before 1970, and from beyond what can be counted', () => {
+  it('keeps its order under a wall clock before 1970, or beyond the representable range', () => {
     for (const wallMs of [-5, Number.MAX_SAFE_INTEGER]) {
       const clock = new Hlc({ aheadMsMax: 1_000 });
       const first = clock.now(wallMs);
@@ -209,12 +209,12 @@ describe('a hybrid logical clock', () => {
   });
 });
 
-describe('a stamp in bytes', () => {
+describe('an encoded timestamp', () => {
   const stamp = fc
     .tuple(fc.integer({ min: 0, max: 2 ** 43 - 1 }), fc.nat(HLC_COUNTS - 1))
     .map(([ms, count]) => ms + count * TICK_MS);
 
-  it('comes back as it was, in 48 bits of ms and 16 of the counter', () => {
+  it('round-trips, in 48 bits of ms and 16 of the counter', () => {
     fc.assert(
       fc.property(stamp, (stampMs) => {
         const bytes = encodeHlc(stampMs);
@@ -226,7 +226,7 @@ describe('a stamp in bytes', () => {
     );
   });
 
-  it('compares as the stamp does', () => {
+  it('compares as the timestamp does', () => {
     fc.assert(
       fc.property(stamp, stamp, (one, other) => {
         expect(Buffer.compare(encodeHlc(one), encodeHlc(other))).toBe(Math.sign(compareHlc(one, other)));
@@ -234,7 +234,7 @@ describe('a stamp in bytes', () => {
     );
   });
 
-  it('is one whatever the bytes are, and comes back from JSON as it was', () => {
+  it('is valid for any bytes, and round-trips through JSON', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: HLC_BYTES, maxLength: HLC_BYTES }), (bytes) => {
         const stampMs = decodeHlc(Buffer.from(bytes));

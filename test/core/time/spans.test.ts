@@ -7,7 +7,7 @@ const timesOf = (spans: readonly Span[]): Set<number> =>
   new Set(spans.flatMap(([from, to]) => Array.from({ length: to - from }, (_, index) => from + index)));
 
 describe('spans', () => {
-  it('are the sets that they stand for, whatever is added and taken away (seeds 1 to 200)', () => {
+  it('equal the sets they represent, after any additions and removals (seeds 1 to 200)', () => {
     for (let seed = 1; seed <= 200; seed++) {
       const random = seededRandom(seed);
       const some = (): Span => {
@@ -47,7 +47,7 @@ describe('spans', () => {
     ]);
   });
 
-  it('can be had in whole buckets, and the newest first', () => {
+  it('can be read in whole buckets, and newest first', () => {
     expect(inBuckets([[12, 21]], 10)).toEqual([[10, 30]]);
     expect(inBuckets([[10, 20]], 10)).toEqual([[10, 20]]);
     const spans: Span[] = [

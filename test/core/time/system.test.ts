@@ -67,7 +67,7 @@ describe("the machine's monotonic clock", () => {
 });
 
 describe('a timer of the system', () => {
-  it('may be longer than the 24.8 days that Node.js takes', async () => {
+  it('may exceed the 24.8-day limit of Node.js', async () => {
     let hasFired = false;
     const timer = systemClock.setTimer(30 * 24 * 3_600_000, () => {
       hasFired = true;

@@ -22,7 +22,7 @@ async function serve(config: object, host = '127.0.0.1') {
   return { app, port, secure, warnings };
 }
 
-it('serves HTTP and HTTPS on one port, and closes with connections that never spoke', async () => {
+it('serves HTTP and HTTPS on one port, and closes despite connections that sent nothing', async () => {
   const { siteDir, ca } = await siteCertificates();
   const { app, port, secure } = await serve({ siteDir });
   const [silent, stalled] = [connect(port, '127.0.0.1'), connect(port, '127.0.0.1')];

@@ -20,7 +20,7 @@ describe.each(disks)('a durable log on $name', ({ make }) => {
     await Promise.all(indexes.map((index) => log.append(payloadOf(index))));
   }
 
-  it('gives positions in order, and gives back what was appended, also when it is opened again', async () => {
+  it('assigns positions in order, and returns the appended records, also after reopening', async () => {
     const open = await opener();
     const log = await open({ segmentBytes: 500 });
     expect([log.firstPosition, log.nextPosition, log.durablePosition]).toEqual([0, 0, 0]);
@@ -53,7 +53,7 @@ describe.each(disks)('a durable log on $name', ({ make }) => {
     await log.close();
   });
 
-  it('takes empty and large records, and refuses one that is too large', async () => {
+  it('accepts empty and large records, and refuses one that is too large', async () => {
     const log = await (await opener())({ segmentBytes: 1000, recordBytesMax: 100_000 });
     const large = Buffer.alloc(100_000, 7);
     const appended = [log.append(new Uint8Array()), log.append(large), log.append(payloadOf(2))];
@@ -66,7 +66,7 @@ describe.each(disks)('a durable log on $name', ({ make }) => {
     await log.close();
   });
 
-  it('wakes who waits for a position, and who gives up', async () => {
+  it('wakes a reader waiting for a position, and one that aborts', async () => {
     const log = await (await opener())();
     await log.append(payloadOf(0));
     await log.waitBeyond(0);
@@ -116,7 +116,7 @@ describe.each(disks)('a durable log on $name', ({ make }) => {
     await again.close();
   });
 
-  it('refuses at the bound until cursors move on', async () => {
+  it('refuses appends at the limit until cursors advance', async () => {
     const log = await (await opener())({ segmentBytes: 500, bytesMax: 2000 });
     const cursor = await log.cursor('reader');
     const results = await Promise.allSettled(Array.from({ length: 100 }, (_, index) => log.append(payloadOf(index))));
@@ -134,7 +134,7 @@ describe.each(disks)('a durable log on $name', ({ make }) => {
     await log.close();
   });
 
-  it('drops the oldest at the bound if told so, moves cursors past it and records the gap', async () => {
+  it('drops the oldest at the limit if configured, moves cursors past it and records the gap', async () => {
     const open = await opener();
     const log = await open({ segmentBytes: 500, bytesMax: 2000, atBound: 'drop-oldest' });
     const cursor = await log.cursor('reader');
@@ -179,7 +179,7 @@ describe.each(disks)('a durable log on $name', ({ make }) => {
     await log.close();
   });
 
-  it('syncs what is pending at close, and is of no use afterwards', async () => {
+  it('syncs pending records at close, and is unusable afterwards', async () => {
     const open = await opener();
     const log = await open({ groupDelayMs: 60_000 });
     const pending = log.append(payloadOf(0));
@@ -193,7 +193,7 @@ describe.each(disks)('a durable log on $name', ({ make }) => {
     await again.close();
   });
 
-  it('is open once at a time', async () => {
+  it('cannot be opened twice at once', async () => {
     const open = await opener();
     const log = await open();
     await expect(open()).rejects.toMatchObject({ code: 'DATA_LOCKED' });

@@ -17,7 +17,7 @@ async function logOf(records: number, segmentBytes = 500) {
 }
 
 describe('a cursor', () => {
-  it('is durable within a second, once for many moves, and goes back to that after a crash', async () => {
+  it('is durable within a second, once for many moves, and reverts to that after a crash', async () => {
     const { fs, clock, log, reopen, cutNow } = await logOf(30);
     const cursor = await log.cursor('reader');
     const syncs = fs.syncs;
@@ -63,7 +63,7 @@ describe('a cursor', () => {
     await log.close();
   });
 
-  it('holds back records also when nobody has asked for it since the log was opened', async () => {
+  it('retains records even if it was not requested since the log was opened', async () => {
     const { fs, log, reopen } = await logOf(100);
     (await log.cursor('slow')).advance(3);
     await log.close();
@@ -74,7 +74,7 @@ describe('a cursor', () => {
     await again.close();
   });
 
-  it('is one for all who ask for the same name at once', async () => {
+  it('is shared by concurrent requests for the same name', async () => {
     const { log } = await logOf(5);
     const [one, other] = await Promise.all([log.cursor('same'), log.cursor('same')]);
     one?.advance(4);
@@ -82,7 +82,7 @@ describe('a cursor', () => {
     await log.close();
   });
 
-  it('never takes new records for ones it has read when the log lost its end', async () => {
+  it('never mistakes new records for read ones when the log lost its tail', async () => {
     const { fs, log, reopen } = await logOf(100);
     const cursor = await log.cursor('reader');
     cursor.advance(100);
@@ -103,7 +103,7 @@ describe('a cursor', () => {
     await third.close();
   });
 
-  it('that has lost records at the front says so', async () => {
+  it('that has lost records at the front reports it', async () => {
     const { fs, log, reopen } = await logOf(100);
     (await log.cursor('reader')).advance(2);
     await log.close();

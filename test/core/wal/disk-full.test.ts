@@ -12,9 +12,9 @@ function open(fs: PowerCutFs, segmentBytes = 100_000): Promise<SegmentedLog> {
   return openLog({ directory: '/log', segmentBytes }, { clock: systemClock, fs });
 }
 
-describe('a disk in trouble', () => {
+describe('a failing disk', () => {
   it.each([{ segmentBytes: 100_000 }, { segmentBytes: 300 }])(
-    'refuses while the disk is full, and goes on by itself when there is room (segments of $segmentBytes)',
+    'refuses while the disk is full, and recovers when there is room (segments of $segmentBytes)',
     async ({ segmentBytes }) => {
       for (let bytesMax = 0; bytesMax < 700; bytesMax += 7) {
         const fs = new PowerCutFs();
@@ -43,7 +43,7 @@ describe('a disk in trouble', () => {
     },
   );
 
-  it('refuses the whole group, and gives its positions again to the next', async () => {
+  it('refuses the whole group, and reuses its positions for the next', async () => {
     const fs = new PowerCutFs();
     const log = await open(fs);
     await log.append(payloadOf(0));
@@ -55,7 +55,7 @@ describe('a disk in trouble', () => {
     await log.close();
   });
 
-  it('takes what fits, though there is no room for the file to grow ahead', async () => {
+  it('accepts what fits, though there is no room to preallocate', async () => {
     const fs = new PowerCutFs();
     fs.bytesMax = 10_000;
     const log = await openLog({ directory: '/log' }, { clock: systemClock, fs });
@@ -103,7 +103,7 @@ describe('a disk in trouble', () => {
     await again.close();
   });
 
-  it('begins again when the first sync of a segment fails', async () => {
+  it('starts over when the first sync of a segment fails', async () => {
     const fs = new PowerCutFs();
     const log = await open(fs);
     fs.failing.syncs = 2;
@@ -129,7 +129,7 @@ afterAll(async () => {
 });
 
 describe.skipIf(!isMounted)(`a real disk of 1 MiB${reason}`, () => {
-  it('is filled, refuses, and goes on when there is room', async () => {
+  it('is filled, refuses, and resumes when there is room', async () => {
     const ballast = join(mountPoint, 'ballast');
     const directory = join(mountPoint, 'log');
     await mkdir(directory);

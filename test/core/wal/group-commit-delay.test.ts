@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { GroupCommitDelay } from '../../../core/wal/group-commit-delay.ts';
 
-it('waits for as many as there were, for a part of the time that a sync takes', () => {
+it('waits for as many appends as before, for a fraction of the sync time', () => {
   const commitDelay = new GroupCommitDelay();
   expect(commitDelay.wanted(1, 0)).toBeUndefined();
   commitDelay.groupEnded({ records: 5, tookMs: 6, waiting: 3 }, 100);
@@ -17,7 +17,7 @@ it('does not wait on a quick disk', () => {
   expect(commitDelay.wanted(1, 100)).toBeUndefined();
 });
 
-it('tries ever more seldom where nobody comes back', () => {
+it('backs off when no more appends arrive', () => {
   const commitDelay = new GroupCommitDelay();
   let waits = 0;
   for (let group = 0; group < 1_000; group++) {

@@ -52,7 +52,7 @@ describe('group commit', () => {
     await log.close();
   });
 
-  it('waits groupDelayMs for company', async () => {
+  it('waits groupDelayMs for more appends', async () => {
     const fs = new PowerCutFs();
     const clock = new VirtualClock();
     const log = await openLog({ directory: '/log', groupDelayMs: 20 }, { clock, fs });
@@ -69,7 +69,7 @@ describe('group commit', () => {
     await log.close();
   });
 
-  it('counts appends beyond the bound of what may wait, and refuses them at four times the bound', async () => {
+  it('counts appends beyond the pending limit, and refuses them at four times the limit', async () => {
     const fs = new PowerCutFs();
     const log = await openLog({ directory: '/log', pendingBytesMax: 1000 }, { clock: systemClock, fs });
     const results = await Promise.allSettled(

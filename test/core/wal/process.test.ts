@@ -63,7 +63,7 @@ describe('the log of a process', () => {
     expect((await readdir(directory)).filter((name) => name.startsWith('lock-'))).toEqual([]);
   });
 
-  it('is not kept locked by a process that has the pid of the one that died', async () => {
+  it("is not kept locked by a process that reuses the dead owner's pid", async () => {
     const directory = await scratchFolder();
     const first = await openLog({ directory }, { clock: systemClock });
     const [lock] = (await readdir(directory)).filter((name) => name.startsWith('lock-'));

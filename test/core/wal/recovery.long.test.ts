@@ -87,7 +87,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     { form: 'one segment', segmentBytes: 100_000 },
     { form: 'many segments', segmentBytes: 500 },
   ])(
-    'reads every undamaged record after random bit flips, and says what is missing ($form)',
+    'reads every undamaged record after random bit flips, and reports what is missing ($form)',
     async ({ segmentBytes }) => {
       const seed = process.env['TEST_SEED'] ?? 'bit flips';
       const random = seededRandom(seed);
@@ -134,7 +134,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     30_000 + FLIPS * MS_PER_FLIP_MAX,
   );
 
-  it('knows a cut behind a clean close for what it is: a gap, whose positions are not given again', async () => {
+  it('treats truncation after a clean close as a gap, whose positions are not reused', async () => {
     const original = await written(key, 100_000, 'closed');
     const frames = framesOf(original);
     const whole = await open(original.clone());
@@ -153,7 +153,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     }
   });
 
-  it('does not vouch for its end when the machine stopped, since a disk may have lost what it called synced', async () => {
+  it('does not trust its tail after the machine stopped, since a disk may lose synced data', async () => {
     const killed = await written(key, 100_000);
     const sameBoot = await open(killed.clone());
     expect(sameBoot.isTailCut).toBe(false);
@@ -180,7 +180,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     await log.close();
   });
 
-  it('does not take good frames behind damage in the last segment for a torn tail', async () => {
+  it('does not mistake good frames after damage in the last segment for a torn tail', async () => {
     const fs = await written(key, 100_000);
     const frame = framesOf(fs)[20]!;
     fs.contentOf(frame.path).fill(0xee, frame.start - 3, frame.end + 3);
@@ -191,7 +191,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     await log.close();
   });
 
-  it('records a missing segment in the middle as a gap, and goes on without the first and last one', async () => {
+  it('records a missing segment in the middle as a gap, and continues without the first and last one', async () => {
     const fs = await written(key, 500);
     const paths = fs.pathsLike(SEGMENT_PATH);
     const bases = paths.map((path) => Number(path.slice(-24, -4)));
@@ -249,7 +249,7 @@ describe.each(KEYS)('recovery, $mode', ({ key }) => {
     await log.close();
   });
 
-  it('does not take frames inside a payload for frames of the log', async () => {
+  it('does not mistake frames inside a payload for frames of the log', async () => {
     const fs = new PowerCutFs(key);
     const log = await open(fs);
     for (let index = 0; index < 5; index++) await log.append(payloadOf(index));

@@ -28,17 +28,17 @@ function picks(list: BrokerEntry[], clients: number, configured = [A]): Map<stri
 }
 
 describe('the choice of a broker', () => {
-  it('goes through the configured ones in turn while nobody told it of any, the own one first', () => {
+  it('tries the configured ones in turn until it receives a list, its home broker first', () => {
     const choice = choiceOf([A, B, C], 1);
     expect([1, 2, 3, 4].map(() => choice.next())).toEqual([B, C, A, B]);
   });
 
-  it('begins anywhere when none is its own', () => {
+  it('starts anywhere when it has no home broker', () => {
     const firsts = Array.from({ length: 300 }, (_, seed) => choiceOf([A, B, C], undefined, seed).next());
     for (const url of [A, B, C]) expect(firsts.filter((first) => first === url).length).toBeGreaterThan(60);
   });
 
-  it('goes to another than the one that was lost, and knows those of the list', () => {
+  it('avoids the broker that was lost, and includes those of the list', () => {
     const choice = choiceOf([A]);
     expect(choice.next()).toBe(A);
     choice.connected(A);
@@ -58,7 +58,7 @@ describe('the choice of a broker', () => {
     expect(counts.get(C)).toBeGreaterThan(60);
   });
 
-  it('gives a broker no client while it drains and others do not, and one without any room none before the others', () => {
+  it('avoids a draining broker while others are not draining, and tries a full one last', () => {
     const counts = picks([entry('a', { isDraining: true, weight: 0 }), entry('b'), entry('c', { weight: 0 })], 100);
     expect([...counts]).toEqual([[B, 100]]);
   });
@@ -75,7 +75,7 @@ describe('the choice of a broker', () => {
     }
   });
 
-  it('goes back to its own broker if that one has about as much room as the emptiest, else elsewhere', () => {
+  it('returns to its home broker if that has about as much capacity as the least loaded, else goes elsewhere', () => {
     for (const [weight, isOwn] of [
       [0.6, true],
       [0.3, false],
@@ -92,7 +92,7 @@ describe('the choice of a broker', () => {
     }
   });
 
-  it('knows a broker that it reaches under another address than the advertised one', () => {
+  it('recognizes a broker reached at an address other than the advertised one', () => {
     const local = 'mqtt://localhost:1883';
     const choice = choiceOf([local]);
     choice.next();
@@ -112,7 +112,7 @@ describe('the choice of a broker', () => {
     expect(choice.leaveReason(A)).toBeUndefined();
   });
 
-  it('leaves another broker for its own when that is there again, well, and about as empty', () => {
+  it('returns to its home broker when that is back, healthy, and about as lightly loaded', () => {
     const choice = choiceOf([A, B], 0);
     choice.connected(B);
     const reasonWith = (...a: BrokerEntry[]): string | undefined => {
@@ -132,7 +132,7 @@ describe('the choice of a broker', () => {
     expect(homeless.leaveReason(B)).toBeUndefined();
   });
 
-  it('is not talked out of TLS by a list', () => {
+  it('is not downgraded from TLS by a list', () => {
     const choice = choiceOf(['mqtts://a:8883']);
     choice.learn('mqtts://a:8883', [
       entry('a', { isSelf: true }),

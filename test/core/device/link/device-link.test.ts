@@ -45,7 +45,7 @@ describe("a device's link", () => {
     said.length = 0;
   });
 
-  it('goes on to the next broker when one refuses or dies', async () => {
+  it('fails over to the next broker when one refuses or dies', async () => {
     const [first, second] = [await broker(), await broker()];
     const dead = await broker();
     await dead.kill();
@@ -55,7 +55,7 @@ describe("a device's link", () => {
     await eventually(() => expect(said.slice(2)).toEqual(['down UNREACHABLE', `up ${second.url}`]));
   });
 
-  it('hears the kinds that it wants of its own topics, at each broker that it comes to', async () => {
+  it('subscribes to the requested kinds of its own topics at each broker it connects to', async () => {
     const [first, second] = [await broker(), await broker()];
     open([first.url, second.url], ['now', 'cmd']);
     for (const at of [first, second]) {
@@ -69,13 +69,13 @@ describe("a device's link", () => {
     expect(said.filter((it) => it.startsWith('heard'))).toHaveLength(2);
   });
 
-  it('goes on to the next broker when an address cannot be', async () => {
+  it('fails over to the next broker when an address is invalid', async () => {
     const good = await broker();
     open(['mqtt://127.0.0.1:99999', good.url]);
     await eventually(() => expect(said).toEqual(['refused UNREACHABLE', `up ${good.url}`]));
   });
 
-  it('takes back an `offline` that arrives after it moved to another broker', async () => {
+  it('retracts an `offline` that arrives after it moved to another broker', async () => {
     const [first, second] = [await broker(), await broker()];
     open([first.url, second.url]);
     await eventually(() => expect(said).toHaveLength(1));
@@ -91,7 +91,7 @@ describe("a device's link", () => {
     await late.endAsync();
   });
 
-  it('leaves a broker that drains: takes nothing more, awaits its PUBACKs, and goes without a will', async () => {
+  it('leaves a draining broker: accepts nothing more, awaits its PUBACKs, and disconnects without a will', async () => {
     const [first, second] = [await broker(), await broker()];
     const own = open([first.url, second.url]);
     await eventually(() => expect(own.isUp).toBe(true));
@@ -109,7 +109,7 @@ describe("a device's link", () => {
     expect(first.received.filter(({ payload }) => payload === 'offline')).toEqual([]);
   });
 
-  it('that is stopped while it leaves has its will said', async () => {
+  it('that is stopped while it leaves has its will published', async () => {
     const [first, second] = [await broker(), await broker()];
     const own = open([first.url, second.url]);
     await eventually(() => expect(own.isUp).toBe(true));

@@ -39,7 +39,7 @@ function setUp(options: Partial<RoamingOptions> = {}) {
 }
 
 describe('a client that roams', () => {
-  it('waits a little before the next broker, and longer once all had their turn', async () => {
+  it('waits briefly before the next broker, and longer after trying all', async () => {
     const { roaming, waitMs } = setUp();
     expect(await waitMs()).toBe(0);
     const tries: [string, number][] = [];
@@ -53,7 +53,7 @@ describe('a client that roams', () => {
     for (const [, ms] of tries.slice(2)) expect(ms).toBeGreaterThanOrEqual(250);
   });
 
-  it('leaves a broker that drains at a moment of its own within 2 s, and connects elsewhere shortly after', async () => {
+  it('leaves a draining broker at a random time within 2 s, and connects elsewhere shortly after', async () => {
     const { clock, counts, roaming, told, waitMs } = setUp();
     roaming.connected(roaming.next());
     told(true);
@@ -68,7 +68,7 @@ describe('a client that roams', () => {
     expect(roaming.next()).toBe(B);
   });
 
-  it('goes back to its own broker when that has been back for 10 s, within half a minute', () => {
+  it('returns to its home broker when that has been back for 10 s, within half a minute', () => {
     const { clock, counts, roaming } = setUp();
     roaming.connected(B);
     const common = { weight: 1, atMs: 0, isDraining: false };
@@ -95,7 +95,7 @@ describe('a client that roams', () => {
     expect(counts.leave).toBe(0);
   });
 
-  it('leaves what is no list alone', () => {
+  it('ignores an invalid list', () => {
     const { roaming } = setUp();
     roaming.connected(roaming.next());
     for (const text of ['', 'x', '{}', '[{"id":"a"}]', '[{"id":"a","urls":["http://x"]}]']) {
@@ -105,7 +105,7 @@ describe('a client that roams', () => {
     expect(roaming.next()).toBe(B);
   });
 
-  it('with patience tries the broker that was lost alone for that long, but not one that turns it away', () => {
+  it('with a failover delay retries only the lost broker for that long, but not one that refuses it', () => {
     const { clock, roaming } = setUp({ failoverDelayMs: 5_000 });
     roaming.connected(roaming.next());
     clock.advance(60_000);

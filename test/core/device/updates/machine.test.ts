@@ -22,7 +22,7 @@ const updated = (state: UpdateState, version: number): UpdateState =>
   );
 const TWO = updated(updated(NEW_DEVICE, 1), 2);
 
-it('puts a release into the slot that does not run, tries it, and keeps it when it is well', () => {
+it('installs a release in the inactive slot, tries it, and keeps it if it is healthy', () => {
   expect(TWO).toMatchObject({ runs: 'b', slots: { a: 1, b: 2 }, provenVersion: 2, trial: undefined });
   const { state, effects } = stepUpdate(TWO, { type: 'desired', wanted: wanted(3) });
   expect(effects).toEqual([{ type: 'fetch', slot: 'a', wanted: wanted(3) }]);
@@ -32,7 +32,7 @@ it('puts a release into the slot that does not run, tries it, and keeps it when 
   expect(fetched.state).toMatchObject({ runs: 'a', slots: { a: 3, b: 2 }, trial: { before: 'b' } });
 });
 
-it('returns when it is not well, says why, and does not try that again unless it is asked to', () => {
+it('rolls back an unhealthy release, reports why, and retries it only on request', () => {
   const trial = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
   const { state, effects } = stepUpdate(trial, { type: 'unwell', reason: 'No connection.' });
   expect(effects).toEqual([{ type: 'restart' }]);
@@ -42,7 +42,7 @@ it('returns when it is not well, says why, and does not try that again unless it
   expect(stepUpdate(state, { type: 'desired', wanted: wanted(3, 2) }).effects).toHaveLength(1);
 });
 
-it('returns when a release ends again and again', () => {
+it('rolls back a release that exits repeatedly', () => {
   let state = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
   for (let start = 0; start < STARTS_MAX; start++) {
     state = after(state, { type: 'started' });
@@ -51,19 +51,19 @@ it('returns when a release ends again and again', () => {
   expect(runningVersion(after(state, { type: 'started' }))).toBe(2);
 });
 
-it('refuses what is older than what has run', () => {
+it('refuses a release older than one that has run', () => {
   const { state, effects } = stepUpdate(TWO, { type: 'desired', wanted: wanted(1) });
   expect(effects).toEqual([]);
   expect(state.failed).toMatchObject({ version: 1, isReturned: false, code: 'ARTIFACT_OUTDATED' });
 });
 
-it('goes on with the other slot, or with what it came with, when a release is lost', () => {
+it('falls back to the other slot, or to the factory version, when a release is lost', () => {
   const one = after(TWO, { type: 'lost' });
   expect(one).toMatchObject({ runs: 'a', slots: { a: 1 } });
   expect(after(one, { type: 'lost' })).toMatchObject({ runs: undefined, slots: {} });
 });
 
-it('does not go on with a release that was not well when the one that runs is lost', () => {
+it('does not fall back to an unhealthy release when the running one is lost', () => {
   const trial = after(TWO, { type: 'desired', wanted: wanted(3) }, { type: 'fetched', wanted: wanted(3) });
   const back = after(trial, { type: 'unwell', reason: 'No connection.' });
   expect(runningVersion(back)).toBe(2);
@@ -71,7 +71,7 @@ it('does not go on with a release that was not well when the one that runs is lo
 });
 
 /** As in practice, a release is fetched only after it was requested. */
-it('always has a whole release to run, whatever happens in whatever order', () => {
+it('always has an intact release to run, after any sequence of events', () => {
   const version = fc.integer({ min: 1, max: 5 });
   const event = fc.oneof(
     fc.record({

@@ -82,7 +82,7 @@ async function device(isWell: () => boolean = () => true) {
   };
 }
 
-it('takes a release whole, although one gateway sends damaged chunks, and reports what is desired', async () => {
+it('downloads a release intact, although one gateway sends damaged chunks, and reports the desired state', async () => {
   const [broken, well] = [await gateway(({ length }) => Buffer.alloc(length)), await gateway()];
   const contents = randomBytes(2 * CHUNK_BYTES + 10);
   for (const one of [broken, well]) one.put(1, KEY, contents);
@@ -94,7 +94,7 @@ it('takes a release whole, although one gateway sends damaged chunks, and report
   expect(well.served.chunks).toBeGreaterThanOrEqual(3);
 });
 
-it('refuses a release that is damaged everywhere, one of a strange key, and an older one', async () => {
+it('refuses a release that is damaged everywhere, one of an unknown key, and an older one', async () => {
   const broken = await gateway((chunk) => Buffer.concat([chunk, Buffer.of(1)]));
   const well = await gateway();
   broken.put(2);
@@ -114,7 +114,7 @@ it('refuses a release that is damaged everywhere, one of a strange key, and an o
   expect(await one.version()).toBe(4);
 });
 
-it('returns to the release before when the new one is not well, and says why', async () => {
+it('rolls back when the new release is unhealthy, and reports why', async () => {
   const from = await gateway();
   for (const version of [1, 2]) from.put(version);
   let isWell = true;
@@ -130,7 +130,7 @@ it('returns to the release before when the new one is not well, and says why', a
   expect(await one.version()).toBe(1);
 });
 
-it('ends the trial of a release that is well though the disk refuses to note it at first', async () => {
+it('ends the trial of a healthy release though saving that fails at first', async () => {
   const from = await gateway();
   from.put(1);
   const one = await device();
@@ -145,7 +145,7 @@ it('ends the trial of a release that is well though the disk refuses to note it 
   expect(refusals).toBeGreaterThan(1);
 });
 
-it('stops fetching when it is told to keep what it runs', async () => {
+it('stops fetching when told to keep its running release', async () => {
   const from = await gateway();
   const one = await device();
   one.desire(5, from.url);

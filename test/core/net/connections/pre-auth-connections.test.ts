@@ -7,19 +7,19 @@ function preAuthOf(countMax: number, ...all: [name: string, address: string][]) 
   return { preAuth, gone };
 }
 
-it('below the bound nobody goes', () => {
+it('evicts nothing below the limit', () => {
   const { preAuth, gone } = preAuthOf(2, ['a', '1'], ['b', '1']);
   expect(gone).toEqual([undefined, undefined]);
   expect(preAuth.all()).toEqual(['a', 'b']);
 });
 
-it('at the bound the oldest goes of the address that has most', () => {
+it('at the limit evicts the oldest of the address that has most', () => {
   const { preAuth, gone } = preAuthOf(3, ['a', '1'], ['b', '2'], ['c', '2'], ['d', '2'], ['e', '2'], ['f', '1']);
   expect(gone).toEqual([undefined, undefined, undefined, 'b', 'c', 'd']);
   expect(preAuth.all()).toEqual(['a', 'e', 'f']);
 });
 
-it('one that is known leaves its place to another', () => {
+it('an authenticated connection frees its slot', () => {
   const { preAuth } = preAuthOf(1, ['a', '1']);
   preAuth.delete('a');
   expect(preAuth.add('b', 'b', '1')).toBeUndefined();

@@ -25,7 +25,7 @@ function resolving() {
 const settled = () => new Promise(setImmediate);
 
 describe('the addresses of peers', () => {
-  it('are asked for ahead, and again after a minute', async () => {
+  it('are resolved in advance, and again after a minute', async () => {
     const { clock, names, lookups, addresses } = resolving();
     addresses.setPeers([B]);
     await settled();
@@ -44,7 +44,7 @@ describe('the addresses of peers', () => {
     expect(lookups).toHaveLength(2);
   });
 
-  it('stay as they were when a name is lost, which is told once', async () => {
+  it('are kept when a name stops resolving, which is reported once', async () => {
     const { clock, names, unresolved, addresses } = resolving();
     addresses.setPeers([B]);
     await settled();
@@ -58,7 +58,7 @@ describe('the addresses of peers', () => {
     expect(unresolved).toEqual(['b gw-b.local: getaddrinfo ENOTFOUND gw-b.local']);
   });
 
-  it('are not known of strangers, of who is gone, nor before they were found', async () => {
+  it('are unknown for non-peers, removed peers, and before they are resolved', async () => {
     const { clock, names, addresses } = resolving();
     names.clear();
     addresses.setPeers([B]);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ReplayWindow } from '../../../../core/net/datagram/index.ts';
 
 describe('the replay window', () => {
-  it('takes each sequence once, and none that lies 64 or more behind the highest', () => {
+  it('accepts each sequence once, and none 64 or more behind the highest', () => {
     const steps = fc.array(fc.oneof(fc.integer({ min: -80, max: 80 }), fc.integer({ min: -5, max: 5 })), {
       maxLength: 200,
     });

@@ -85,7 +85,7 @@ function gate(): { open: () => void; passed: Promise<void> } {
 describe.each(Object.keys(WAYS))('%s', (way) => {
   const connect = (take: Take, inFlightMax?: number) => connectBy(way, take, inFlightMax);
 
-  it('takes many messages at once and acknowledges each only when it is durable, in order', async () => {
+  it('accepts many messages at once and acknowledges each only when it is durable, in order', async () => {
     const taken: string[] = [];
     const durable = gate();
     await connect(async (payload) => {
@@ -100,7 +100,7 @@ describe.each(Object.keys(WAYS))('%s', (way) => {
     await eventually(() => expect(acknowledged).toEqual(sent));
   });
 
-  it('reads no further at its bound', async () => {
+  it('stops reading at its limit', async () => {
     const taken: string[] = [];
     const durable = gate();
     await connect(async (payload) => {
@@ -116,7 +116,7 @@ describe.each(Object.keys(WAYS))('%s', (way) => {
     await eventually(() => expect(acknowledged.length).toBe(20));
   });
 
-  it('does not acknowledge what could not be taken: the broker delivers it again', async () => {
+  it('does not acknowledge a message it failed to handle: the broker redelivers it', async () => {
     let failures = 1;
     const taken: string[] = [];
     const { faults } = await connect(async (payload) => {

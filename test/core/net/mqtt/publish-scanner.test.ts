@@ -19,7 +19,7 @@ const others: fc.Arbitrary<Packet> = fc.constantFrom(
 );
 
 describe('PublishScanner', () => {
-  it('picks out PUBLISH of QoS 0 and 1, and leaves the rest as it was, however the bytes are cut', () => {
+  it('extracts PUBLISH of QoS 0 and 1, and passes the rest through, however the bytes are split', () => {
     const packets = fc.array(fc.oneof(publish, others), { maxLength: 12 });
     const property = fc.property(packets, fc.array(fc.integer({ min: 1, max: 90 })), (sent, cuts) => {
       const taken: unknown[] = [];
@@ -42,7 +42,7 @@ describe('PublishScanner', () => {
     fc.assert(property, { numRuns: 1_000 });
   });
 
-  it('leaves a length that is none to whoever reads the rest', () => {
+  it('passes an invalid length through to the downstream reader', () => {
     const scanner = new PublishScanner(() => {});
     const bytes = Buffer.from([0x30, 0xff, 0xff, 0xff, 0xff, 0x01]);
     expect(scanner.feed(bytes)).toEqual([bytes]);

@@ -4,7 +4,7 @@ import { encodeSenml, parseSenml } from '../../../../core/protocol/index.ts';
 const NOW_MS = 1_800_000_000_000;
 const parse = (json: unknown) => parseSenml(Buffer.from(JSON.stringify(json)), NOW_MS);
 
-it('brings readings back as they were', () => {
+it('round-trips readings', () => {
   const readings = [
     { ts: 1_763_800_000_123, seq: 17, boot: 'k3f9', tq: 'sync', temperature: 21.5, door: true, mode: 'eco' },
     { ts: 1_763_800_000_123, seq: 18, boot: 'k3f9', tq: 'sync', temperature: 21.6 },
@@ -25,7 +25,7 @@ it('brings readings back as they were', () => {
   expect(parse(JSON.parse(text))).toEqual(readings);
 });
 
-it('takes what others write, as the RFC has it', () => {
+it("accepts other encoders' output, as the RFC specifies", () => {
   const examples = [
     { bn: 'urn:dev:ow:10e2073a01080063:', bt: 1.276020076001e9, bu: 'A', bver: 5, n: 'voltage', u: 'V', v: 120.1 },
     { n: 'current', t: -5, v: 1.2 },

@@ -12,7 +12,7 @@ const value = fc.letrec<{ value: unknown; state: ShadowState }>((tie) => ({
   state: fc.dictionary(fc.constantFrom('a', 'b', 'c', '__proto__'), tie('value')) as fc.Arbitrary<ShadowState>,
 }));
 
-test('a device that takes its delta over has nothing left to do', () => {
+test('a device that applies its delta has no delta left', () => {
   fc.assert(
     fc.property(value.state, value.state, (desired, reported) => {
       const delta = difference(desired, reported);
