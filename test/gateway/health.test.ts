@@ -29,7 +29,7 @@ function fieldsOf(time?: GatewayStatus['time']): Record<string, unknown> {
 }
 
 describe('the health of a gateway', () => {
-  it('tells how its clock goes, in numbers that can be drawn', () => {
+  it('reports its clock state as plottable numbers', () => {
     expect(fieldsOf(clockStatus({ refused: { malformed: 2, staleTerm: 3 } }))).toEqual({
       timeKind: 2,
       timeIsMaster: 1,
@@ -44,13 +44,13 @@ describe('the health of a gateway', () => {
     });
   });
 
-  it('has no uncertainty while nothing is known of the time, rather than one of 0', () => {
+  it('omits the uncertainty while the time is unknown, rather than reporting 0', () => {
     const fields = fieldsOf(unsynchronised());
     expect(fields).toMatchObject({ timeKind: 0, timeIsMaster: 0 });
     expect(fields).not.toHaveProperty('timeUncertaintyMs');
   });
 
-  it('says nothing of a clock that takes no part, as that of an older gateway', () => {
+  it('omits a clock without clock sync, as on an older gateway', () => {
     expect(fieldsOf()).toEqual({});
   });
 });

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { settlePolicy } from '../../../gateway/outputs/index.ts';
 
-test('a policy that keeps points for a part of a day is changed once, and not at each look', async () => {
+test('a policy with a sub-day retention is changed once, not at each check', async () => {
   const query = vi.fn(async () => []);
   const wanted = { database: 'lattice', name: '1m', keepMs: 2.3 * 86_400_000 };
   const policy = { name: '1m', keepMs: 198_720_000, isDefault: false };

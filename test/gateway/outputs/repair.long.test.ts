@@ -75,7 +75,7 @@ function suite(name: string, start: () => Promise<TestServer>): void {
         ...changes,
       });
 
-    it('fills a store that has nothing, and then finds nothing to do', async () => {
+    it('fills an empty store, and then finds nothing to do', async () => {
       const told: number[] = [];
       const counts = await run({ onProgress: ({ copied }: RepairCounts) => told.push(copied) });
       expect(counts).toMatchObject({ copied: lines.length, refused: 0 });
@@ -98,7 +98,7 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       expect(await everything(to)).toBe(await everything(from));
     });
 
-    it('copies numbers that are large and no whole ones by their type', async () => {
+    it('copies large and non-integer numbers by their type', async () => {
       const line = `reading,device=large,site=home ns=1763800000000000017,t=-1e17 ${START_S}000000000`;
       expect((await sendLines(from.url, 'lattice', line)).status).toBe(204);
       const isWanted = (device: string): boolean => device === 'large';
@@ -107,7 +107,7 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       expect(text).toContain('1763800000000000000,-100000000000000000');
     });
 
-    it('leaves alone what the other is not to have', async () => {
+    it('skips data that does not belong in the other store', async () => {
       await run({ isWanted: (device: string) => device === 'd 3' });
       const { text } = await ask(to.url, { q: 'SHOW SERIES', db: 'lattice' });
       expect(JSON.parse(text).results[0].series[0].values).toEqual([['reading,device=d\\ 3,site=home']]);

@@ -50,7 +50,7 @@ describeWithPeers('the victoriametrics driver', ['victoria-metrics'], () => {
     };
   }
 
-  it('writes every number with its stamp; a point that comes twice is kept twice, which only the server can prevent', async () => {
+  it('writes every number with its timestamp; a duplicate point is stored twice, which only the server can prevent', async () => {
     await store.ping();
     const points = Array.from({ length: 100 }, (_, n) =>
       point(n % 50, { temperature: (n % 50) + 0.5, seq: BigInt(n % 50) }),
@@ -87,12 +87,12 @@ describeWithPeers('the victoriametrics driver', ['victoria-metrics'], () => {
     });
   });
 
-  it('is not asked', async () => {
+  it('is not queried', async () => {
     expect(codeOf(await store.query('SHOW DATABASES').catch((error: unknown) => error))).toBe('QUERY_UNSUPPORTED');
   });
 });
 
-describeWithPeers('what every driver does', ['victoria-metrics'], () => {
+describeWithPeers('the driver contract', ['victoria-metrics'], () => {
   describe.each<[Rewrites, string[]]>([
     ['keeps-both', []],
     ['overwrites', ['-dedup.minScrapeInterval=1ms']],

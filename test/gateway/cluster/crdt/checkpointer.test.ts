@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { Checkpointer } from '../../../../gateway/cluster/crdt/checkpointer.ts';
 import type { StateStore } from '../../../../gateway/cluster/crdt/storage/index.ts';
 
-test('a new name comes to the disk also when a checkpoint in the old one was under way', async () => {
+test('a new replica name is persisted even if a checkpoint under the old one was in flight', async () => {
   const ends: (() => void)[] = [];
   const store = {
     isLogLong: true,

@@ -19,7 +19,7 @@ const value: fc.Arbitrary<StateValue> = fc.oneof(
   fc.jsonValue({ maxDepth: 2 }).filter((json) => typeof json === 'object' && json !== null) as fc.Arbitrary<StateValue>,
 );
 
-test('every value comes back as it was', () => {
+test('every value round-trips', () => {
   fc.assert(
     fc.property(fc.array(value, { minLength: 1, maxLength: 20 }), (values) => {
       const state = replicaNamed('a');
@@ -49,7 +49,7 @@ function someDelta(): Buffer {
   return encodeDelta(a.since(new Map()));
 }
 
-test('of a delta with a flipped bit or a lost end either all is understood, or it is refused by its code', () => {
+test('a delta with a flipped bit or truncated is fully decoded, or refused with a code', () => {
   const bytes = someDelta();
   const random = seededRandom('garbage');
   for (let n = 0; n < 3_000; n++) {
@@ -95,7 +95,7 @@ test('a write that its sender cannot have known is refused', () => {
   }
 });
 
-test('each message comes back as it was', () => {
+test('each message round-trips', () => {
   const vector = new Map([['site/a~1', 3]]);
   const sums = Buffer.alloc(512, 7);
   const floor = { vector, epoch: 2, stampMs: 1_700_000_000_000.5 };

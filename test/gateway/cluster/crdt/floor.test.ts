@@ -15,7 +15,7 @@ function oneHasDropped(): [dropped: State, kept: State] {
   return [dropped, kept];
 }
 
-test('a write stands with all, also where a removal with a later stamp is not dropped yet', () => {
+test('a write survives on all replicas, even where a removal with a later timestamp is not yet dropped', () => {
   const [a, b] = oneHasDropped();
   // Simulates a restart after the clock was set back: no remaining entry carries that timestamp.
   const again = replicaNamed('a', clock);
@@ -25,7 +25,7 @@ test('a write stands with all, also where a removal with a later stamp is not dr
   expect([valuesAt(again, at('=x')), valuesAt(b, at('=x'))]).toEqual([[7], [7]]);
 });
 
-test('what a new replica wrote before it heard of dropped removals is taken by nobody until it is written anew', () => {
+test("a new replica's writes from before it learnt of dropped removals are refused until rewritten", () => {
   const [a, b] = oneHasDropped();
   const c = replicaNamed('c', clock);
   c.write(at('=x'), 7);
@@ -42,7 +42,7 @@ test('what a new replica wrote before it heard of dropped removals is taken by n
   }
 });
 
-test('what others wrote at the same time stands when a replica has to write on in another name', () => {
+test('concurrent writes of others survive when a replica must change its name', () => {
   const [a, b] = [replicaNamed('a', clock), replicaNamed('b', clock)];
   a.write(at('+x'), true);
   b.join(a.since(b.vector()));

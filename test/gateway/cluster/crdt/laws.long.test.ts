@@ -92,7 +92,7 @@ describe.each([
     );
   });
 
-  test('a delta comes to the same as the whole state', () => {
+  test('a delta gives the same result as the whole state', () => {
     fc.assert(
       fc.property(steps, steps, (before, after) => {
         const [a, b] = play(before, types);
@@ -108,7 +108,7 @@ describe.each([
     );
   });
 
-  test('a repair by one that has dropped its removals comes to the same as the whole state', () => {
+  test('a repair from a replica that dropped its removals gives the same result as the whole state', () => {
     fc.assert(
       fc.property(steps, steps, (before, after) => {
         const [, behind] = play(before, types);
@@ -124,7 +124,7 @@ describe.each([
     );
   });
 
-  test('replicas that have joined all are equal byte for byte, whatever the order', () => {
+  test('fully joined replicas are byte-identical, in any order', () => {
     fc.assert(
       fc.property(steps, fc.array(fc.tuple(fc.nat(2), fc.nat(2)), { maxLength: 12 }), (history, order) => {
         const replicas = play(history, types);

@@ -34,7 +34,7 @@ const step = fc.record({
   leaf: fc.constantFrom(...LEAVES),
 });
 
-test('what stands at a leaf is what the writes that are known come to', () => {
+test('the value of a leaf follows from the known writes', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (history) => {
       const clock = { ms: 1_000 };

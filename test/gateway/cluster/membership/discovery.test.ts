@@ -7,7 +7,7 @@ import { MembershipSite } from './site.ts';
 describe('FoundGateways', () => {
   const g4 = { name: 'g4', address: '10.0.0.4:7400', by: 'mdns' } as const;
 
-  it('lists who was seen of late and is not agreed on', () => {
+  it('lists recently seen non-members', () => {
     const found = new FoundGateways();
     expect(found.note(g4, '10.0.0.4', 0)).toBe(true);
     expect(found.note({ ...g4, name: 'g5' }, '10.0.0.5', 100_000)).toBe(true);
@@ -15,7 +15,7 @@ describe('FoundGateways', () => {
     expect(found.list(new Set(), 200_000).map(({ name }) => name)).toEqual(['g5']);
   });
 
-  it('takes the address that it was heard from for one that listens on all', () => {
+  it('uses the source address for a wildcard listener', () => {
     const found = new FoundGateways();
     found.note({ ...g4, address: '0.0.0.0:7400' }, '10.0.0.4', 0);
     found.note({ ...g4, name: 'g6', address: '[::]:7400' }, 'fe80::6', 0);
@@ -26,11 +26,11 @@ describe('FoundGateways', () => {
     ['a name that is none', { ...g4, name: 'g 4' }],
     ['an address that is none', { ...g4, address: 'https://10.0.0.4' }],
     ['a terminal in an address', { ...g4, address: '\u001b[2J:1' }],
-  ])('leaves out %s', (_what, seen) => {
+  ])('omits %s', (_what, seen) => {
     expect(new FoundGateways().note(seen, '10.0.0.4', 0)).toBe(false);
   });
 
-  it('has a bound: those go first that were not seen for longest', () => {
+  it('evicts the least recently seen at its limit', () => {
     const found = new FoundGateways();
     for (let each = 0; each < 100; each++) found.note({ ...g4, name: `g${each}` }, '10.0.0.4', each);
     const listed = found.list(new Set(), 100);
@@ -42,7 +42,7 @@ describe('seeds', () => {
   let site: MembershipSite | undefined;
   afterEach(() => site?.stop());
 
-  it('hear of a gateway that is not agreed on, and tell it of themselves; nobody is added by that', async () => {
+  it('learn of a non-member gateway and announce themselves to it, without adding a member', async () => {
     site = new MembershipSite();
     const a = await site.add('a');
     const port = a.port as number;

@@ -46,7 +46,7 @@ describe('gateways that watch each other', () => {
     await Promise.all(sites.splice(0).map((opened) => opened.stop()));
   });
 
-  it('tell each other their ports, and probe by datagrams', async () => {
+  it('exchange ports, and probe by datagrams', async () => {
     const it = await site();
     await it.until(() => GATEWAYS.every((name) => probesOverUdp(it, name) > 3));
     await it.until(() => GATEWAYS.every((name) => areAllAlive(it, name)));
@@ -54,7 +54,7 @@ describe('gateways that watch each other', () => {
     expect([...it.of('a').dead()]).toEqual([]);
   });
 
-  it('hear of a death by the port that refuses, and of who comes back', async () => {
+  it('detect a death by a refused port, and detect a return', async () => {
     const it = await site(NO_PROBES);
     await it.until(() => hears(it, 'a', 'c') && hears(it, 'b', 'c'));
     let changes = 0;
@@ -71,7 +71,7 @@ describe('gateways that watch each other', () => {
     expect(it.of('c').status().incarnation).toBeGreaterThan(0);
   });
 
-  it('hear at once of one that stops of its own will', async () => {
+  it('detect a graceful stop at once', async () => {
     const it = await site(NO_PROBES);
     await it.until(() => hears(it, 'a', 'c') && hears(it, 'b', 'c'));
     await it.leave('c');
@@ -79,7 +79,7 @@ describe('gateways that watch each other', () => {
     expect(statesAt(it, 'a')['c']).toBe('left');
   });
 
-  it('watch each other over their connections where no datagram passes', async () => {
+  it('probe over their connections when datagrams are blocked', async () => {
     // Nothing listens on this UDP port.
     const peers = GATEWAYS.map((name) => ({ name, host: '127.0.0.1', port: 9 }));
     const it = await site({ peers });
@@ -87,7 +87,7 @@ describe('gateways that watch each other', () => {
     await it.until(() => GATEWAYS.every((name) => areAllAlive(it, name)));
   });
 
-  it('forget those that are not agreed on any more', async () => {
+  it('forget removed members', async () => {
     const it = await site(NO_PROBES);
     await it.until(() => hears(it, 'a', 'c'));
     await it.kill('c');
@@ -97,7 +97,7 @@ describe('gateways that watch each other', () => {
     expect(statesAt(it, 'a')).toEqual({ a: 'alive', b: 'alive' });
   });
 
-  it('refuse what is forged, replayed, malformed, too long, misdirected or from nobody, count it, and tell it once', async () => {
+  it('refuse and count forged, replayed, malformed, oversized, misdirected or unknown-sender packets, and report once', async () => {
     const it = await site(NO_PROBES);
     const port = it.of('a').port!;
     const gossip = { type: 'gossip', incarnation: 0 } as const;
@@ -137,7 +137,7 @@ describe('gateways that watch each other', () => {
     expect(told.map(({ fields }) => fields['reason']).toSorted()).toEqual(Object.keys(wanted).toSorted());
   });
 
-  it('take nobody for a stranger before they know who is agreed on', async () => {
+  it('treat no sender as unknown until the members are known', async () => {
     const it = await site(NO_PROBES, []);
     const { port } = await it.add('a');
     const gossip = { type: 'gossip' as const, incarnation: 0, updates: [] };

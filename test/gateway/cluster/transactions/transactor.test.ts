@@ -76,7 +76,7 @@ describe.each(['two-phase', 'paxos'] as const)('a transactor, deciding by %s', (
     for (const store of stores.values()) expect(store.keys.has('config')).toBe(false);
   });
 
-  it('changes none when a site cannot be reached, and gives the locks back at all when it is there again', async () => {
+  it('changes none when a site is unreachable, and releases all locks when it returns', async () => {
     const { transactor, stores, settle, down, sweepAll } = mesh(decision);
     down.add('c');
     await expect(settle(transactor.commit(change()))).rejects.toMatchObject({ code: 'TRANSACTION_ABORTED' });
@@ -88,7 +88,7 @@ describe.each(['two-phase', 'paxos'] as const)('a transactor, deciding by %s', (
     }
   });
 
-  it('recovers what a coordinator left that was stopped after the prepare', async () => {
+  it('recovers a transaction whose coordinator stopped after the prepare', async () => {
     const { transactor, stores, sites, settle, clock, sweepAll, recoveries } = mesh(decision);
     const stopping = new AbortController();
     const group = sites.get('b')!;
@@ -117,7 +117,7 @@ describe.each(['two-phase', 'paxos'] as const)('a transactor, deciding by %s', (
     expect(recoveries.reduce((sum, { counters }) => sum + counters.aborted, 0)).toBeGreaterThan(0);
   });
 
-  it('refuses what cannot be done', async () => {
+  it('refuses invalid transactions', async () => {
     const { transactor } = mesh(decision);
     await expect(transactor.commit(change(['a', 'nowhere']))).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
     await expect(transactor.commit(new Map())).rejects.toMatchObject({ code: 'COORDINATION_REJECTED' });
@@ -130,7 +130,7 @@ describe.each(['two-phase', 'paxos'] as const)('a transactor, deciding by %s', (
     });
   });
 
-  it('names a record that cannot be read and goes on', async () => {
+  it('names an unreadable record and continues', async () => {
     const { stores, sweepAll, troubles, transactor, settle } = mesh(decision);
     const put = { op: 'put', key: `${TRANSACTIONS_PREFIX}prepared/x`, value: '{' } as const;
     stores.get('a')!.transact({ compare: [], success: [put], failure: [] });

@@ -5,7 +5,7 @@ import { RaftSite } from '../../../support/raft-site.ts';
 const HOUR_MS = 3_600_000;
 const AHEAD_MS: Record<string, number> = { 'gateway-1': -HOUR_MS, 'gateway-2': 0, 'gateway-3': 24 * HOUR_MS };
 
-it('gateways of which no two believe the time of each other agree all the same, and none follows another', async () => {
+it("gateways that all distrust each other's time still reach consensus, and none follows another", async () => {
   const site = await RaftSite.start(3, { aheadMsOf: (name) => AHEAD_MS[name] as number });
   onTestFinished(() => site.stop());
   await site.leader();

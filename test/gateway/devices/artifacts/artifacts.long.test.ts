@@ -95,7 +95,7 @@ it(
 );
 
 it(
-  'refuses an older version, and says so',
+  'refuses an older version, and reports it',
   async () => {
     const { code, stderr } = await site.run('artifact put camera@1', file, '--label', 'again');
     expect(code).toBe(1);
@@ -122,7 +122,7 @@ it('lets a device read from any gateway, and change nothing', async () => {
   }
 });
 
-it('refuses what was changed on the way, and a release whose chunks nobody has', async () => {
+it('refuses data altered in transit, and a release whose chunks no gateway has', async () => {
   const url = `${site.gateways.url('gateway-1')}/artifacts`;
   const operator = as(OPERATOR.username, OPERATOR.password);
   const release = (await (await fetch(`${url}/releases/camera/2`, { headers: operator })).json()) as Release;
@@ -140,7 +140,7 @@ it('refuses what was changed on the way, and a release whose chunks nobody has',
 });
 
 it(
-  'finds a damaged chunk, copies it anew, and serves it whole meanwhile',
+  'finds a damaged chunk, re-replicates it, and serves it intact meanwhile',
   async () => {
     const holder = (await copies()).gateways.find(({ whole }) => whole > 0)?.gateway ?? '';
     const own = artifacts.get(holder) as Artifacts;

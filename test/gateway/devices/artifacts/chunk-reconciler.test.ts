@@ -11,7 +11,7 @@ import { ChunkReconciler } from '../../../../gateway/devices/artifacts/chunk-rec
 
 const HOUR_MS = 3_600_000;
 
-it('keeps a chunk that somebody asks for while it is about to be let go', async () => {
+it('keeps a chunk that is requested just before its deletion', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'lattice-keeper-'));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
   const files = await ChunkFiles.open({ directory, bytesMax: 1_000_000 });

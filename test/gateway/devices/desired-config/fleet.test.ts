@@ -37,7 +37,7 @@ describe.each(Object.entries(DRIVERS))('the fleet over %s', (_driver, open) => {
 
   const set = (device: string, settings: Settings) => home.fleet.change(ROOT, [{ device, settings }]);
 
-  it('keeps what is desired of a device, with versions, and each change in the ledger', async () => {
+  it("stores a device's desired config with versions, and audits each change", async () => {
     const { fleet } = home;
     expect(await fleet.getDesired('d1')).toBeUndefined();
     expect(await set('d1', { intervalMs: 500, led: { on: true } })).toMatchObject([{ version: 1 }]);
@@ -70,7 +70,7 @@ describe.each(Object.entries(DRIVERS))('the fleet over %s', (_driver, open) => {
     expect(await home.verdict()).toMatchObject({ ok: true, count: 4 });
   });
 
-  it('changes several devices at once or none, and enters nothing where nothing changes', async () => {
+  it('changes several devices atomically, and audits nothing for a no-op', async () => {
     const { fleet } = home;
     const both = (n: number) => ['d1', 'd2'].map((device) => ({ device, settings: { n } }));
     expect(await fleet.change(ROOT, both(1))).toMatchObject([{ version: 1 }, { version: 1 }]);
@@ -88,7 +88,7 @@ describe.each(Object.entries(DRIVERS))('the fleet over %s', (_driver, open) => {
     expect(await home.acts()).toHaveLength(1);
   });
 
-  it('takes no change of a stranger, of a name that is none or comes twice, or that is too large', async () => {
+  it('refuses a change by an unknown author, with an invalid or duplicate name, or too large', async () => {
     const stranger = { name: 'mallory', key: createSigningKey() };
     const rejected = { code: 'COORDINATION_REJECTED' };
     await expect(home.fleet.change(stranger, [{ device: 'd1', settings: { n: 1 } }])).rejects.toMatchObject(rejected);
@@ -100,14 +100,14 @@ describe.each(Object.entries(DRIVERS))('the fleet over %s', (_driver, open) => {
     expect(await home.fleet.getDesired('d1')).toBeUndefined();
   });
 
-  it('gives each of many changes at once a version of its own', async () => {
+  it('gives each concurrent change its own version', async () => {
     const changes = Array.from({ length: 8 }, (_, n) => set('d1', { n }));
     const versions = (await Promise.all(changes)).map(([made]) => made?.version ?? 0);
     expect(versions.sort((a, b) => a - b)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
     expect(await home.verdict()).toMatchObject({ ok: true, count: 9 });
   });
 
-  it('tells watchers what is there and what changes', async () => {
+  it('sends watchers the current state and changes', async () => {
     const { fleet } = home;
     await set('d1', { n: 1 });
     const ended = new AbortController();
@@ -129,7 +129,7 @@ describe.each(Object.entries(DRIVERS))('the fleet over %s', (_driver, open) => {
     await watching;
   });
 
-  it('waits while a change over several sites holds the device', async () => {
+  it('waits while a multi-site change locks the device', async () => {
     const lock = lockKey('lattice/fleet/desired/home/d1');
     await group.put(lock, 'some transaction');
     const change = set('d1', { n: 1 });

@@ -39,7 +39,7 @@ function packed(): Buffer {
   return packMessage({ type: 'delta', delta: state.since(new Map()) }, 1_000_000) as Buffer;
 }
 
-test('a message that is malformed is refused and counted, and the next one is taken', () => {
+test('a malformed message is refused and counted, and the next is accepted', () => {
   const { taken, refused, onFrame } = link();
   const message = packed();
   const broken = [Buffer.alloc(0), Buffer.of(7, 1, 2), message.subarray(0, message.length / 2), Buffer.from('garbage')];
@@ -50,7 +50,7 @@ test('a message that is malformed is refused and counted, and the next one is ta
   expect(taken).toHaveLength(1);
 });
 
-test('one that is larger than is taken is refused while it comes, and counted', async () => {
+test('an oversized one is refused while it arrives, and counted', async () => {
   const { taken, refused, onStream } = link();
   const chunk = Buffer.alloc(SYNC_BYTES_MAX / 4);
   let chunks = 0;

@@ -30,7 +30,7 @@ function heard(link: SiteLink): [string, SyncMessage][] {
   return messages;
 }
 
-test('a message comes in parts, in any order and some twice, on the topic that the other site listens to', () => {
+test("a message arrives in parts, reordered and duplicated, on the other site's topic", () => {
   const { north, south, onTheWay } = twoSites();
   const messages = heard(south);
   const message = largeDelta();
@@ -44,7 +44,7 @@ test('a message comes in parts, in any order and some twice, on the topic that t
   expect(messages[0]?.[1].type).toBe('delta');
 });
 
-test('what another has sealed, or was turned around or changed, is refused and counted', () => {
+test('a message with the wrong key, reflected or altered is refused and counted', () => {
   const { north, south, onTheWay } = twoSites();
   const messages = heard(south);
   north.send('site/south', { type: 'wantBuckets', cause: 'missed', vector: new Map(), buckets: [] });

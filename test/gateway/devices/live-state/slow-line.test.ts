@@ -63,7 +63,7 @@ const QUESTION: SyncMessage = {
   reports: [],
 };
 
-test('a message larger than what brokers let wait for a link arrives as fast as the line takes it', () => {
+test("a message larger than the brokers' link queue arrives at link speed", () => {
   const { clock, north, south, toSouth } = twoSites();
   const messages = heard(south);
   north.send('site/south', delta(3 * MIB));
@@ -73,7 +73,7 @@ test('a message larger than what brokers let wait for a link arrives as fast as 
   expect(toSouth.waitingBytesPeak).toBeLessThan(MIB / 4);
 });
 
-test('parts that are lost, overtaken and doubled make one message all the same', () => {
+test('lost, reordered and duplicated parts still reassemble into one message', () => {
   const faults = { random: seededRandom('faults'), lost: 0.1, doubled: 0.1, jitterMs: 800 };
   const { clock, north, south } = twoSites({ ...SLOW, faults });
   const messages = heard(south);
@@ -84,7 +84,7 @@ test('parts that are lost, overtaken and doubled make one message all the same',
   expect(clock.nextDueMs()).toBeUndefined();
 });
 
-test('also a line of 64 kbit/s is not filled with what is sent again', () => {
+test('retransmissions do not saturate even a 64 kbit/s link', () => {
   const { clock, north, south, toSouth } = twoSites({ ...SLOW, bytesPerSecond: 8_000 });
   const messages = heard(south);
   north.send('site/south', delta(MIB));
@@ -93,7 +93,7 @@ test('also a line of 64 kbit/s is not filled with what is sent again', () => {
   expect(toSouth.waitingBytesPeak).toBeLessThan(MIB / 2);
 });
 
-test('while a large message is on its way a small one passes it, another large one is left out, and questions are not answered', () => {
+test('while a large message is in flight, a small one overtakes it, another large one is skipped, and requests go unanswered', () => {
   const { clock, north, south } = twoSites();
   const messages = heard(south);
   const questions = heard(north);
@@ -116,7 +116,7 @@ test('while a large message is on its way a small one passes it, another large o
   expect(messages).toHaveLength(3);
 });
 
-test('what nobody acknowledges is given up, and the next message has its turn', () => {
+test('an unacknowledged message is dropped, and the next one is sent', () => {
   const { clock, north, south, toSouth } = twoSites();
   const messages = heard(south);
   north.send('site/south', delta(MIB));
@@ -132,7 +132,7 @@ test('what nobody acknowledges is given up, and the next message has its turn', 
   expect(messages).toHaveLength(1);
 });
 
-test('an outage in the middle costs little more than itself', () => {
+test('an outage mid-transfer costs little more than its duration', () => {
   const { clock, north, south, toSouth } = twoSites();
   const messages = heard(south);
   north.send('site/south', delta(2 * MIB));
@@ -144,7 +144,7 @@ test('an outage in the middle costs little more than itself', () => {
   expect(messages).toHaveLength(1);
 });
 
-test('only who speaks for the site acknowledges; when that is another gateway the transfer ends, so that it can ask', () => {
+test("only the site's representative acknowledges; when it changes, the transfer ends so that the new one can ask", () => {
   const { clock, north, south, toNorth } = twoSites();
   const stop = south.onMessage(() => {});
   north.send('site/south', delta(2 * MIB));
@@ -160,7 +160,7 @@ test('only who speaks for the site acknowledges; when that is another gateway th
   expect(clock.nextDueMs()).toBeUndefined();
 });
 
-test('when nobody speaks for a site any more, it sends nothing more', () => {
+test('a site without a representative stops sending', () => {
   const { clock, north, south } = twoSites();
   const stop = north.onMessage(() => {});
   heard(south);
@@ -171,7 +171,7 @@ test('when nobody speaks for a site any more, it sends nothing more', () => {
   expect(clock.nextDueMs()).toBeUndefined();
 });
 
-test('two sites that write on get all of each other over a slow line, and it is free then', () => {
+test('two sites that keep writing converge over a slow link, which is then idle', () => {
   const { clock, north, south, toNorth, toSouth } = twoSites();
   const sites = new Nodes();
   const links = { north, south };

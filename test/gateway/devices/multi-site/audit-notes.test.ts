@@ -6,7 +6,7 @@ import { NOTES_PREFIX } from '../../../../gateway/devices/desired-config/index.t
 import { AuditNotes } from '../../../../gateway/devices/multi-site/audit-notes.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 
-test('a note of another site that no entry takes does not keep the others waiting', async () => {
+test("another site's note that is not a valid entry does not block the others", async () => {
   const store = new MemorySite();
   const group = memoryCoordinator(store);
   const clock = new VirtualClock();

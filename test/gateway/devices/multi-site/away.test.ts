@@ -57,7 +57,7 @@ async function twoSites() {
   };
 }
 
-test('a roll-out that is tried again and again while a site is away does not fill the ledger', async () => {
+test('a roll-out retried while a site is offline does not fill the audit log', async () => {
   const { goAway, rollOut, entries } = await twoSites();
   goAway();
   // The rollout runner retries like this every few seconds while the site is down.
@@ -65,7 +65,7 @@ test('a roll-out that is tried again and again while a site is away does not fil
   expect(await entries()).toBe(1);
 });
 
-test('a roll-out that changes nothing any more is not entered again', async () => {
+test('a roll-out that no longer changes anything is not audited again', async () => {
   const { rollOut, entries } = await twoSites();
   for (let attempt = 0; attempt < 5; attempt++) expect(await rollOut()).toBe('made');
   expect(await entries()).toBe(2);

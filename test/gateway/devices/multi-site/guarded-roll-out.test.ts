@@ -19,7 +19,7 @@ import { SteppedClock } from '../../../support/stepped-clock.ts';
 const LIMITS = { prepareWithinMs: 300, finishWithinMs: 600, requestTimeoutMs: 100, decideWithinMs: 700 };
 const PROGRESS = 'lattice/rollouts/pump-1/progress';
 
-test('a roll-out to another site can be halted though that site goes away in the middle', async () => {
+test('a roll-out to another site can be halted though that site goes offline midway', async () => {
   const clock = new SteppedClock();
   const random = seededRandom(1);
   const own = new MemorySite();

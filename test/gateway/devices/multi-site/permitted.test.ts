@@ -58,7 +58,7 @@ describe('what other sites may touch', () => {
     expect(thrownBy(() => checkTransaction({ compare, success: [], failure: [] }))).toEqual(REFUSED);
   });
 
-  test('transactions one by one alone', () => {
+  test('only individual transactions', () => {
     const range: KeyRange = { prefix: 'lattice/txn/' };
     expect(thrownBy(() => checkRange(range))).toBeUndefined();
     expect(thrownBy(() => checkTransaction(transactionOf({ op: 'delete', range })))).toEqual(REFUSED);
@@ -66,7 +66,7 @@ describe('what other sites may touch', () => {
     expect(thrownBy(() => checkTransaction(transactionOf(one)))).toBeUndefined();
   });
 
-  test('nothing that this site would do for them later', () => {
+  test('nothing that this site would execute for them later', () => {
     expect(thrownBy(() => checkTransaction(transactionOf(preparing('lattice/fleet/desired/b/d'))))).toBeUndefined();
     expect(thrownBy(() => checkTransaction(transactionOf(preparing('lattice/ledger/head'))))).toEqual(REFUSED);
     expect(thrownBy(() => checkTransaction(transactionOf(preparing('lattice/fleet/shards'))))).toEqual(REFUSED);

@@ -50,7 +50,7 @@ const versionAt = async (at: MeshOfSites): Promise<number | undefined> =>
   (await at.group('b').all.at(-1)?.coordinator.get(KEY))?.version;
 
 describe('a call to another site', () => {
-  test('is carried out once when the gateway that did it dies before it answers', async () => {
+  test('is executed once when its gateway dies before responding', async () => {
     const at = await start(3);
     const site = callerOf(at);
     await put(site, '1');
@@ -64,7 +64,7 @@ describe('a call to another site', () => {
     expect(await versionAt(at)).toBe(2);
   });
 
-  test('is carried out once over a restart of the whole site', async () => {
+  test('is executed once across a restart of the whole site', async () => {
     const at = await start(1);
     const site = callerOf(at);
     await put(site, '1');
@@ -79,7 +79,7 @@ describe('a call to another site', () => {
     expect(await versionAt(at)).toBe(2);
   });
 
-  test('is carried out once, whatever answers are lost', async () => {
+  test('is executed once, whatever responses are lost', async () => {
     const at = await start(3);
     const site = callerOf(at);
     let done = 0;
@@ -108,7 +108,7 @@ describe('a call to another site', () => {
     );
   });
 
-  test('is coded: refused keys, a group without a majority, and one who gives up', async () => {
+  test('has error codes for refused keys, no majority, and an abort', async () => {
     const at = await start(3);
     const site = callerOf(at);
     for (const key of ['lattice/disks/1', 'lattice/ledger/head', 'mine', 'lattice/fleet']) {
@@ -128,7 +128,7 @@ describe('a call to another site', () => {
     });
   });
 
-  test('is not heard from one with another key', async () => {
+  test('is ignored from a caller with another key', async () => {
     const at = await start(1);
     const site = callerOf(at, 'the key of nobody at all');
     await expect(put(site, '1', 1_000)).rejects.toMatchObject({ code: 'COORDINATION_UNAVAILABLE' });

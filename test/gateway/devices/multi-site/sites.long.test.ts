@@ -41,7 +41,7 @@ async function settled(at: MeshOfSites, sites: readonly string[] = at.names): Pr
 const outcomeOf = (promise: Promise<unknown>): Promise<string> => promise.then(() => 'done', codeOf);
 
 describe.each(['two-phase', 'paxos'] as const)('changes over three sites of three gateways, by %s', (decision) => {
-  test('are made at all of them, and read at any gateway of any site', async () => {
+  test('commit at all sites, and are readable at any gateway of any site', async () => {
     const at = await start(['a', 'b', 'c'], decision);
     const rolledOut = await at.sitesOf('b', 'gateway-2').rollOut(changes(at.names, { mode: 'eco', level: 3 }));
     expect(rolledOut.pendingSites).toEqual([]);
@@ -61,7 +61,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     });
   });
 
-  test('stand in the ledger of each site once they are made, and over several before it, where they were asked for', async () => {
+  test("are in each site's audit log once committed, and multi-site ones beforehand at the requesting site", async () => {
     const at = await start(['a', 'b'], decision, { gateways: 1 });
     const entriesOf = async (site: string): Promise<unknown[]> => {
       const entries: unknown[] = [];
@@ -88,7 +88,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     }
   });
 
-  test('are made at none when a comparison fails at one', async () => {
+  test('commit nowhere when a comparison fails at one site', async () => {
     const at = await start(['a', 'b'], decision);
     const put = (site: string) => [{ op: 'put', key: `lattice/fleet/desired/${site}/pump`, value: '1' } as const];
     const compare = [{ key: 'lattice/fleet/desired/b/pump', target: 'version', op: '>', value: 0 } as const];
@@ -103,7 +103,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     expect(await settled(at)).toEqual([undefined, undefined]);
   });
 
-  test('that conflict are made one after the other', async () => {
+  test('that conflict are serialised', async () => {
     const at = await start(['a', 'b'], decision);
     const wishes = [1, 2, 3].flatMap((n) => at.names.map((site) => ({ site, gateway: `gateway-${n}` })));
     const outcomes = await Promise.all(
@@ -127,7 +127,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     ['a', decision === 'paxos' ? 'paxos' : 'decision'],
     ['a', 'done'],
     ['b', 'done'],
-  ])('leave nothing in doubt when the gateway that makes them dies after %s has %s', async (site, record) => {
+  ])('leave nothing in doubt when their gateway dies after %s has %s', async (site, record) => {
     const at = await start(['a', 'b'], decision);
     const dead = Promise.withResolvers<void>();
     at.onWrite(site, 'gateway-2', `lattice/txn/${record}/`, () => void at.kill('a', 'gateway-1').then(dead.resolve));
@@ -142,7 +142,7 @@ describe.each(['two-phase', 'paxos'] as const)('changes over three sites of thre
     expect((await at.sitesOf('b').desired('a', 'pump'))?.settings).toEqual({ mode: 'full' });
   });
 
-  test('are given up, coded, while a site has no majority, and leave no lock there', async () => {
+  test('abort with a code while a site has no majority, and leave no lock there', async () => {
     const at = await start(['a', 'b'], decision);
     await Promise.all([at.kill('b', 'gateway-1'), at.kill('b', 'gateway-2')]);
     const outcome = await outcomeOf(at.sitesOf('a').rollOut(changes(at.names, { mode: 'eco' })));
@@ -173,7 +173,7 @@ describe("when the coordinator's whole site is gone", () => {
     await at.sitesOf('b').rollOut(changes(['b', 'c'], { mode: 'full' }));
   });
 
-  test('two-phase waits for it, says so, and settles when it is back', async () => {
+  test('two-phase waits for it, reports that, and settles when it is back', async () => {
     const at = await start(['a', 'b'], 'two-phase');
     const { coordinator } = at.group('a').member('gateway-1');
     const transaction = coordinator.transaction.bind(coordinator);

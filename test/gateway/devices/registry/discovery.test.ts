@@ -72,7 +72,7 @@ describe('Discovery', () => {
     expect(published).toHaveLength(2);
   });
 
-  it('announces also what has come while the device was announced', async () => {
+  it('also announces metrics that arrive during an announcement', async () => {
     const { note, published, round } = setUp();
     note({ temperature: 20 });
     const announced = round();
@@ -96,7 +96,7 @@ describe('Discovery', () => {
     expect(topicsOf(1)).toEqual(['mesh/v1/home/d1/availability', STATE]);
   });
 
-  it('keeps a sensor what it is while it is unavailable', async () => {
+  it("keeps a sensor's type while it is unavailable", async () => {
     const { note, registry, published, round } = setUp();
     note({ temperature: 20, door: true });
     note({ humidity: 40 }, { unavailable: ['door', 'never seen'] });
@@ -123,7 +123,7 @@ describe('Discovery', () => {
     ]);
   });
 
-  it('tries again what could not be published', async () => {
+  it('retries a failed publish', async () => {
     const { note, published, round, failNext } = setUp();
     failNext(1);
     note({ temperature: 20 });

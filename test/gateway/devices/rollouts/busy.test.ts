@@ -5,7 +5,7 @@ import { Rollouts, type RolloutsOptions } from '../../../../gateway/devices/roll
 import { createRollout, readRollouts, saveProgress } from '../../../../gateway/devices/rollouts/records.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 
-it('resumes no roll-out while another one of the same program is under way', async () => {
+it('resumes no roll-out while another of the same program is in progress', async () => {
   const group = memoryCoordinator(new MemorySite());
   const rollouts = new Rollouts({
     group,

@@ -6,7 +6,7 @@ import { Rollouts, type RolloutsOptions } from '../../../../gateway/devices/roll
 import { createRollout, readRollouts } from '../../../../gateway/devices/rollouts/records.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
 
-test('halting waits for a change over several sites, and does not ask the group all the time', async () => {
+test('halting waits for a multi-site change, without constantly polling the group', async () => {
   const site = new MemorySite();
   let calls = 0;
   // Adds the latency of a fast disk.

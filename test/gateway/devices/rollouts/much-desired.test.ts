@@ -12,7 +12,7 @@ import { RolloutRunner } from '../../../../gateway/devices/rollouts/runner.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { advance } from '../../cluster/coordination/memory-cluster.ts';
 
-test('a roll-out reaches devices of another site of which much is desired already', async () => {
+test('a roll-out reaches devices of another site that already have a large desired config', async () => {
   const clock = new VirtualClock();
   const random = seededRandom(1);
   const log = pino({ level: 'silent' });

@@ -6,7 +6,7 @@ import { systemClock } from '../../../../core/time/index.ts';
 import { MemoryReleases } from '../../../../device-sim/updates/memory-releases.ts';
 import { outcomeIn } from '../../../../gateway/devices/rollouts/index.ts';
 
-it('takes no device for updated that runs another program, whatever its version', async () => {
+it('does not count a device running another program as updated, whatever its version', async () => {
   const store = new MemoryReleases();
   await store.save({ ...NEW_DEVICE, runs: 'a', slots: { a: 9 }, provenVersion: 9 });
   const camera = await Updater.open({

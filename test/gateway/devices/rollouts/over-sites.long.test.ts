@@ -84,7 +84,7 @@ const begin = () =>
   );
 const releaseOf = async (site: string) => (await mesh.sitesOf('north').desired(site, 'pump'))?.settings['release'];
 
-it('tells the devices of each site where its gateways are, which fetch the release by themselves', async () => {
+it("gives each site's devices the addresses of its gateways, which fetch the release themselves", async () => {
   await put(1);
   const { id } = await begin();
   await eventually(async () => expect(await releaseOf('south')).toEqual(['shim@1', 'http://south:8181']));
@@ -96,7 +96,7 @@ it('tells the devices of each site where its gateways are, which fetch the relea
   await eventually(async () => expect((await rollouts.list()).find((one) => one.id === id)?.phase).toBe('done'));
 });
 
-it('tells nobody while one of the sites cannot take part', async () => {
+it('notifies no device while a site cannot take part', async () => {
   await put(2);
   await mesh.kill('south', 'gateway-1');
   await expect(begin()).rejects.toMatchObject({ code: expect.stringMatching(/^(COORDINATION|TRANSACTION)_/) });

@@ -77,7 +77,7 @@ it('does not advance until a device has tried the release', () => {
   expect(told(wave(0), [UPDATED], { away: [0] })).toMatchObject({ phase: 'telling', wave: 1 });
 });
 
-it('can be halted and resumed by a person, but not when it is done', () => {
+it('can be halted and resumed manually, but not when it is done', () => {
   const held = haltCompleted(halted(waveNotified(wave(1), [], 5), 'Halted by ann.'));
   expect(held).toMatchObject({ phase: 'halted', wave: 1, reason: 'Halted by ann.' });
   expect(resumed(held)).toEqual({ ...wave(1), attempt: 2 });

@@ -45,7 +45,7 @@ async function gatewayAt(brokerPort: number): Promise<string> {
   return gateway.detail['http'] as string;
 }
 
-test('a device at a real broker hears its delta from a real gateway, and its report stands in the API', async () => {
+test('a device on a real broker gets its delta from a real gateway, and its report appears in the API', async () => {
   const { port } = await startBroker();
   const url = `${await gatewayAt(port)}/devices/${SITE}/lamp/shadow`;
   const headers = {

@@ -33,7 +33,7 @@ const say = (device: string, kind: string, message: object | string, gateway = '
 const answers = (device: string, kind: string) =>
   site.told.filter((each) => each.device === device && each.kind === kind).map(({ message }) => message);
 
-test('what is desired is agreed on, and told by every gateway and to the device, until it reports it', async () => {
+test('desired state is committed, served by every gateway and sent to the device until it reports it', async () => {
   expect(site.shadows('gateway-2').get('home', 'lamp')).toBeUndefined();
   const made = await desire('gateway-2', 'lamp', { on: true, colour: { r: 1, g: 2 } });
   expect(made).toMatchObject({ version: 1, state: { desired: { on: true, colour: { r: 1, g: 2 } } } });
@@ -60,7 +60,7 @@ test('what is desired is agreed on, and told by every gateway and to the device,
   expect(answers('lamp', 'shadow/update/delta')).toHaveLength(2);
 });
 
-test('a device of another site waits for that site, and one of a site that nobody knows is refused', async () => {
+test('a device of another site waits for that site, and one of an unknown site is refused', async () => {
   const waits = await site.shadows('gateway-2').desire('south', 'lamp', { state: { desired: { on: true } } }, 'ann');
   expect(waits).toMatchObject({ version: 0, waiting: ['on'], state: { desired: { on: true } } });
   await eventually(() => expect(site.shadows('gateway-3').get('south', 'lamp')?.waiting).toEqual(['on']));
@@ -69,7 +69,7 @@ test('a device of another site waits for that site, and one of a site that nobod
   ).rejects.toMatchObject({ code: 'SHADOW_INVALID' });
 });
 
-test('what another version of a gateway writes, and nobody here understands, is left out', async () => {
+test('unrecognised data written by another gateway version is skipped', async () => {
   await desire('gateway-1', 'valve', { open: 1 });
   const { shared } = site.of('gateway-1');
   for (const [setting, value] of Object.entries({ a: null, b: 'text', c: { value: 1 } })) {
@@ -90,7 +90,7 @@ test('a wrong version changes nothing', async () => {
   await everywhere('fan', { version: 2, state: { desired: { speed: 2 } } });
 });
 
-test('the device alone says what is reported, operators what is desired, and only the owner answers', async () => {
+test('only the device writes reported state, operators desired state, and only the owner responds', async () => {
   await say('pump', 'shadow/update', { state: { desired: { on: true } } });
   await say('pump', 'shadow/update', 'no JSON');
   await say('pump', 'shadow/update', { state: { reported: { deep: { b: { c: { d: { e: { f: { g: 1 } } } } } } } } });
@@ -120,7 +120,7 @@ test('update/documents has the previous document, and a report checks the versio
   );
 });
 
-test('a device that is away hears of it when it is back', async () => {
+test('an offline device is notified when it reconnects', async () => {
   await desire('gateway-1', 'away-1', { on: true });
   await eventually(() => expect(answers('away-1', 'shadow/update/documents')).toHaveLength(1));
   expect(answers('away-1', 'shadow/update/delta')).toEqual([]);
@@ -130,7 +130,7 @@ test('a device that is away hears of it when it is back', async () => {
   await eventually(() => expect(answers('back', 'shadow/update/delta')).toHaveLength(2));
 });
 
-test('what is written without a majority holds there, and is agreed on or a conflict afterwards', async () => {
+test('a write without a majority applies locally, and later commits or conflicts', async () => {
   await desire('gateway-1', 'heater', { level: 1, mode: 'eco', plan: { day: 20, night: 16 } });
   await everywhere('heater', { version: 1 });
   site.part('gateway-1');

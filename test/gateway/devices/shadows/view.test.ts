@@ -26,7 +26,7 @@ test.each<[string, string, Waiting[], Desired | undefined, string]>([
   ['two minorities want the same', 'mode', [written('full', 3), written('full', 2, 'h')], agreed, 'open'],
   ['two minorities differ', 'mode', [written('full', 3), written('off', 3, 'h')], agreed, 'conflict'],
   ['nothing is agreed on', 'mode', [written('full', 0)], undefined, 'open'],
-])('a setting that waits, when %s', (_when, setting, waiting, state, fate) => {
+])('a pending setting, when %s', (_when, setting, waiting, state, fate) => {
   expect(fateOf(setting, waiting, state)).toBe(fate);
 });
 

@@ -30,7 +30,7 @@ async function expectWhole(): Promise<void> {
 }
 
 describe('rollups', () => {
-  it('begin with all that the store has, leave out what has not ended, and go on with what comes', async () => {
+  it('start with all stored data, skip open windows, and continue with new data', async () => {
     await bench.measure(course(now - 2 * HOUR, now + 4.5 * MINUTE), { isTold: false });
     bench.clock.advance(4.5 * MINUTE);
     await bench.run(1);
@@ -43,7 +43,7 @@ describe('rollups', () => {
     expect(await bench.run(1)).toBe('0 minute rollups, 0 hour rollups');
   });
 
-  it('leave nothing out when they begin with a clock that is behind', async () => {
+  it('skip nothing when they start with a clock that is behind', async () => {
     await bench.measure(course(now - HOUR, now + 2 * HOUR), { isTold: false });
     await bench.run(1);
     bench.clock.advance(2 * HOUR + 3 * MINUTE);
@@ -76,7 +76,7 @@ describe('rollups', () => {
     expect(await readPending(bench.coordinator, {})).toEqual({ '1m': [], '1h': [] });
   });
 
-  it('are computed in smaller steps where the store cannot answer for long ones', async () => {
+  it('are computed in smaller steps when the store cannot answer long queries', async () => {
     await bench.measure(course(now - 2 * HOUR, now - HOUR));
     await bench.measure(course(now - 5 * MINUTE, now));
     bench.clock.advance(3 * MINUTE);
@@ -95,7 +95,7 @@ describe('rollups', () => {
     await expectWhole();
   });
 
-  it('lose and double nothing when the lead changes after any write of a run', async () => {
+  it('lose and duplicate nothing when the leader changes after any write of a run', async () => {
     await bench.measure(course(now - 3 * HOUR, now));
     bench.clock.advance(3 * MINUTE);
     let runs = 0;
@@ -116,7 +116,7 @@ describe('rollups', () => {
     await expectWhole();
   });
 
-  it('of an old leader, late by a pause, do not take the place of newer ones', async () => {
+  it('of an old leader, delayed by a pause, do not overwrite newer ones', async () => {
     await bench.measure(course(now - 2 * MINUTE, now));
     bench.clock.advance(3 * MINUTE);
     const [reached, goOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
@@ -140,7 +140,7 @@ describe('rollups', () => {
     await expectWhole();
   });
 
-  it('are left as they are when the store has let go of the readings', async () => {
+  it('are unchanged once the store has expired the readings', async () => {
     await bench.measure(course(now - 5 * HOUR, now));
     bench.clock.advance(3 * MINUTE);
     await bench.run(1);

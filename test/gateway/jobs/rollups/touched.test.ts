@@ -25,7 +25,7 @@ afterEach(() => store.stop());
 
 const taken = async () => (await takeTouched(coordinator, fence, (await readPending(coordinator, {}))!, {}))['1m'];
 
-it('a gateway tells of minutes once they have ended, and again when something is added', async () => {
+it('a gateway reports minutes once they have ended, and again when data is added', async () => {
   const touched = new TouchedMinutes();
   const reporter = new TouchReporter({ touched, coordinator, gateway: 'a', clock, log: pino({ level: 'silent' }) });
   reporter.start();
@@ -50,7 +50,7 @@ it('a gateway tells of minutes once they have ended, and again when something is
   await reporter.stop();
 });
 
-it('what could not be told, or was on its way, is saved with the progress and told later', async () => {
+it('unsent or in-flight reports are saved with the progress and sent later', async () => {
   const touched = new TouchedMinutes([[T0 - 3 * MINUTE, T0 - 2 * MINUTE]]);
   touched.note(T0 - MINUTE);
   const all = touched.snapshot();
@@ -65,7 +65,7 @@ it('what could not be told, or was on its way, is saved with the progress and to
   expect(touched.snapshot()).toEqual([[T0 - MINUTE, T0]]);
 });
 
-it('nothing is lost between gateways that tell and a leader that takes over at the same time', async () => {
+it('nothing is lost when gateways report while a leader takes over', async () => {
   const spanOf = (index: number): [number, number] => [T0 + 2 * index * MINUTE, T0 + (2 * index + 1) * MINUTE];
   const seen = new Set<number>();
   let isOver = false;

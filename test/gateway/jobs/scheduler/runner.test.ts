@@ -11,7 +11,7 @@ beforeEach(() => {
 afterEach(() => bench.stop());
 
 describe('the jobs of a site', () => {
-  it('run at the leader alone, with its token, and what became of them is kept', async () => {
+  it('run only on the leader, with its token, and their results are stored', async () => {
     const [a, b] = [bench.gateway('a'), bench.gateway('b')];
     await a.lead(3);
     expect(bench.runs).toEqual([]);
@@ -58,7 +58,7 @@ describe('the jobs of a site', () => {
     expect(bench.runs).toHaveLength(4);
   });
 
-  it('can be run at any time, at the leader alone and never beside another run', async () => {
+  it('can be run on demand, only on the leader and never concurrently', async () => {
     const [a, b] = [bench.gateway('a'), bench.gateway('b')];
     expect(() => a.runner.runNow('tidy')).toThrow(expect.objectContaining({ code: 'JOBS_ELSEWHERE' }));
     await a.lead(3);
@@ -76,7 +76,7 @@ describe('the jobs of a site', () => {
     expect(() => a.runner.runNow('tidy')).toThrow(expect.objectContaining({ code: 'JOBS_ELSEWHERE' }));
   });
 
-  it('that fail say why, and are due at the next time, not before', async () => {
+  it('that fail report why, and are not due before the next scheduled time', async () => {
     const a = bench.gateway('a');
     await a.lead(1);
     bench.clock.advance(MINUTE_MS);
@@ -116,7 +116,7 @@ describe('the jobs of a site', () => {
     expect(a.counters).toMatchObject({ cutShort: 1, madeUp: 1, failed: 0 });
   });
 
-  it('that were missed while nobody led are made up once', async () => {
+  it('that were missed without a leader are caught up once', async () => {
     const [a, b, c] = ['a', 'b', 'c'].map((name) => bench.gateway(name));
     await a!.lead(1);
     await a!.lead(undefined);
@@ -132,7 +132,7 @@ describe('the jobs of a site', () => {
     expect(c!.counters.madeUp).toBe(0);
   });
 
-  it('that a leader did not end are run again by the next', async () => {
+  it('that a leader did not finish are rerun by the next', async () => {
     const [a, b] = [bench.gateway('a'), bench.gateway('b')];
     await a.lead(1);
     bench.clock.advance(MINUTE_MS);
@@ -184,7 +184,7 @@ describe('the jobs of a site', () => {
     expect(bench.runs).toMatchObject([{ gateway: 'b' }]);
   });
 
-  it('are not begun by an old leader that does not know of the new one', async () => {
+  it('are not started by an old leader unaware of the new one', async () => {
     const [a, b] = [bench.gateway('a'), bench.gateway('b')];
     await a.lead(1);
     await b.lead(2);
@@ -197,7 +197,7 @@ describe('the jobs of a site', () => {
     expect(bench.runs).toMatchObject([{ gateway: 'b' }]);
   });
 
-  it('of an old leader that ends its run late leave the record of the new one as it is', async () => {
+  it("of an old leader that finishes late do not overwrite the new leader's record", async () => {
     const [a, b] = [bench.gateway('a'), bench.gateway('b')];
     await a.lead(1);
     bench.clock.advance(MINUTE_MS);
@@ -211,7 +211,7 @@ describe('the jobs of a site', () => {
     expect(a.counters.fenced).toBe(1);
   });
 
-  it('are taken over although the group had too much to do at first', async () => {
+  it('are taken over although the group was overloaded at first', async () => {
     const a = bench.gateway('a');
     vi.spyOn(bench.coordinator, 'transaction').mockRejectedValueOnce(new LatticeError('COORDINATION_REJECTED', 'full'));
     await a.lead(1);

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { cronSchedule, jobsConfigSchema } from '../../../../gateway/jobs/scheduler/index.ts';
 
 describe('a cron schedule', () => {
-  it('is due when its next time has come, again and again, until it is stopped', async () => {
+  it('fires at each scheduled time until it is stopped', async () => {
     const schedule = cronSchedule('* * * * * *');
     const nextMs = schedule.nextMs();
     const times: number[] = [];
@@ -72,7 +72,7 @@ describe('a cron schedule', () => {
     expect(new Date(cronSchedule('30 3 * * *').nextMs()).toISOString()).toMatch(/T03:30:00\.000Z$/);
   });
 
-  it('of a configuration has to be one, or off', () => {
+  it('in a configuration must be valid, or off', () => {
     expect(jobsConfigSchema.parse({ 'store-usage': 'off' })).toEqual({
       'ledger-verify': '0 3 * * *',
       retention: '30 * * * *',

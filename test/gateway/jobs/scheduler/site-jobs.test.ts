@@ -38,14 +38,14 @@ describe('ledger-verify', () => {
     return { site, group, verdicts, publish };
   }
 
-  it('publishes that the ledger holds together', async () => {
+  it('publishes that the audit log is intact', async () => {
     const { group, verdicts, publish } = await ledger();
     const job = auditVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
     expect(await runOf(job, 1)).toMatch(/^5 entries, head [0-9a-f]{64}$/);
     expect(verdicts).toMatchObject([{ ok: true, count: 5 }]);
   });
 
-  it('fails on a ledger that was tampered with, and names the first bad entry', async () => {
+  it('fails on a tampered audit log, and names the first bad entry', async () => {
     const { site, group, verdicts, publish } = await ledger();
     const [key, found] = [...site.keys].find(([, { value }]) => value.includes('"n":3'))!;
     site.keys.set(key, { ...found, value: found.value.replace('"n":3', '"n":4') });
@@ -57,7 +57,7 @@ describe('ledger-verify', () => {
     expect(verdicts).toMatchObject([{ ok: false, bad: { place: 3 } }]);
   });
 
-  it('ends when the lead does, and has no verdict then or without a ledger', async () => {
+  it('stops when leadership ends, and has no verdict then or without an audit log', async () => {
     const { group, verdicts, publish } = await ledger();
     const job = auditVerifyJob({ schedule: SCHEDULE, group, trust: () => trust, publish });
     await expect(runOf(job, 1, AbortSignal.abort())).rejects.toThrow();
@@ -69,7 +69,7 @@ describe('ledger-verify', () => {
 });
 
 describe('store-usage', () => {
-  it('writes what the store holds, and not any more once a later leader has written', async () => {
+  it("writes the store's usage, but not after a later leader has written", async () => {
     const server = await startEmbedded();
     stops.push(() => server.stop());
     const target = storeTargetSchema.parse({ url: server.url, username: USERNAME, password: PASSWORD });

@@ -48,7 +48,7 @@ function setUp() {
 }
 
 describe('the job that compares stores', () => {
-  it('calls a store complete once all from before its start was compared', async () => {
+  it('marks a store complete once all data from before its start was compared', async () => {
     const { clock, a, b, run } = setUp();
     expect(await run()).toBe('all stores are in sync');
     // The store is not marked complete yet: points written just before it started may still be in flight to the other store.
@@ -81,7 +81,7 @@ describe('the job that compares stores', () => {
     expect(a.state.asked).toBe(3 * asked);
   });
 
-  it('compares when somebody asks for it, and when a store has missed something, until that is settled', async () => {
+  it('compares on request, and when a store has missed data, until that is repaired', async () => {
     const { clock, a, missed, run } = setUp();
     clock.advance(5 * MINUTE_MS);
     await run();
@@ -97,7 +97,7 @@ describe('the job that compares stores', () => {
     }
   });
 
-  it('fails when a store is away, and says which comparison did', async () => {
+  it('fails when a store is offline, and names the failed comparison', async () => {
     const { a, repairs, run } = setUp();
     a.state.isUp = false;
     await expect(run()).rejects.toMatchObject({ code: 'STORE_UNREACHABLE' });

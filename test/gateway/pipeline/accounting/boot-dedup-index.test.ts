@@ -10,7 +10,7 @@ describe('BootDedupIndex', () => {
     expect(dedupIndex.count()).toMatchObject({ sent: 2_000, taken: 1_000, dropped: 0, missing: 1_000 });
   });
 
-  it('does not report a number below the floor as taken', () => {
+  it('does not report a number below the floor as ingested', () => {
     const dedupIndex = new BootDedupIndex();
     for (let seq = 2; seq <= 2_000; seq += 2) dedupIndex.take(seq);
     expect(dedupIndex.has(3)).toBe(false);
@@ -25,7 +25,7 @@ describe('BootDedupIndex', () => {
     expect(dedupIndex.has(900_000_000_001)).toBe(true);
   });
 
-  it('counts what was dropped once, however many gaps there are and however often one is declared', () => {
+  it('counts drops once, however many gaps there are and however often one is declared', () => {
     const [dedupIndex, other] = [new BootDedupIndex(), new BootDedupIndex()];
     for (let seq = 1; seq <= 400; seq++) {
       if (seq % 4 !== 0) dedupIndex.take(seq);
@@ -80,7 +80,7 @@ describe('BootDedupIndex', () => {
 
 /** Sequence numbers 1 to n of one boot pass through two gateways in turn, as their shard moves. */
 describe('the accounting of a boot whose shard moves', () => {
-  it('closes once both have stored what they took, whoever took what, and counts each number once', () => {
+  it('reconciles once both have stored their readings, however split, and counts each number once', () => {
     const course = fc.record({
       n: fc.integer({ min: 1, max: 60 }),
       /** How many readings the first gateway ingested, how many it stored before it died, and how many it reported as stored. */
@@ -119,7 +119,7 @@ describe('the accounting of a boot whose shard moves', () => {
     );
   });
 
-  it('does not count what waits in its buffer as buffered when another gateway has stored it meanwhile', () => {
+  it('does not count a reading as buffered once another gateway has stored it', () => {
     const [one, other] = [new BootDedupIndex(), new BootDedupIndex()];
     for (const dedupIndex of [one, other]) for (const seq of [1, 2, 3]) dedupIndex.take(seq);
     one.settle(1, 'stored');

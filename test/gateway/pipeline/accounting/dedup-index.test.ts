@@ -5,7 +5,7 @@ import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 const device = { site: 'home', device: 'd1', boot: 'b1' };
 
 describe('DedupIndex', () => {
-  it('closes the account: sent = taken + dropped + missing', () => {
+  it('reconciles: sent = taken + dropped + missing', () => {
     const dedupIndex = new DedupIndex();
     for (const seq of [1, 2, 3, 6, 10]) dedupIndex.take({ ...device, seq });
     dedupIndex.declareDropped(device, 4, 5);
@@ -20,7 +20,7 @@ describe('DedupIndex', () => {
     });
   });
 
-  it('tells a reading that was taken from one that was not, by device, boot and number', () => {
+  it('distinguishes ingested from new readings, by device, boot and number', () => {
     const dedupIndex = new DedupIndex();
     expect(dedupIndex.take({ ...device, seq: 1 })).toBe(true);
     expect(dedupIndex.take({ ...device, seq: 1 })).toBe(false);
@@ -29,7 +29,7 @@ describe('DedupIndex', () => {
     expect(dedupIndex.has({ ...device, site: 'other', seq: 1 })).toBe(false);
   });
 
-  it('counts a reading that was declared dropped and came all the same as taken', () => {
+  it('counts a reading that was declared dropped but still arrived as taken', () => {
     const dedupIndex = new DedupIndex();
     dedupIndex.declareDropped(device, 1, 3);
     dedupIndex.take({ ...device, seq: 2 });
@@ -42,7 +42,7 @@ describe('DedupIndex', () => {
     expect(dedupIndex.totals().missing).toBe(3);
   });
 
-  it('comes back from a snapshot the same', () => {
+  it('round-trips through a snapshot', () => {
     const dedupIndex = new DedupIndex();
     dedupIndex.take({ ...device, seq: 1 });
     dedupIndex.take({ ...device, seq: 3 });
@@ -67,7 +67,7 @@ describe('DedupIndex', () => {
   });
 });
 
-it('says nothing of a life of which more waits in the buffer than it can name: it would pass for stored', () => {
+it('omits a boot with more buffered readings than it can list, which would appear stored', () => {
   const dedupIndex = new DedupIndex();
   const life = { site: 'home', device: 'd1', boot: 'b1' };
   const shard = shardOf(life.site, life.device);

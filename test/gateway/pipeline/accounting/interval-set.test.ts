@@ -31,7 +31,7 @@ describe('IntervalSet', () => {
     );
   });
 
-  it('keeps ranges in order, apart and as few as can be', () => {
+  it('keeps ranges sorted, disjoint and minimal', () => {
     const set = new IntervalSet();
     for (const value of [5, 1, 3, 2, 9, 4]) set.add(value);
     expect(set.ranges).toEqual([
@@ -40,7 +40,7 @@ describe('IntervalSet', () => {
     ]);
   });
 
-  it('does not change what it was made from', () => {
+  it('does not mutate its input', () => {
     const ranges: [number, number][] = [[1, 2]];
     new IntervalSet(ranges).add(3);
     expect(ranges).toEqual([[1, 2]]);

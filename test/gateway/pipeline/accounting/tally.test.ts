@@ -21,7 +21,7 @@ function setUp(taken: number) {
   return { dedupIndex, tally, settle, account: () => wholeAccount(dedupIndex, tally, { received: taken, refused: 0 }) };
 }
 
-describe('the account', () => {
+describe('delivery accounting', () => {
   it('follows a reading from the buffer into the store or the dead letters', () => {
     const { settle, account } = setUp(10);
     expect(account()).toMatchObject({ sent: 10, stored: 0, buffered: 10, lost: 0 });
@@ -30,7 +30,7 @@ describe('the account', () => {
     expect(account()).toMatchObject({ sent: 10, stored: 6, rejected: 1, buffered: 3, lost: 0 });
   });
 
-  it('calls lost what was taken and is neither buffered nor settled when the buffer is drained', () => {
+  it('counts as lost an ingested reading neither buffered nor settled once the buffer is drained', () => {
     const { dedupIndex, tally, settle, account } = setUp(10);
     settle([1, 2, 3, 4, 5, 6, 7], 'stored');
     dedupIndex.noteDrained();
@@ -38,7 +38,7 @@ describe('the account', () => {
     expect(account()).toMatchObject({ stored: 7, buffered: 0, lost: 3 });
   });
 
-  it('counts readings without a number, which stay with the gateway that took them', () => {
+  it('counts unnumbered readings, which stay with the ingesting gateway', () => {
     const { dedupIndex, tally, account } = setUp(2);
     for (let i = 0; i < 3; i++) tally.takeUnnumbered();
     tally.settle('stored', false);
@@ -52,7 +52,7 @@ describe('the account', () => {
     expect(tally.written).toEqual({ stored: 1, rejected: 1 });
   });
 
-  it('is told for each shard by itself', () => {
+  it('is reported per shard', () => {
     const { dedupIndex } = setUp(4);
     const accounts = shardAccounts(dedupIndex, Array(64).keys());
     const [own, ...more] = accounts.filter(({ devices }) => devices > 0);

@@ -47,7 +47,7 @@ describe('records of the buffer', () => {
     );
   });
 
-  it('come back as they were, also in the form of earlier versions', () => {
+  it('round-trip, also in the format of earlier versions', () => {
     fc.assert(
       fc.property(reading, (of) => {
         const record: Readable = { type: 'reading', reading: of };
@@ -66,7 +66,7 @@ describe('records of the buffer', () => {
     expect(encodeRecord(record).length).toBeLessThan(recordText(record).length / 2);
   });
 
-  it('are told to be unreadable when they are cut short', () => {
+  it('are reported as unreadable when truncated', () => {
     const bytes = encodeRecord(GAP);
     for (let length = 0; length < bytes.length; length++) {
       expect(decodeRecord(bytes.subarray(0, length)).type).toBe('unreadable');

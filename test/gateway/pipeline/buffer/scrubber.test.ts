@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import { type LogGap, openLog } from '../../../../core/wal/index.ts';
 import { Scrubber } from '../../../../gateway/pipeline/buffer/index.ts';
 
-it('tells of damage that nobody has read yet, once, and reads on behind it', async () => {
+it('reports damage in unread data once, and continues past it', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'lattice-scrub-'));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
   const clock = new VirtualClock();

@@ -76,12 +76,12 @@ async function accountAfterRecovery() {
 }
 
 describe('recover', () => {
-  it('begins with nothing on the first start', async () => {
+  it('starts empty on the first start', async () => {
     const { account, takenPosition, replicatedPosition } = await accountAfterRecovery();
     expect([takenPosition, replicatedPosition, account.sent]).toEqual([0, 0, 0]);
   });
 
-  it('takes into the ledger what came after the last save, and counts what is buffered', async () => {
+  it('adds records after the last save to the dedup index, and counts buffered ones', async () => {
     await append(1, 100);
     await save(60, 40);
     const { account, replicatedPosition, takenPosition, touched } = await accountAfterRecovery();
@@ -90,7 +90,7 @@ describe('recover', () => {
     expect(account).toMatchObject({ sent: 100, stored: 40, buffered: 60, lost: 0, missing: 0 });
   });
 
-  it('goes on from what an earlier version saved, which knew only how many were stored', async () => {
+  it("resumes from an earlier version's save, which had only a stored count", async () => {
     await append(1, 100);
     const boots = [{ boot: 'b', taken: [[1, 60]], dropped: [], floor: 0, takenBelow: 0, droppedBelow: 0, skipped: 0 }];
     const dedupIndex = {
@@ -124,7 +124,7 @@ describe('recover', () => {
     expect(account).toMatchObject({ unnumbered: 5, duplicates: 2 });
   });
 
-  it('writes everything again that is there when the progress is damaged', async () => {
+  it('rewrites the whole buffer when the progress is damaged', async () => {
     await append(1, 10);
     writeFileSync(progressFile, '{"version":1,');
     const { account, replicatedPosition } = await accountAfterRecovery();
@@ -135,28 +135,25 @@ describe('recover', () => {
   it.each([
     { ending: 'a crash', hasMark: false },
     { ending: 'a clean close', hasMark: true },
-  ])(
-    'shows as lost what damage took from the end of the buffer after $ending, and skips nothing new',
-    async ({ hasMark }) => {
-      await append(1, 100);
-      await save(100, 50);
-      await log.close();
-      const buffer = join(directory, 'buffer');
-      const segment = readdirSync(buffer)
-        .map((name) => join(buffer, name))
-        .sort((a, b) => statSync(b).size - statSync(a).size)[0] as string;
-      truncateSync(segment, Math.floor(endOfFrames(readFileSync(segment)) / 4));
-      if (!hasMark) rmSync(join(buffer, 'end-mark'));
-      log = await open();
-      const left = log.nextPosition;
-      // Only a cleanly closed log knows its end position, and so avoids reusing positions.
-      if (hasMark) expect(left).toBe(100);
-      else expect(left).toBeLessThan(50);
-      const { account, replicatedPosition } = await accountAfterRecovery();
-      expect(replicatedPosition).toBe(Math.min(left, 50));
-      expect(account).toMatchObject({ sent: 100, stored: 50, buffered: 0, lost: 50 });
-    },
-  );
+  ])('reports a damaged buffer tail as lost after $ending, and skips nothing new', async ({ hasMark }) => {
+    await append(1, 100);
+    await save(100, 50);
+    await log.close();
+    const buffer = join(directory, 'buffer');
+    const segment = readdirSync(buffer)
+      .map((name) => join(buffer, name))
+      .sort((a, b) => statSync(b).size - statSync(a).size)[0] as string;
+    truncateSync(segment, Math.floor(endOfFrames(readFileSync(segment)) / 4));
+    if (!hasMark) rmSync(join(buffer, 'end-mark'));
+    log = await open();
+    const left = log.nextPosition;
+    // Only a cleanly closed log knows its end position, and so avoids reusing positions.
+    if (hasMark) expect(left).toBe(100);
+    else expect(left).toBeLessThan(50);
+    const { account, replicatedPosition } = await accountAfterRecovery();
+    expect(replicatedPosition).toBe(Math.min(left, 50));
+    expect(account).toMatchObject({ sent: 100, stored: 50, buffered: 0, lost: 50 });
+  });
 
   it('does not stop at bytes that it cannot read', async () => {
     await append(1, 3);

@@ -75,7 +75,7 @@ async function startConsumer(isOnlyGateway: boolean) {
   return { origin, local, seen, run, publish, isCurrent };
 }
 
-it('a lone gateway rests until a message arrives, and again once that is committed', async () => {
+it('a lone gateway idles until a message arrives, and again once that is committed', async () => {
   const { origin, seen, run, publish } = await startConsumer(true);
   expect(await run(40)).toEqual({ requests: [], rounds: 0 });
   publish();
@@ -86,7 +86,7 @@ it('a lone gateway rests until a message arrives, and again once that is committ
   expect(await run(40)).toEqual({ requests: [], rounds: 0 });
 });
 
-it('a resting gateway reloads the origins and their state when the broker reports a change', async () => {
+it('an idle gateway reloads the origins and their state when the broker reports a change', async () => {
   const { local, run } = await startConsumer(true);
   local.onChange();
   expect((await run(2)).requests).toEqual(['origins', 'state']);
@@ -97,7 +97,7 @@ it('a gateway with peers keeps its rounds, which send them sequence numbers', as
   expect(await run(10)).toEqual({ requests: ['origins', 'state'], rounds: 20 });
 });
 
-it('a resting gateway counts as caught up, and one that cannot ingest does not', async () => {
+it('an idle gateway counts as caught up, and one that cannot ingest does not', async () => {
   const { seen, run, publish, isCurrent } = await startConsumer(true);
   await run(40);
   expect(isCurrent()).toBe(true);

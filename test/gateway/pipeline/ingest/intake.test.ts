@@ -53,7 +53,7 @@ describe('Intake', () => {
     expect(dedupIndex.totals().taken).toBe(1);
   });
 
-  it('tells which sensors are unavailable, also when a reading says nothing else', async () => {
+  it('reports unavailable sensors, even when a reading has nothing else', async () => {
     const { log, take, registry, refused } = setUp();
     await take({ ts: NOW_MS, boot: 'b', seq: 1, temperature: 20, humidity: 40 });
     await take({ ts: NOW_MS + 1, boot: 'b', seq: 2, temperature: null, humidity: null });
@@ -64,7 +64,7 @@ describe('Intake', () => {
     expect(refused).toEqual([]);
   });
 
-  it('takes what a device has kept, many readings in a message, and none of it for news', async () => {
+  it("ingests a device's backlog, many readings per message, and treats none as live", async () => {
     const { take, dedupIndex, registry, refused } = setUp();
     await take({ ts: NOW_MS, boot: 'b', seq: 4, temperature: 20 });
     const kept = [
@@ -80,7 +80,7 @@ describe('Intake', () => {
     expect(dedupIndex.totals()).toMatchObject({ sent: 4, taken: 3, dropped: 1, missing: 0 });
   });
 
-  it('refuses what should be kept readings and is none, and acknowledges it', async () => {
+  it('refuses a malformed backlog, and acknowledges it', async () => {
     const { take, refused } = setUp();
     const topic = TOPIC.replace('state', 'backfill');
     await take('hello', topic);
@@ -88,7 +88,7 @@ describe('Intake', () => {
     expect(refused.map(({ code }) => code)).toEqual(['READING_NOT_JSON', 'READING_SCHEMA']);
   });
 
-  it('leaves out a reading that came before, and acknowledges it', async () => {
+  it('deduplicates a repeated reading, and acknowledges it', async () => {
     const { log, take, dedupIndex } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
     await take(reading);
@@ -98,7 +98,7 @@ describe('Intake', () => {
     expect(dedupIndex.duplicates).toBe(1);
   });
 
-  it('does not acknowledge a duplicate before the first of its kind is durable', async () => {
+  it('does not acknowledge a duplicate before the original is durable', async () => {
     const { log, take } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
     log.isHeld = true;
@@ -114,7 +114,7 @@ describe('Intake', () => {
     expect(log.nextPosition).toBe(1);
   });
 
-  it('takes a reading again whose first append failed', async () => {
+  it('accepts a retry of a reading whose first append failed', async () => {
     const { log, take, dedupIndex } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
     log.failure = new LatticeError('DISK_FULL', 'no space');
@@ -126,7 +126,7 @@ describe('Intake', () => {
     expect(dedupIndex.duplicates).toBe(0);
   });
 
-  it('takes a reading again that the log refused at once', async () => {
+  it('accepts a retry of a reading that the log refused at once', async () => {
     const { log, take, dedupIndex } = setUp();
     const reading = { ts: NOW_MS, boot: 'b', seq: 1, temperature: 20 };
     const { appendRuns } = log;
@@ -152,7 +152,7 @@ describe('Intake', () => {
     expect(log.nextPosition).toBe(1);
   });
 
-  it('refuses no stamp before it knows the time, and none of what was kept by then', async () => {
+  it('refuses no timestamp before it knows the time, nor any of the backlog up to then', async () => {
     const clock = new VirtualClock(NOW_MS - 86_400_000);
     let isKnown = false;
     const { intake, take, refused, dedupIndex } = setUp({ clock, knowsTime: () => isKnown });
@@ -167,7 +167,7 @@ describe('Intake', () => {
     expect(refused).toMatchObject([{ code: 'READING_STAMP_FUTURE' }]);
   });
 
-  it('stamps a reading without a stamp with its receipt', async () => {
+  it('uses the receive time for a reading without a timestamp', async () => {
     const { log, take } = setUp();
     await take({ temperature: 20 });
     const [record] = await log.read(0, 1000);
@@ -186,7 +186,7 @@ describe('Intake', () => {
     });
   });
 
-  it('declares gaps in the account, and refuses a malformed one', async () => {
+  it('records declared gaps in the accounting, and refuses a malformed one', async () => {
     const { take, dedupIndex, refused } = setUp();
     await take({ boot: 'b', seq: 5, temperature: 1 });
     await take({ boot: 'b', fromSeq: 1, toSeq: 4, cause: 'SHIM_RING_FULL' }, 'mesh/v1/home/d1/gap');
@@ -195,7 +195,7 @@ describe('Intake', () => {
     expect(refused).toEqual([{ topic: 'mesh/v1/home/d1/gap', code: 'READING_SCHEMA' }]);
   });
 
-  it('keeps what brokers gave up for each other, as a point of its own', async () => {
+  it('stores drops between brokers as a separate point', async () => {
     const { take, log, dedupIndex, refused } = setUp();
     const gap = { node: 'b1', to: 'b2', cause: 'age', count: 12, fromMs: NOW_MS - 2_000, toMs: NOW_MS };
     await take(gap, '$shard/3/mesh/v1/home/b1/linkgap');
@@ -224,7 +224,7 @@ describe('Intake', () => {
     expect(registry.get('home', 'd1')?.metrics).toEqual({ mode: 'off' });
   });
 
-  it('keeps what devices say of themselves', async () => {
+  it('stores device health reports', async () => {
     const { take, registry } = setUp();
     await take('online', 'mesh/v1/home/d1/availability');
     await take({ name: 'Kitchen' }, 'mesh/v1/home/d1/meta');
@@ -238,7 +238,7 @@ describe('Intake', () => {
 });
 
 describe('what a device may not do', () => {
-  it('use more names of metrics than a device may have', async () => {
+  it('exceed its limit of metric names', async () => {
     const { take, refused, log } = setUp();
     for (let part = 0; part < 5; part++) {
       const metrics = Object.fromEntries(Array.from({ length: 250 }, (_, index) => [`m${part}_${index}`, 1]));
@@ -248,7 +248,7 @@ describe('what a device may not do', () => {
     expect(log.nextPosition).toBe(4);
   });
 
-  it('speak of the health of another, or under a kind of topic that is none', async () => {
+  it("report another's health, or use an unknown topic kind", async () => {
     const { take, refused, log } = setUp();
     await take({ kind: 'gateway', node: 'gateway-1' }, 'mesh/v1/home/d1/health');
     await take({ temperature: 1 }, 'mesh/v1/home/d1/state/x');
@@ -277,7 +277,7 @@ describe('a refused reading that has a number', () => {
   });
 });
 
-describe('readings without stamp and number', () => {
+describe('readings without timestamp and number', () => {
   it('are two points, though they come in one millisecond', async () => {
     const { take, log } = setUp();
     await take({ temperature: 1 });
@@ -288,7 +288,7 @@ describe('readings without stamp and number', () => {
 });
 
 describe('a probe', () => {
-  it('is buffered like any reading, and is no part of the account or the fleet', async () => {
+  it('is buffered like any reading, but excluded from accounting and the fleet', async () => {
     const { log, take, dedupIndex, registry, tally } = setUp();
     await take({ ts: NOW_MS, probe: 7 }, 'mesh/v1/home/lattice-doctor-broker-1-1/state');
     expect(log.nextPosition).toBe(1);

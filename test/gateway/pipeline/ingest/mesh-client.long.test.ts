@@ -80,7 +80,7 @@ describe("a gateway's connection", () => {
     await client.publish('mesh/v1/home/g1/deadletter', '{}', { qos: 1, retain: false });
   });
 
-  it('waits for a broker that is started again, and goes on there with its session', async () => {
+  it('waits for a restarting broker, and resumes its session there', async () => {
     const { client, first, taken } = await setUp();
     await first.stop();
     await eventually(() => expect(client.isUp).toBe(false));
@@ -93,7 +93,7 @@ describe("a gateway's connection", () => {
     await eventually(() => expect(client.isUp).toBe(true));
   });
 
-  it('goes to another when its own stays away', async () => {
+  it('fails over when its own stays down', async () => {
     const { client, first, second, taken } = await setUp();
     await first.stop();
     await eventually(() => expect(client.isUp).toBe(false));
@@ -102,7 +102,7 @@ describe("a gateway's connection", () => {
     await eventually(() => expect(taken).toEqual(['elsewhere']));
   });
 
-  it('changes its shards while it runs, and tells when it gets exactly those', async () => {
+  it('changes its shards at run time, and reports when it receives exactly those', async () => {
     const broker = await startBroker({ id: 'b1' });
     const told: (readonly number[])[] = [];
     const topics: string[] = [];
@@ -143,7 +143,7 @@ describe("a gateway's connection", () => {
     expect(topics.filter((topic) => topic.endsWith('shadow/update'))).toHaveLength(1);
   });
 
-  it('tells who publishes when the connection breaks under a message', async () => {
+  it('notifies the publisher when the connection breaks with a message in flight', async () => {
     const { client, first } = await setUp();
     const stopped = first.stop();
     const results = await Promise.allSettled(

@@ -76,8 +76,8 @@ beforeEach(async () => {
   return () => rm(directory, { recursive: true, force: true });
 });
 
-describe('a buffer at its bound', () => {
-  it('gives up the oldest, tells which, and the account is closed, also after a restart', async () => {
+describe('a buffer at its limit', () => {
+  it('drops the oldest, reports which, and reconciles, also after a restart', async () => {
     const bounds: Bounds = { ...BOUNDS, atBound: 'drop-oldest' };
     const before = await startBuffered(directory, bounds, store);
     const taken = await send(before, 1, 4_000);
@@ -91,7 +91,7 @@ describe('a buffer at its bound', () => {
     await gateway.stop();
   });
 
-  it('thins out the oldest, and keeps all of the time', async () => {
+  it('downsamples the oldest, and keeps the whole time range', async () => {
     const gateway = await startBuffered(directory, { ...BOUNDS, atBound: 'thin' }, store);
     const taken = await send(gateway, 1, 4_000);
     await expectClosed(gateway, store, taken);
@@ -104,7 +104,7 @@ describe('a buffer at its bound', () => {
     await gateway.stop();
   });
 
-  it('gives up what is too old, and counts what has no number', async () => {
+  it('drops expired readings, and counts unnumbered ones', async () => {
     const gateway = await startBuffered(directory, { ...BOUNDS, ageMsMax: 1e8 - 150 }, store);
     // Timestamps are 1e8 ms old, plus 1 ms per sequence number.
     const taken = await send(gateway, 1, 400, false);
@@ -113,7 +113,7 @@ describe('a buffer at its bound', () => {
     await gateway.stop();
   });
 
-  it('holds nothing for too old by a clock that may be wrong, as after a start', async () => {
+  it('expires nothing by a clock that may be wrong, as after a start', async () => {
     const gateway = await startBuffered(directory, { ...BOUNDS, ageMsMax: 1e8 - 150 }, store, () => false);
     const taken = await send(gateway, 1, 400);
     expect(gateway.account()).toMatchObject({ sent: taken, buffered: taken, dropped: 0 });
@@ -143,7 +143,7 @@ describe.skipIf(!isMounted)(`a real disk of 2 MiB that fills up${reason}`, () =>
     },
   );
 
-  it('lets go of what is stored when somebody else has filled it', async () => {
+  it('trims stored records when something else has filled it', async () => {
     const gateway = await startBuffered(directory, BOUNDS, store);
     await send(gateway, 1, 1_000);
     await gateway.save();

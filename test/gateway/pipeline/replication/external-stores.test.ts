@@ -92,7 +92,7 @@ it('waits as long as Retry-After says', async () => {
   await eventually(() => expect(fates).toEqual(['stored']));
 });
 
-it('keeps waiting although a write that was under way succeeds', async () => {
+it('keeps waiting although an in-flight write succeeds', async () => {
   const clock = new VirtualClock();
   const circuit = new Circuit({ clock, random: seededRandom(1), ...BACKOFF, onState() {} });
   const { signal } = new AbortController();

@@ -47,7 +47,7 @@ function storeOf(name: string, state: { isUp: boolean }): { store: TimeSeriesSto
 }
 
 describe('records that are placed among stores', () => {
-  it('go to their owners and to those that have everything, and one owner that is away holds nothing up', async () => {
+  it('go to their owners and to full replicas, and one offline owner blocks nothing', async () => {
     const away = { isUp: false };
     const up = { isUp: true };
     const stores = [storeOf('s1', up), storeOf('s2', away), storeOf('s3', up), storeOf('copy', up)];

@@ -40,7 +40,7 @@ async function pass(clock: VirtualClock, durationMs: number): Promise<void> {
 }
 
 describe('Circuit', () => {
-  it('lets one request ask at a time while the other end is away, ever more seldom, and all when it is back', async () => {
+  it('allows one trial request at a time while the target is down, with backoff, and all once it is back', async () => {
     const clock = new VirtualClock();
     const states: boolean[] = [];
     const circuit = new Circuit({

@@ -121,7 +121,7 @@ const seqs = (from: number, to: number): bigint[] =>
 const inOrder = (written: readonly bigint[]): bigint[] => [...written].sort((one, other) => (one < other ? -1 : 1));
 
 describe('a replicator with one store', () => {
-  it('copies the buffer in order and moves on only behind what the store has', async () => {
+  it('copies the buffer in order and advances only past stored records', async () => {
     const { log, store, replicator, copied } = setUp();
     await fill(log, 1, 20);
     replicator.start();

@@ -62,8 +62,8 @@ async function mapThat(fits: (map: ShardMap) => void): Promise<ShardMap> {
 
 const owners = ({ shards }: ShardMap): string[] => [...new Set(shards.map(({ owner }) => owner))].sort();
 
-describe('the keeper of the map of shards', () => {
-  it('writes one for the members, by the leader alone, each in the ledger', async () => {
+describe('the shard map reconciler', () => {
+  it('writes maps for the members, only on the leader, and audits each', async () => {
     const [a, b] = [openReconciler('a'), openReconciler('b')];
     a.reconciler.setMembers(['g2', 'g1']);
     b.reconciler.setMembers(['g1', 'g2']);
@@ -105,7 +105,7 @@ describe('the keeper of the map of shards', () => {
     await mapThat((map) => expect(owners(map)).toEqual(['g1', 'g2', 'g3']));
   });
 
-  it('takes the shards of the dead away at once', async () => {
+  it('reassigns the shards of dead gateways at once', async () => {
     const { reconciler, suspicions, lead } = openReconciler('a');
     reconciler.setMembers(['g1', 'g2', 'g3']);
     lead(1);
@@ -120,7 +120,7 @@ describe('the keeper of the map of shards', () => {
     await mapThat((map) => expect(map.shards.some(({ next }) => next === 'g2')).toBe(true));
   });
 
-  it('goes by the weights that are set, and by the load that is reported', async () => {
+  it('uses the configured weights and the reported load', async () => {
     const { reconciler, lead } = openReconciler('a');
     reconciler.setMembers(['g1', 'g2']);
     lead(1);
@@ -134,7 +134,7 @@ describe('the keeper of the map of shards', () => {
     await mapThat((map) => expect(map.weights['g1']?.factor).toBeLessThan(1));
   });
 
-  it('goes on from what an earlier version wrote, which knew of members only', async () => {
+  it("continues from an earlier version's map, which had only members", async () => {
     await group.put(SHARDS_KEY, JSON.stringify({ epoch: 7, members: ['g1'], term: 2 }));
     const { reconciler, lead } = openReconciler('a');
     reconciler.setMembers(['g1']);

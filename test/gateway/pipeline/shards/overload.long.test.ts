@@ -71,7 +71,7 @@ async function report(name: string, map: ShardMap): Promise<void> {
   await group().put(reportKey(name), JSON.stringify({ epoch: map.epoch, ready, load }));
 }
 
-it('a gateway with too much to do gives weight away until it can cope', async () => {
+it('an overloaded gateway sheds weight until it can cope', async () => {
   const before = await settled();
   expect(ownedBy(before, WEAK.name)).toBeGreaterThan(WEAK.shardsMax);
   let map = before;
@@ -91,7 +91,7 @@ it('a gateway with too much to do gives weight away until it can cope', async ()
   });
 });
 
-it('a gateway measures how late its event loop is, and how much comes in', async () => {
+it('a gateway measures its event loop lag and ingest rate', async () => {
   let messages = 0;
   const meter = new LoadMeter({
     messages: () => messages,

@@ -62,8 +62,8 @@ function mapOf(before: ShardMap | undefined, dead: string[], ready: [string, num
 const first = mapOf(undefined, []);
 const { owner, standBy } = first.shards[SHARD] as { owner: string; standBy: string };
 
-describe('what a gateway does by the map of shards', () => {
-  it('divides them by hashing until there is a map, and remembers the map that it went by', async () => {
+describe('a gateway following the shard map', () => {
+  it('assigns shards by hashing until there is a map, and remembers the last map used', async () => {
     const { group, service } = await start('g1');
     expect(service.status()).toMatchObject({ epoch: 0, withoutStandBy: 0 });
     const before = service.roles.with('owner');
@@ -116,7 +116,7 @@ describe('what a gateway does by the map of shards', () => {
     await eventually(() => expect(again.service.roles.with('owner')).toEqual(owned));
   });
 
-  it('says that it is ready for what it is to own once the broker delivers it, and not before', async () => {
+  it('reports ready for a future shard only once the broker delivers it', async () => {
     const third = MEMBERS.find((name) => name !== owner && name !== standBy) as string;
     const without = mapOf(undefined, [owner]);
     const { group, service, wanted } = await start(owner, without);
@@ -133,7 +133,7 @@ describe('what a gateway does by the map of shards', () => {
     expect(third).not.toBe(owner);
   });
 
-  it('forgets the devices of what it owns no more', async () => {
+  it('forgets the devices of shards it no longer owns', async () => {
     const { group, lost } = await start(owner, first);
     await group.put(SHARDS_KEY, encodeShardMap(mapOf(first, [owner])));
     await eventually(() => expect(lost).toContain(SHARD));

@@ -25,7 +25,7 @@ function sorted(events: readonly WatchEvent[]): WatchEvent[] {
 }
 
 describe('CoordinationMachine', () => {
-  it('does what whole copies of the keys at each revision say', () => {
+  it('matches a model that copies all keys at each revision', () => {
     fc.assert(
       fc.property(commands, range, (all, someRange) => {
         const machine = new CoordinationMachine();
@@ -56,7 +56,7 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('tells the events of a revision again for as long as it is kept, in the order in which they were made', () => {
+  it('replays the events of a retained revision in their original order', () => {
     fc.assert(
       fc.property(commands, (all) => {
         const machine = new CoordinationMachine();
@@ -75,7 +75,7 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('restored at any point, is the same to the byte and stays the same', () => {
+  it('restored at any point, is byte-identical and stays so', () => {
     fc.assert(
       fc.property(commands, fc.nat(), (all, cut) => {
         const straight = new CoordinationMachine();
@@ -104,7 +104,7 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('takes a snapshot of the moment, whatever is applied while its pieces are taken', () => {
+  it('takes a point-in-time snapshot, whatever is applied while it is read', () => {
     fc.assert(
       fc.property(commands, commands, (before, meanwhile) => {
         const machine = new CoordinationMachine();
@@ -117,7 +117,7 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('has an outcome hash that tells one changed value apart, and goes on from a snapshot', () => {
+  it('has an outcome hash that detects one changed value, and continues from a snapshot', () => {
     const [one, same, other] = ['x', 'x', 'y'].map((value) => {
       const machine = new CoordinationMachine();
       apply(machine, { type: 'put', key: 'a', value });
@@ -130,7 +130,7 @@ describe('CoordinationMachine', () => {
     expect(one!.outcomeHash).toBe(other!.outcomeHash);
   });
 
-  it('counts what it keeps: after everything is deleted and compacted twice, nothing', () => {
+  it('counts retained data: zero after deleting everything and compacting twice', () => {
     fc.assert(
       fc.property(commands, (all) => {
         const machine = new CoordinationMachine();
@@ -147,7 +147,7 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('answers a repeated request with its first answer, and changes nothing', () => {
+  it('answers a repeated request with its first response, and changes nothing', () => {
     const machine = new CoordinationMachine();
     const increment: Command = { type: 'put', key: 'a', value: 'once' };
     const first = apply(machine, increment, 7);
@@ -174,7 +174,7 @@ describe('CoordinationMachine', () => {
     expect(machine.keys).toBe(0);
   });
 
-  it('deletes the keys of a revoked lease at one revision, in their order, and only those that still hang on it', () => {
+  it('deletes the keys still attached to a revoked lease, in order, at one revision', () => {
     const machine = new CoordinationMachine();
     apply(machine, { type: 'lease-grant', leaseId: 'l1', ttlMs: 1_000 });
     for (const key of ['c', 'a', 'b', 'd']) apply(machine, { type: 'put', key, value: '', leaseId: 'l1' });
@@ -188,7 +188,7 @@ describe('CoordinationMachine', () => {
     expect(machine.query({ prefix: '' }).keyValues.map(({ key }) => key)).toEqual(['b', 'e']);
   });
 
-  it('comes to the same error for any bytes that are no request, and goes on', () => {
+  it('gives the same error for any invalid request bytes, and continues', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1 }), (bytes) => {
         const machine = new CoordinationMachine();

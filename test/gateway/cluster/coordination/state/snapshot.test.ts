@@ -21,7 +21,7 @@ function someMachine(): CoordinationMachine {
 const DAMAGED = expect.objectContaining({ code: 'RAFT_STORAGE_DAMAGED' });
 
 describe('a snapshot', () => {
-  it('with any byte changed or cut off is refused, and the machine is as it was', () => {
+  it('with any byte changed or truncated is refused, and the machine is unchanged', () => {
     const snapshot = someMachine().snapshot();
     const machine = someMachine();
     machine.apply(new Uint8Array(), 100);
@@ -35,7 +35,7 @@ describe('a snapshot', () => {
     expect(machine.digest()).toBe(digest);
   });
 
-  it('of a version that is not known is refused by its name', () => {
+  it('of an unknown version is refused by name', () => {
     const text = Buffer.from(someMachine().snapshot()).toString().slice(0, -9).replace('"version":1', '"version":2');
     const later = Buffer.from(`${text}${crc32(text).toString(16).padStart(8, '0')}\n`);
     expect(() => new CoordinationMachine().restore(later)).toThrow('lattice-coordination 2');

@@ -20,7 +20,7 @@ function makeMachine(limits: Partial<typeof STATE_LIMITS> = {}) {
 const REJECTED = { type: 'error', code: 'COORDINATION_REJECTED' };
 
 describe('a transaction', () => {
-  it('reads what it has written itself, at one revision', () => {
+  it('reads its own writes, at one revision', () => {
     const { transact } = makeMachine();
     const result = transact(
       { op: 'put', key: 'a', value: '1' },
@@ -70,7 +70,7 @@ describe('a transaction', () => {
     expect([machine.revision, machine.keys]).toEqual([2, 1]);
   });
 
-  it('takes keys and values of just the greatest size', () => {
+  it('accepts keys and values of exactly the maximum size', () => {
     const { transact } = makeMachine();
     expect(transact({ op: 'put', key: 'k'.repeat(1_024), value: 'x'.repeat(262_144) })).toMatchObject({ revision: 2 });
   });
@@ -82,7 +82,7 @@ describe('a transaction', () => {
     expect([machine.revision, machine.keys]).toEqual([1, 0]);
   });
 
-  it('is refused as a whole when the keys would be too many; changes of what is there go on', () => {
+  it('is refused whole over the key limit; updates of existing keys still work', () => {
     const { machine, transact } = makeMachine({ keysMax: 2 });
     transact(put('a'));
     expect(transact(put('b'), put('c'))).toMatchObject(REJECTED);

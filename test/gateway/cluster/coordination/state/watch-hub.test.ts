@@ -32,7 +32,7 @@ function only(batches: WatchBatch[], of: KeyRange): { revision: number; events: 
 }
 
 describe('WatchHub', () => {
-  it('wakes those whose range is changed, and only once until they take', () => {
+  it('wakes watchers whose range changed, only once until they read', () => {
     const { hub, put } = makeHub();
     expect(hub.watch('key', { key: 'a' })).toBe(false);
     hub.watch('prefix', { prefix: 'a' });
@@ -67,7 +67,7 @@ describe('WatchHub', () => {
     expect(hub.take('all', { eventsMax: 1 })).toMatchObject({ batches: [{ revision: 3 }], more: false });
   });
 
-  it('tells a watcher that compaction has overtaken it, and is done with it', () => {
+  it('notifies and removes a watcher overtaken by compaction', () => {
     const { hub, apply, put } = makeHub();
     hub.watch('slow', { key: 'a' });
     hub.watch('idle', { key: 'z' });
@@ -79,7 +79,7 @@ describe('WatchHub', () => {
     expect(hub.take('idle')).toMatchObject({ batches: [{ revision: 5 }] });
   });
 
-  it('can be begun at the compacted revision, with the delete that happened there', () => {
+  it('can start at the compacted revision, including its delete', () => {
     const { hub, apply, put } = makeHub();
     put('a');
     apply({ type: 'delete', range: { key: 'a' } });
@@ -90,7 +90,7 @@ describe('WatchHub', () => {
     expect(hub.take('too early')).toMatchObject({ type: 'compacted' });
   });
 
-  it('goes on over a snapshot that replaced the history', () => {
+  it('continues across a snapshot that replaced the history', () => {
     const { machine, hub, put } = makeHub();
     const leader = makeHub();
     for (const side of [leader, { put }]) side.put('a', '1');
@@ -117,7 +117,7 @@ describe('WatchHub', () => {
     expect(hub.size).toBe(0);
   });
 
-  it('gives every watcher each revision of its range once and in order, however it takes', () => {
+  it('gives every watcher each revision of its range once and in order, however it reads', () => {
     const notCompact = command.filter(({ type }) => type !== 'compact');
     const step = fc.oneof(
       notCompact.map((what) => ({ what })),

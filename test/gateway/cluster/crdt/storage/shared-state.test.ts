@@ -17,7 +17,7 @@ async function durable(shared: SharedState): Promise<void> {
   await shared.durable(shared.state.vector(), 5_000);
 }
 
-test('what is durable is there after the process ended without a word', async () => {
+test('durable writes survive a process crash', async () => {
   const directory = await folder();
   const first = await gateway('a', directory);
   for (let n = 0; n < 200; n++) first.write(at('=x', `doc ${n}`), n);
@@ -27,7 +27,7 @@ test('what is durable is there after the process ended without a word', async ()
   expect(again.state.replica).toBe(first.state.replica);
 });
 
-test('a checkpoint that is written while the state changes comes to the same with the log behind it', async () => {
+test('a checkpoint written during changes, plus the later log, gives the same state', async () => {
   const directory = await folder();
   const shared = await gateway('a', directory);
   const text = 'x'.repeat(2_000);
@@ -44,7 +44,7 @@ test('a checkpoint that is written while the state changes comes to the same wit
   expect(bytesOf(again.state).equals(bytesOf(shared.state))).toBe(true);
 });
 
-test('a gateway whose state is damaged goes on as a new replica, and gets it back from the others', async () => {
+test('a gateway with damaged state continues as a new replica, and recovers it from peers', async () => {
   const directory = await folder();
   const a = await gateway('a', directory);
   const b = await gateway('b', await folder());
@@ -66,7 +66,7 @@ test('a gateway whose state is damaged goes on as a new replica, and gets it bac
   expect(valuesAt(again.state, at('=x'))).toEqual([1]);
 });
 
-test('a client that hands back its version reads its own writes at another gateway, or is told that it has to wait', async () => {
+test('a client that passes its version reads its own writes at another gateway, or is asked to wait', async () => {
   const a = await gateway('a', await folder());
   const b = await gateway('b', await folder());
   a.setPeers(['b'], ['b']);
@@ -81,7 +81,7 @@ test('a client that hands back its version reads its own writes at another gatew
   await expect(b.reach('garbage!', 50)).rejects.toMatchObject({ code: 'STATE_VALUE_INVALID' });
 });
 
-test('what is too large, or one too many, is refused by its code, and nothing of it stands', async () => {
+test('a write over the size or count limit is refused with a code, and leaves nothing', async () => {
   const a = await gateway('a', await folder());
   expect(() => a.write(at('=x'), 'x'.repeat(70_000))).toThrow(expect.objectContaining({ code: 'STATE_VALUE_INVALID' }));
   expect(() => a.write(at('=x', 'k'.repeat(600)), 1)).toThrow(expect.objectContaining({ code: 'STATE_VALUE_INVALID' }));
@@ -92,7 +92,7 @@ test('what is too large, or one too many, is refused by its code, and nothing of
   expect(a.state.doc('things', 'one more')).toBeUndefined();
 });
 
-test('what is written while a flush is under way is on the disk when the gateway has stopped', async () => {
+test('writes during a flush are on disk once the gateway has stopped', async () => {
   const directory = await folder();
   const first = await gateway('a', directory);
   await durable(first);
@@ -109,7 +109,7 @@ test('what is written while a flush is under way is on the disk when the gateway
   expect(valuesAt(again.state, at('=x', 'late'))).toEqual([2]);
 });
 
-test('a log that is gone is noticed: what is written behind it is not taken for what the checkpoint has', async () => {
+test('a missing log is detected: later writes are not assumed to be in the checkpoint', async () => {
   const directory = await folder();
   const first = await gateway('a', directory);
   for (let n = 0; n < 20; n++) {
@@ -128,7 +128,7 @@ test('a log that is gone is noticed: what is written behind it is not taken for 
   expect(valuesAt(third.state, at('=x'))).toEqual(['new']);
 });
 
-test('a gateway that counts on from a backup, with nobody there to tell it, counts nothing twice', async () => {
+test('a gateway restored from a backup, with no peer to notify it, counts nothing twice', async () => {
   const directory = await folder();
   const a = await gateway('a', directory);
   const b = await gateway('b', await folder());

@@ -3,7 +3,7 @@ import { Stability } from '../../../../../gateway/cluster/crdt/sync/stability.ts
 
 const vector = (counters: Record<string, number>) => new Map(Object.entries(counters));
 
-test('nothing is stable before it is known who has to know, or while one of these has said nothing', () => {
+test('nothing is stable until the members are known and each has reported', () => {
   const stability = new Stability();
   expect(stability.stable(vector({ a: 3 }))).toEqual(new Map());
   stability.require(['b', 'c']);
@@ -15,7 +15,7 @@ test('nothing is stable before it is known who has to know, or while one of thes
   expect(stability.stable(vector({}))).toEqual(new Map());
 });
 
-test('a report counts only once what the reporter knew is known here: a write made without the removal may still be on its way', () => {
+test("a report counts only once the reporter's writes have arrived: one concurrent with the removal may be in flight", () => {
   const stability = new Stability();
   stability.require(['b']);
   // Replica b has seen replica a's removal (counter 1), but an earlier write of b has not arrived here yet.
@@ -25,7 +25,7 @@ test('a report counts only once what the reporter knew is known here: a write ma
   expect(stability.stable(vector({ a: 1, b: 1 }))).toEqual(vector({ a: 1, b: 1 }));
 });
 
-test('who is no member any more need not know, and counts anew when it is back', () => {
+test('a removed member is not waited for, and counts again when it returns', () => {
   const stability = new Stability();
   stability.require(['b', 'c']);
   stability.note({ of: 'b', vector: vector({ a: 5 }), at: vector({ a: 5 }) }, vector({ a: 5 }));

@@ -7,7 +7,7 @@ function write(state: State, leaf: string, value: number | undefined, key = 'doc
   state.write(at(leaf, key), value);
 }
 
-test('a write reaches everybody with one message each', () => {
+test('a write reaches every peer with one message each', () => {
   const mesh = new Nodes();
   const [a, b, c] = ['a', 'b', 'c'].map((name) => mesh.add(name)) as [State, State, State];
   mesh.connect();
@@ -23,7 +23,7 @@ test('a write reaches everybody with one message each', () => {
   expect([valuesAt(b, at('=x')), valuesAt(c, at('=x'))]).toEqual([[1], [1]]);
 });
 
-test('a push that comes before what it hangs on waits for it', () => {
+test('a push that arrives before its dependencies waits for them', () => {
   const mesh = new Nodes();
   const [a, b, c] = ['a', 'b', 'c'].map((name) => mesh.add(name)) as [State, State, State];
   mesh.connect();
@@ -44,7 +44,7 @@ test('a push that comes before what it hangs on waits for it', () => {
   expect(mesh.nodes.get('c')?.heldCount).toBe(0);
 });
 
-test('a removal is dropped once all members are known to know of it, and not before', () => {
+test('a removal is dropped only once all members are known to have seen it', () => {
   const mesh = new Nodes();
   const [a, b] = ['a', 'b'].map((name) => mesh.add(name)) as [State, State];
   mesh.connect();
@@ -65,7 +65,7 @@ test('a removal is dropped once all members are known to know of it, and not bef
   ]);
 });
 
-test('who was away while removals were dropped is told by the sums of the hash tree, and nothing rises again', () => {
+test('a peer offline while removals were dropped is repaired by the hash tree, and nothing is resurrected', () => {
   const a = replicaNamed('a');
   for (let key = 0; key < 300; key++) a.write(at('=x', `doc ${key}`), key);
   const away = copyOf(a, 'b');
@@ -103,7 +103,7 @@ function meet(...states: [name: string, state: State][]): Nodes {
   return mesh;
 }
 
-test('who heard of a removal by the sums alone does not let it rise with a third that has not heard of it', () => {
+test('a peer that learnt of a removal only by the hash tree does not let an unaware third resurrect it', () => {
   const [b, a] = oneBehind();
   const c = copyOf(b, 'c');
   b.write(at('=own'), 1);
@@ -114,7 +114,7 @@ test('who heard of a removal by the sums alone does not let it rise with a third
   expect(bytesOf(c)).toEqual(bytesOf(b));
 });
 
-test('nothing is pushed as if to nobody: who knows something might keep what was removed', () => {
+test('a push never assumes an empty peer, which might keep removed data', () => {
   const [b, a] = oneBehind();
   b.write(at('=own'), 1);
   a.write(at('=y'), 2);
@@ -132,7 +132,7 @@ test('nothing is pushed as if to nobody: who knows something might keep what was
   expect(bytesOf(b)).toEqual(bytesOf(a));
 });
 
-test('what a repair took away does not come back from the own log', () => {
+test('data removed by a repair does not return from the local log', () => {
   const [b, a] = oneBehind();
   const before = b.since(new Map());
   b.write(at('=own'), 1);
@@ -143,7 +143,7 @@ test('what a repair took away does not come back from the own log', () => {
   expect(bytesOf(again)).toEqual(bytesOf(b));
 });
 
-test('what is written while a repair is on its way comes with it, whole', () => {
+test('writes made while a repair is in flight arrive with it, whole', () => {
   const [b, a] = oneBehind();
   b.write(at('=own'), 1);
   const mesh = new Nodes();
@@ -165,7 +165,7 @@ test('what is written while a repair is on its way comes with it, whole', () => 
   expect(bytesOf(b)).toEqual(bytesOf(a));
 });
 
-test('two that know the same and have not the same notice it, and lose nothing', () => {
+test('two replicas with equal versions but different state detect it, and lose nothing', () => {
   const a = replicaNamed('a');
   for (let key = 0; key < 50; key++) a.write(at('=x', `doc ${key}`), key);
   const b = replicaNamed('b');
@@ -182,7 +182,7 @@ test('two that know the same and have not the same notice it, and lose nothing',
   expect(bytesOf(b)).toEqual(bytesOf(a));
 });
 
-test('a replica whose disk went back in time goes on in another name, and gets back what it forgot', () => {
+test('a replica whose disk was rolled back takes a new name, and recovers its lost writes', () => {
   const mesh = new Nodes();
   const a = mesh.add('a');
   const b = mesh.add('b');
@@ -209,7 +209,7 @@ test('a replica whose disk went back in time goes on in another name, and gets b
   expect(bytesOf(backup)).toEqual(bytesOf(b));
 });
 
-test('what a replica writes in numbers that it has forgotten is told to nobody who would take them', () => {
+test('writes that reuse forgotten sequence numbers are sent to no peer that would accept them', () => {
   const mesh = new Nodes();
   const [a, b, c] = ['a', 'b', 'c'].map((name) => mesh.add(name)) as [State, State, State];
   mesh.connect();
@@ -239,7 +239,7 @@ test('what a replica writes in numbers that it has forgotten is told to nobody w
   }
 });
 
-test('writes of nobody are refused whole, and let in once somebody vouches for their writer', () => {
+test('writes of an unknown writer are refused whole, and accepted once it is vouched for', () => {
   const mesh = new Nodes();
   const stranger = mesh.add('stranger');
   const b = mesh.add('b', { isAgreed: (replica) => !replica.startsWith('site/stranger') });
@@ -253,7 +253,7 @@ test('writes of nobody are refused whole, and let in once somebody vouches for t
   expect(valuesAt(b, at('=x'))).toEqual([1]);
 });
 
-test('a stamp too far ahead is refused with all that came with it; when the clock is right, all of it comes', () => {
+test('a timestamp too far ahead is refused with its whole batch, which arrives once the clock is right', () => {
   const mesh = new Nodes();
   let isRight = false;
   const a = mesh.add('a');
@@ -269,7 +269,7 @@ test('a stamp too far ahead is refused with all that came with it; when the cloc
   expect(valuesAt(b, at('=x'))).toEqual([4]);
 });
 
-test('from nobody that is a peer nothing is taken', () => {
+test('nothing is accepted from a non-peer', () => {
   const mesh = new Nodes();
   const a = mesh.add('a');
   mesh.connect();
@@ -278,7 +278,7 @@ test('from nobody that is a peer nothing is taken', () => {
   expect(mesh.of('refused')).toEqual([{ type: 'refused', peer: 'b', reason: 'unknownPeer' }]);
 });
 
-test('a large difference is sent once, however long the disk of who takes it needs', () => {
+test("a large diff is sent once, however slow the receiver's disk", () => {
   const mesh = new Nodes();
   const [a, b] = ['a', 'b'].map((name) => mesh.add(name)) as [State, State];
   mesh.connect();

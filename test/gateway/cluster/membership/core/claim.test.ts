@@ -14,7 +14,7 @@ const claim = fc.record<Claim>({
 });
 
 describe('claims about a member', () => {
-  it('merge in any order, any groups and any number of times to the same', () => {
+  it('merge associatively, commutatively and idempotently', () => {
     fc.assert(
       fc.property(claim, claim, claim, (a, b, c) => {
         expect(mergeClaims(a, b)).toEqual(mergeClaims(b, a));

@@ -44,7 +44,7 @@ function isRefused(bytes: Uint8Array): boolean {
 }
 
 describe('messages as bytes', () => {
-  it('come out as they went in', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(message, (said) => {
         expect(decodeMessage(encodeMessage(said))).toEqual(said);
@@ -67,7 +67,7 @@ describe('messages as bytes', () => {
     );
   });
 
-  it('are refused when they are cut short, or something stands behind them', () => {
+  it('are refused when truncated or followed by extra bytes', () => {
     fc.assert(
       fc.property(message, fc.nat(), (said, cut) => {
         const bytes = encodeMessage(said);

@@ -19,7 +19,7 @@ const suspect = (name: string, by: string, incarnation = 0): Update => ({ name, 
 const BYTES = 10;
 
 describe('GossipQueue', () => {
-  it('keeps to its bound and to the bytes, and sends each update so often and no more', () => {
+  it('respects its count and byte limits, and the retransmit limit of each update', () => {
     fc.assert(
       fc.property(fc.array(action, { maxLength: 200 }), (actions) => {
         const queue = new GossipQueue(5);
@@ -39,7 +39,7 @@ describe('GossipQueue', () => {
     );
   });
 
-  it('says of each member what prevails, and nothing else', () => {
+  it('sends only the prevailing claim about each member', () => {
     fc.assert(
       fc.property(fc.array(update, { minLength: 1, maxLength: 50 }), (updates) => {
         const queue = new GossipQueue(1_000);
@@ -55,7 +55,7 @@ describe('GossipQueue', () => {
     );
   });
 
-  it('sends first what was sent least often, of that the newest', () => {
+  it('sends the least-sent updates first, newest first among them', () => {
     const queue = new GossipQueue(10);
     queue.put(suspect('a', 'x'), BYTES);
     queue.put(suspect('b', 'x'), BYTES);
@@ -65,7 +65,7 @@ describe('GossipQueue', () => {
     expect(queue.take(3 * BYTES, 4).map(({ name }) => name)).toEqual(['c', 'a', 'b']);
   });
 
-  it('lets suspicions of several stand beside each other, until one is refuted', () => {
+  it('keeps suspicions from several members side by side, until one is refuted', () => {
     const queue = new GossipQueue(10);
     queue.put(suspect('a', 'x'), BYTES);
     queue.put(suspect('a', 'y'), BYTES);
@@ -77,7 +77,7 @@ describe('GossipQueue', () => {
     expect(queue.size).toBe(0);
   });
 
-  it('drops at its bound what was sent most often, and counts it', () => {
+  it('drops and counts the most-sent update at its limit', () => {
     const queue = new GossipQueue(2);
     queue.put(suspect('a', 'x'), BYTES);
     queue.put(suspect('b', 'x'), BYTES);

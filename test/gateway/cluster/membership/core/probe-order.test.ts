@@ -7,7 +7,7 @@ const names = (count: number): string[] => Array.from({ length: count }, (_, nth
 const all = (): boolean => true;
 
 describe('ProbeOrder', () => {
-  it('comes to each member once a round, in an order that differs', () => {
+  it('visits each member once per round, in varying order', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 40 }), fc.nat(), (count, seed) => {
         const order = new ProbeOrder(seededRandom(seed));
@@ -20,7 +20,7 @@ describe('ProbeOrder', () => {
     );
   });
 
-  it('takes in who is new in the round under way or the next, and leaves out who is gone or not to be probed', () => {
+  it('adds a new member in this round or the next, and skips removed or excluded ones', () => {
     const order = new ProbeOrder(seededRandom(1));
     order.setNames(new Set(['a', 'b']));
     order.next(all);
@@ -32,7 +32,7 @@ describe('ProbeOrder', () => {
     expect(order.next(all)).toBeUndefined();
   });
 
-  it('lets one come next out of turn, once', () => {
+  it('probes one member out of turn, once', () => {
     const order = new ProbeOrder(seededRandom(1));
     order.setNames(new Set(names(30)));
     order.promote('g7');
@@ -46,7 +46,7 @@ describe('ProbeOrder', () => {
 });
 
 describe('sample', () => {
-  it('takes so many different ones of those that are wanted', () => {
+  it('picks the requested number of distinct eligible items', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 60 }), fc.integer({ min: 0, max: 5 }), fc.nat(), (count, wanted, seed) => {
         const isWanted = (name: string): boolean => name !== 'g1';

@@ -38,7 +38,7 @@ describe('the time-out of a suspicion', () => {
     expect(suspicion.deadlineMs).toBeCloseTo(2_500, 6);
   });
 
-  it('ends soon when the port refuses, and later by what the process stood still', () => {
+  it('expires early when the port refuses, and is extended by a process stall', () => {
     const suspicion = new Suspicion(SWIM_DEFAULTS, 3, 'a', 1_000);
     suspicion.refused(1_500);
     suspicion.refused(9_000);
@@ -49,7 +49,7 @@ describe('the time-out of a suspicion', () => {
 });
 
 describe('LocalHealth', () => {
-  it('stays between 0 and its bound', () => {
+  it('stays between 0 and its limit', () => {
     const health = new LocalHealth(8);
     health.note(-1);
     expect([health.score, health.multiplier]).toEqual([0, 1]);

@@ -92,7 +92,7 @@ const dead = (name: string, by: string, incarnation = 0): Update => ({ name, inc
 const alive = (name: string, incarnation: number): Update => ({ name, incarnation, state: 'alive', by: name });
 
 describe('a probe', () => {
-  it('goes to each in turn, and is over with an answer', () => {
+  it('goes to each member in turn, and ends with an ack', () => {
     const it = new Table();
     const targets = OTHERS.map(() => {
       const { to, message } = it.nextPing();
@@ -119,7 +119,7 @@ describe('a probe', () => {
     expect(it.counters).toMatchObject({ probesIndirect: 1, suspicions: 0 });
   });
 
-  it('that nobody answers is a suspicion, which the suspect is the first to hear', () => {
+  it('that is unanswered raises a suspicion, sent to the suspect first', () => {
     const it = new Table();
     const { to } = it.nextPing();
     it.pass(probePeriodMs - 1);
@@ -131,7 +131,7 @@ describe('a probe', () => {
     expect(gossip?.message.updates[0]).toEqual(suspect(to, 'a'));
   });
 
-  it('is not answered by a stranger, another sequence, or one that was not asked', () => {
+  it('ignores an ack from a non-member, of another sequence, or unsolicited', () => {
     const it = new Table();
     const { to, message } = it.nextPing();
     const other = OTHERS.find((name) => name !== to)!;
@@ -141,7 +141,7 @@ describe('a probe', () => {
     expect(it.swim.stateOf(to)).toBe('suspect');
   });
 
-  it('says nothing of a target that has refuted in between', () => {
+  it('does not suspect a target that has refuted meanwhile', () => {
     const it = new Table();
     const { to } = it.nextPing();
     it.tell(to, alive(to, 3));
@@ -150,7 +150,7 @@ describe('a probe', () => {
     expect(it.counters).toMatchObject({ probesFailed: 1, suspicions: 0 });
   });
 
-  it('makes this member wait longer when not even its helpers are heard, and not when they say that they tried', () => {
+  it("lengthens this member's timeouts when its helpers are silent too, but not when they nack", () => {
     const silent = new Table();
     silent.nextPing();
     silent.pass(probePeriodMs);
@@ -171,7 +171,7 @@ describe('a probe', () => {
 describe('a member that helps', () => {
   const request = { type: 'pingReq', sequence: 77, target: 'd' } as const;
 
-  it('pings the target and brings the answer', () => {
+  it('pings the target and relays the ack', () => {
     const it = new Table();
     it.hear('c', request);
     const [ping] = it.take('ping');
@@ -182,7 +182,7 @@ describe('a member that helps', () => {
     expect(answer?.message.updates).toContainEqual(alive('d', 4));
   });
 
-  it('says so when there is none in time, or the target is nobody', () => {
+  it('nacks on timeout or for an unknown target', () => {
     const it = new Table();
     it.hear('c', request);
     it.pass(pingTimeoutMs);
@@ -192,7 +192,7 @@ describe('a member that helps', () => {
     expect(it.counters.relaysRefused).toBe(1);
   });
 
-  it('helps with so much at a time', () => {
+  it('limits concurrent indirect probes', () => {
     const it = new Table(OTHERS, { relaysMax: 2 });
     for (let each = 0; each < 3; each++) it.hear('c', request);
     expect(it.take('ping')).toHaveLength(2);
@@ -201,7 +201,7 @@ describe('a member that helps', () => {
 });
 
 describe('a suspicion', () => {
-  it('that nobody refutes is a death, the sooner the more confirm it', () => {
+  it('that is not refuted marks the member dead, sooner with more confirmations', () => {
     const alone = new Table(SIX);
     alone.tell('b', suspect('e', 'b'));
     alone.pass(4_000, SIX);
@@ -225,7 +225,7 @@ describe('a suspicion', () => {
     expect(it.swim.stateOf('e')).toBe('alive');
   });
 
-  it('is told to the suspect with whatever is sent to it', () => {
+  it('is piggybacked on every message to the suspect', () => {
     const it = new Table();
     it.tell('b', suspect('e', 'b'));
     it.sent = [];
@@ -233,7 +233,7 @@ describe('a suspicion', () => {
     expect(it.take('ack')[0]?.message.updates[0]).toEqual(suspect('e', 'a'));
   });
 
-  it('is asked about with each ping as long as it stands, and an ack corrects it', () => {
+  it('is included in each ping while it lasts, and an ack corrects it', () => {
     const it = new Table();
     it.tell('b', suspect('e', 'b'), suspect('d', 'c'));
     for (let each = 0; each < 5; each++) {
@@ -249,7 +249,7 @@ describe('a suspicion', () => {
     ]);
   });
 
-  it('leaves room for no more than a message has, however long the names', () => {
+  it('never exceeds the message size, however long the names', () => {
     const long = Array.from({ length: 40 }, (_, nth) => `${'x'.repeat(61)}-${nth}`);
     const it = new Table(long);
     it.tell(long[0]!, ...long.slice(1, 20).map((name) => suspect(name, long[20]!)));
@@ -257,7 +257,7 @@ describe('a suspicion', () => {
     expect(Math.max(...bytes)).toBeLessThan(960);
   });
 
-  it('of oneself is refuted at once, to the one who tells it and to all', () => {
+  it('of oneself is refuted at once, to the sender and to all', () => {
     const it = new Table();
     it.tell('b', suspect('a', 'c', 6));
     expect(it.swim.incarnation).toBe(7);
@@ -270,7 +270,7 @@ describe('a suspicion', () => {
     expect(it.swim.incarnation).toBe(10);
   });
 
-  it('by one that is not agreed on, or of one that is not, is left out', () => {
+  it('from or about a non-member is ignored', () => {
     const it = new Table();
     it.tell('b', suspect('e', 'nobody'), dead('nobody', 'b'));
     expect(it.swim.stateOf('e')).toBe('alive');
@@ -288,7 +288,7 @@ describe('a suspicion', () => {
     it.do({ type: 'refused', name: 'nobody' });
   });
 
-  it('does not grow old while this process stands still', () => {
+  it('does not age while this process is stalled', () => {
     const it = new Table(SIX);
     for (const by of ['b', 'c', 'd', 'f']) it.tell('b', suspect('e', by));
     it.pass(600, SIX);
@@ -303,7 +303,7 @@ describe('a suspicion', () => {
 });
 
 describe('a member that is dead', () => {
-  it('is pinged now and then, and lives again when it answers with more than is held against it', () => {
+  it('is pinged occasionally, and revives when it answers with a higher incarnation', () => {
     const it = new Table(['b']);
     it.tell('b', dead('b', 'b', 2));
     it.sent = [];
@@ -316,7 +316,7 @@ describe('a member that is dead', () => {
     expect(it.swim.stateOf('b')).toBe('alive');
   });
 
-  it('is no more when it is not agreed on any more, and what it was is remembered for a while', () => {
+  it('is removed once it leaves the cluster, and its state is remembered for a while', () => {
     const it = new Table();
     it.tell('b', dead('e', 'b', 2));
     it.do({ type: 'members', names: ['a', 'b', 'c', 'd'] });
@@ -332,8 +332,8 @@ describe('a member that is dead', () => {
   });
 });
 
-describe('what is exchanged in all', () => {
-  it('is asked for until it was answered, and then seldom', () => {
+describe('a full state exchange', () => {
+  it('is requested until answered, and then rarely', () => {
     const it = new Table();
     it.pass(3_000, OTHERS);
     const asked = it.take('sync');
@@ -360,8 +360,8 @@ describe('what is exchanged in all', () => {
   });
 });
 
-describe('whoever is not agreed on', () => {
-  it('is not heard, and counted', () => {
+describe('a non-member', () => {
+  it('is ignored and counted', () => {
     const it = new Table();
     it.hear('nobody', { type: 'ping', sequence: 1, updates: [dead('b', 'nobody')] });
     expect(it.take('ack')).toEqual([]);
@@ -369,7 +369,7 @@ describe('whoever is not agreed on', () => {
     expect(it.counters.fromNobody).toBe(1);
   });
 
-  it('hears nobody', () => {
+  it('ignores all messages', () => {
     const it = new Table();
     it.do({ type: 'members', names: ['b', 'c'] });
     expect(it.swim.nextDueMs).toBeGreaterThan(it.nowMs + 10_000);
@@ -378,7 +378,7 @@ describe('whoever is not agreed on', () => {
   });
 });
 
-it('a member that leaves says so, and then no more', () => {
+it('a leaving member announces it, and then is silent', () => {
   const it = new Table();
   it.sent = [];
   it.do({ type: 'leave' });

@@ -19,7 +19,7 @@ const KEY = membershipKey('the key of the site home, for tests', 'home');
 const name = fc.stringMatching(/^[A-Za-z0-9._-]{1,64}$/);
 
 describe('a packet', () => {
-  it('comes out as it went in, each with a counter of its own', () => {
+  it('round-trips, each with its own counter', () => {
     fc.assert(
       fc.property(
         name,
@@ -78,7 +78,7 @@ describe('what a packet holds', () => {
     { kind: 'here', address: '[fe80::1]:7000', isAsking: false },
     { kind: 'here', address: 'gw-1.local:7000', isAsking: true },
     { kind: 'message', message: { type: 'ping', sequence: 3, incarnation: 0, updates: [] } },
-  ])('comes out as it went in: $kind', (content) => {
+  ])('round-trips: $kind', (content) => {
     expect(decodeContent(encodeContent(content))).toEqual(content);
   });
 
@@ -97,7 +97,7 @@ describe('what a packet holds', () => {
 });
 
 describe('Replays', () => {
-  it('takes each counter of each life of each sender once', () => {
+  it('accepts each counter once per sender and incarnation', () => {
     const replays = new Replays();
     expect(replays.take('a', 's1', 5)).toBe(true);
     expect(replays.take('a', 's1', 4)).toBe(true);
@@ -109,7 +109,7 @@ describe('Replays', () => {
     expect(replays.take('a', 's1', 4)).toBe(false);
   });
 
-  it('remembers the lives that were heard last', () => {
+  it('remembers the most recently seen incarnations', () => {
     const replays = new Replays();
     for (let life = 0; life < 8; life++) replays.take('a', `s${life}`, 0);
     expect(replays.take('a', 's0', 0)).toBe(false);
@@ -120,7 +120,7 @@ describe('Replays', () => {
 });
 
 describe('Refusals', () => {
-  it('counts each, and tells of an address and a reason once a minute', () => {
+  it('counts each, and reports an address and reason once a minute', () => {
     const clock = new VirtualClock();
     const told: Refusal[] = [];
     const refusals = new Refusals(clock, (refusal) => told.push(refusal));
@@ -135,7 +135,7 @@ describe('Refusals', () => {
     expect(refusals.counts).toMatchObject({ forged: 3, replayed: 1, malformed: 0 });
   });
 
-  it('tells of so many addresses in a minute, and counts the others', () => {
+  it('reports a limited number of addresses a minute, and counts the rest', () => {
     const told: Refusal[] = [];
     const refusals = new Refusals(new VirtualClock(), (refusal) => told.push(refusal));
     for (let each = 0; each < 1_000; each++) {

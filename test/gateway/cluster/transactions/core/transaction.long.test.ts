@@ -4,7 +4,7 @@ import { runWorld } from './world.ts';
 const SEEDS = 1_500;
 
 describe.each(['two-phase', 'paxos'] as const)('a change over three sites, decided by %s', (decision) => {
-  it('is made at all of them when nothing fails', () => {
+  it('commits at all sites when nothing fails', () => {
     const { faults, outcomes } = runWorld({ seed: 2, decision, faults: false });
     expect(faults).toEqual([]);
     expect(outcomes.filter((outcome) => outcome === 'commit')).toHaveLength(1);
@@ -37,7 +37,7 @@ describe.each(['two-phase', 'paxos'] as const)('a change over three sites, decid
   });
 });
 
-describe('the site of the coordinator is lost for good', () => {
+describe("the coordinator's site is permanently lost", () => {
   it('two-phase commit may wait for it; Paxos Commit never does', () => {
     let blocked = 0;
     for (let seed = 0; seed < 300; seed++) {

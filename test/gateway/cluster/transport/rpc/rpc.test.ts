@@ -83,7 +83,7 @@ describe('the RPC', () => {
     for (const rpc of open.splice(0)) rpc.stop();
   });
 
-  it('answers, with what the schemas make of request and reply', async () => {
+  it('responds, parsing request and reply by their schemas', async () => {
     server.handle(add, ({ to, by }, { peer, requestId }) => {
       expect(peer).toBe('a');
       expect(requestId).not.toBe('');
@@ -94,7 +94,7 @@ describe('the RPC', () => {
     expect(call).toEqual({ value: { sum: 42 } });
   });
 
-  it('checks both ways, and says what does not fit', async () => {
+  it('validates both directions, and names what is invalid', async () => {
     server.handle(add, () => ({ sum: 0.5 }));
     await expect(callAdd(0.5)).rejects.toMatchObject({
       code: 'RPC_FAILED',
@@ -111,7 +111,7 @@ describe('the RPC', () => {
     });
   });
 
-  it("carries a coded error whole, and nothing of another's inside", async () => {
+  it('carries a coded error whole, and hides the internals of other errors', async () => {
     const faults = [new LatticeError('FENCED', 'token 3 is old'), new TypeError('secret of /etc/key')];
     server.handle(add, () => {
       throw faults.shift();
@@ -123,7 +123,7 @@ describe('the RPC', () => {
     expect(String(calls[1]?.error)).not.toContain('secret');
   });
 
-  it('says RPC_UNREACHABLE when nothing left, and RPC_TIMEOUT when nothing came', async () => {
+  it('gives RPC_UNREACHABLE if nothing was sent, and RPC_TIMEOUT if no reply came', async () => {
     server.handle(add, () => new Promise(() => {}));
     const asked = outcomeOf(callAdd(1, { deadlineMs: 50 }));
     await pass(60);
@@ -153,7 +153,7 @@ describe('the RPC', () => {
     expect(server.counters().handlersCancelled).toBe(1);
   });
 
-  it('tells the handler when the caller gives up, and rejects with its reason', async () => {
+  it('notifies the handler when the caller aborts, and rejects with its reason', async () => {
     const seen: unknown[] = [];
     server.handle(add, (_, { signal }) => {
       signal.addEventListener('abort', () => seen.push(signal.reason));
@@ -169,7 +169,7 @@ describe('the RPC', () => {
     await expect(callAdd(1, { signal: abort.signal })).rejects.toThrow('changed my mind');
   });
 
-  it('carries a request out once, though its answer is lost and it is sent again', async () => {
+  it('executes a request once, though its response is lost and it is resent', async () => {
     let applied = 0;
     server.handle(add, ({ to }) => ({ sum: to + ++applied }));
     network.cut(B, A);
@@ -184,7 +184,7 @@ describe('the RPC', () => {
     expect(server.counters().requestsReplayed).toBeGreaterThan(0);
   });
 
-  it('joins a request that comes again to the one that runs', async () => {
+  it('joins a repeated request to the running one', async () => {
     const runs: ((reply: { sum: number }) => void)[] = [];
     server.handle(add, () => new Promise((resolve) => runs.push(resolve)));
     const call = outcomeOf(callAdd(1, { deadlineMs: 5_000 }));
@@ -196,7 +196,7 @@ describe('the RPC', () => {
     expect(call.value).toEqual({ sum: 7 });
   });
 
-  it('gives the answer that there was to who asks again after a timeout', async () => {
+  it('returns the cached response to a retry after a timeout', async () => {
     let applied = 0;
     server.handle(add, () => ({ sum: ++applied }));
     network.cut(B, A);
@@ -210,7 +210,7 @@ describe('the RPC', () => {
     expect(again.value).toEqual({ sum: 1 });
   });
 
-  it('carries out anew what was given up before it did anything', async () => {
+  it('re-executes a request that was aborted before it had any effect', async () => {
     let asked = 0;
     server.handle(add, (_, { signal }) => {
       asked += 1;
@@ -238,7 +238,7 @@ describe('the RPC', () => {
     expect(call.value).toEqual({ sum: 5 });
   });
 
-  it('forgets answers that have come, so that calls are not bounded by what is kept', async () => {
+  it('evicts delivered responses, so the cache does not limit calls', async () => {
     server = swapServer({ answersPerPeerMax: 10 });
     server.handle(add, ({ to }) => ({ sum: to }));
     for (let to = 0; to < 100; to++) {
@@ -249,7 +249,7 @@ describe('the RPC', () => {
     expect(server.counters()).toMatchObject({ busyAnswers: 0, requestsHandled: 100 });
   });
 
-  it('never forgets one that may not have come, and takes no more until it is old', async () => {
+  it('never evicts a possibly undelivered one, and refuses more until it expires', async () => {
     server = swapServer({ answersPerPeerMax: 2, answerAgeMsMax: 1_000 });
     let applied = 0;
     server.handle(add, ({ to }) => ({ sum: to + ++applied }));
@@ -272,7 +272,7 @@ describe('the RPC', () => {
     expect(later.value).toEqual({ sum: 8 });
   });
 
-  it('runs a bounded number at once, and the rest when there is room', async () => {
+  it('limits concurrency, and runs the rest when there is room', async () => {
     server = swapServer({ runningPerPeerMax: 2 });
     const runs: (() => void)[] = [];
     server.handle(add, ({ to }) => new Promise((resolve) => runs.push(() => resolve({ sum: to }))));
@@ -287,7 +287,7 @@ describe('the RPC', () => {
     expect(calls.map(({ value }) => value?.sum)).toEqual([1, 2, 3]);
   });
 
-  it('bounds the calls that wait, the size of a request and that of a reply', async () => {
+  it('limits waiting calls, request size and reply size', async () => {
     client.stop();
     client = rpcOn(a, { callsPerPeerMax: 1 });
     const big = defineMethod({ name: 'big', request: z.string(), reply: z.string() });
@@ -300,7 +300,7 @@ describe('the RPC', () => {
     expect(reply.error).toMatchObject({ code: 'RPC_FAILED', message: expect.stringMatching(/too large/) });
   });
 
-  it('refuses one id for two things', async () => {
+  it('refuses one id for two different requests', async () => {
     server.handle(add, () => new Promise(() => {}));
     void callAdd(1, { requestId: 'r' }).catch(() => {});
     await expect(callAdd(1, { requestId: 'r' })).rejects.toThrow('is already in flight');
@@ -311,7 +311,7 @@ describe('the RPC', () => {
     expect(call.error).toMatchObject({ code: 'RPC_FAILED', message: expect.stringMatching(/used for add before/) });
   });
 
-  it('ends what waits when it stops', async () => {
+  it('ends pending calls when it stops', async () => {
     const signals: AbortSignal[] = [];
     server.handle(add, (_, { signal }) => {
       signals.push(signal);

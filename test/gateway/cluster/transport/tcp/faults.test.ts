@@ -60,7 +60,7 @@ describe('a transport among faults', () => {
     await eventually(() => expect(a.isUp('b')).toBe(true));
   });
 
-  it('dials a peer that has come back as soon as that one dials, however long it would have waited', async () => {
+  it('redials a returning peer as soon as that peer dials, skipping the backoff', async () => {
     const port = await freePort();
     const limits = { backoff: { firstMs: 600_000, lastMs: 600_000 } };
     const a = await gateways.open(A, { limits });
@@ -71,7 +71,7 @@ describe('a transport among faults', () => {
     await eventually(() => expect([a.isUp('b'), b.isUp('a')]).toEqual([true, true]));
   });
 
-  it('notices a line that is dead though nobody closed it, and comes back when it lives', async () => {
+  it('detects a dead link that was never closed, and reconnects when it recovers', async () => {
     const { a, proxy } = await connected({
       clock: new SteppedClock(),
       limits: { pingIntervalMs: 20, silenceTimeoutMs: 200 },
@@ -86,7 +86,7 @@ describe('a transport among faults', () => {
   });
 
   it.each([1, 100])(
-    'does not take a slow line for a dead one while a megabyte comes over it, in frames: %i',
+    'does not mistake a slow link for a dead one during a 1 MB transfer, in frames: %i',
     async (frames) => {
       const { a, b, proxy } = await connected({
         clock: new SteppedClock(),

@@ -49,8 +49,8 @@ afterEach(async () => {
   await gateways.close();
 });
 
-describe('a transport among strangers', () => {
-  it('closes one who says nothing, in time', async () => {
+describe('a transport with unauthenticated connections', () => {
+  it('times out a silent connection', async () => {
     const b = await gateways.open(B, { limits: { handshakeTimeoutMs: 50 } });
     const socket = await dial(b);
     expect(await textUntilClosed(socket.resume())).toBe('');
@@ -70,7 +70,7 @@ describe('a transport among strangers', () => {
     ['a frame that is no JSON', Buffer.concat([lengthPrefix(3), Buffer.from('abc')])],
     ['a frame of 4 GiB', lengthPrefix(2 ** 32 - 1)],
     ['JSON that is no frame', framed({ type: 'hi' })],
-  ])('closes one who says %s', async (_, bytes) => {
+  ])('closes a connection that sends %s', async (_, bytes) => {
     const b = await gateways.open(B);
     const socket = await dialTls(b);
     socket.write(bytes);
@@ -85,7 +85,7 @@ describe('a transport among strangers', () => {
     expect(await textUntilClosed(socket)).toContain('supports protocol version');
   });
 
-  it('keeps a bounded number of them waiting', async () => {
+  it('limits how many are pending', async () => {
     const b = await gateways.open(B, { limits: { unauthenticatedMax: 3 } });
     const oldest = await dial(b);
     const others = [await dial(b), await dial(b), await dial(b)];
@@ -97,7 +97,7 @@ describe('a transport among strangers', () => {
     expect(await textUntilClosed(next)).toContain('supports protocol version');
   });
 
-  it('lets a gateway in though others hold all places for strangers', async () => {
+  it('admits a gateway even when all pre-auth slots are taken', async () => {
     const a = await gateways.open(A);
     const b = await gateways.open(B, { limits: { unauthenticatedMax: 3, handshakeTimeoutMs: 60_000 } });
     for (let count = 0; count < 3; count++) await dial(b);

@@ -59,7 +59,7 @@ describe('frames', () => {
     fc.record({ kind: fc.constant('streamFailed'), stream: number, reason: text }),
   ) as fc.Arbitrary<Frame>;
 
-  it('come back as they were', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(frame, (one) => {
         const content = Buffer.concat([encodeHead(one), ...('body' in one ? [one.body] : [])]);

@@ -48,7 +48,7 @@ describe('weights that follow the load', () => {
     expect(factorsOf(looks(30, { a: busy, b: { ...calm, loopLagMs: 100 } }))).toEqual({ a: 1, b: 1 });
   });
 
-  it('count a gateway as busy that takes in twice as much as the mean, unless it keeps up', () => {
+  it('count a gateway as busy at twice the mean ingest rate, unless it keeps up', () => {
     const much = { ...calm, readingsPerS: 9_000 };
     expect(factorsOf(looks(3, { a: much, b: calm, c: calm }))).toEqual({ a: 1, b: 1, c: 1 });
     expect(factorsOf(looks(3, { a: { ...much, loopLagMs: 100 }, b: calm, c: calm }))).toEqual({ a: 0.9, b: 1, c: 1 });
@@ -76,7 +76,7 @@ describe('weights that follow the load', () => {
     expect(Math.max(...movedPerHour.slice(1)), `moved: ${movedPerHour}`).toBeLessThanOrEqual(8);
   });
 
-  it('keep their bounds, and move one step at a time', () => {
+  it('stay within their limits, and move one step at a time', () => {
     const load = fc.record({
       readingsPerS: fc.nat(20_000),
       bufferBytes: fc.nat(1_000),

@@ -58,8 +58,8 @@ function run(
 const steps = fc.array(step, { minLength: 1, maxLength: 8 });
 const RUNS = { numRuns: 30 };
 
-describe('the plan of shards, whatever happens', () => {
-  it('gives a shard a dead owner only when nobody lives, and no stand-by that is its owner', () => {
+describe('the shard plan, for any events', () => {
+  it('gives a shard a dead owner only when none is alive, and never its owner as standby', () => {
     fc.assert(
       fc.property(steps, (all) =>
         run(all, (_before, after, { members, dead }) => {
@@ -79,7 +79,7 @@ describe('the plan of shards, whatever happens', () => {
     );
   });
 
-  it('moves a shard from an owner that lives only to the next that has said to be ready, and from a dead one to its stand-by', () => {
+  it('moves a shard from a live owner only to a ready successor, and from a dead one to its standby', () => {
     fc.assert(
       fc.property(steps, (all) =>
         run(all, (before, after, { members, dead, isReady }) => {
@@ -99,7 +99,7 @@ describe('the plan of shards, whatever happens', () => {
     );
   });
 
-  it('comes to rest, and then every shard is where hashing has it', () => {
+  it('converges to the hash placement', () => {
     fc.assert(
       fc.property(steps, (all) => {
         run(all, (_before, after, { members, dead, weights }) => {
@@ -132,7 +132,7 @@ describe('the plan of shards, whatever happens', () => {
 describe('the plan of shards', () => {
   const first = planShards([], input());
 
-  it('begins as hashing has it', () => {
+  it('starts with the hash placement', () => {
     first.forEach(({ owner, standBy }, shard) => {
       expect([owner, standBy]).toEqual(shardPreference(shard, ['a', 'b', 'c']).slice(0, 2));
     });
@@ -150,7 +150,7 @@ describe('the plan of shards', () => {
     expect(shardsOf(given, 'd')).toEqual([one]);
   });
 
-  it('takes no old word for it that a gateway is ready', () => {
+  it('ignores a stale readiness report', () => {
     const asked = planShards(first, input({ members: ['a', 'b', 'c', 'd'], epoch: 7 }));
     const sinces: number[] = [];
     planShards(
@@ -160,7 +160,7 @@ describe('the plan of shards', () => {
     expect(new Set(sinces)).toEqual(new Set([7]));
   });
 
-  it('moves to a gateway that joins, and from one that leaves, nothing else', () => {
+  it('moves shards only to a joining gateway and from a leaving one', () => {
     const joined = settled(first, { members: ['a', 'b', 'c', 'd'] });
     joined.forEach(({ owner }, shard) => {
       if (owner !== 'd') expect(owner).toBe(first[shard]?.owner);
@@ -177,7 +177,7 @@ describe('the plan of shards', () => {
     }
   });
 
-  it('gives the shards of a dead owner to their stand-bys at once, and takes them back gently', () => {
+  it("gives a dead owner's shards to their standbys at once, and moves them back gracefully", () => {
     const after = planShards(first, input({ dead: new Set(['b']), epoch: 2 }));
     for (const shard of shardsOf(first, 'b')) expect(after[shard]?.owner).toBe(first[shard]?.standBy);
     for (const { owner, standBy } of after) expect([owner, standBy].sort()).toEqual(['a', 'c']);
