@@ -30,18 +30,19 @@ const STAMP = /^\{(?:"ts":(\d{1,15}),)?"tq":"(sync|est|none)"/;
 export function encodeRecord(metrics: Values, { moment, ...stamp }: Stamp): Buffer {
   const payload = encodeReading({ ...stamp, seq: undefined, boot: undefined, metrics });
   if (moment === undefined) return Buffer.from(payload);
-  // Truncated rather than rounded, so that it never falls after a sync at the same instant.
+  // Round down to whole microseconds. A reading is timestamped from the first clock sync at or after its monotonic time, so
+  // rounding up could make it miss a clock sync made at the same instant.
   const monotonicMs = Math.floor(Math.max(0, moment.monotonicMs) * US_PER_MS) / US_PER_MS;
   return Buffer.from(`{"@":${JSON.stringify([moment.osBoot, monotonicMs])},${payload.slice(1)}`);
 }
 
-/** Undefined if the record's timestamp is final. */
+/** The OS boot and monotonic time at which the reading was taken; undefined if the record's timestamp is already final. */
 export function momentOf(record: string): Moment | undefined {
   const match = UNSTAMPED.exec(record);
   return match === null ? undefined : { osBoot: match[1] as string, monotonicMs: Number(match[2]) };
 }
 
-/** The record with its provisional timestamp, as published if sync fails. */
+/** Removes the `@` member, leaving the provisional wall-clock timestamp. This form is published if clock sync fails. */
 export function withProvisionalTime(record: string): string {
   return record.replace(UNSTAMPED, '{');
 }

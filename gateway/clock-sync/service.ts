@@ -47,7 +47,7 @@ export interface MeshReading {
   kind: TimeKind;
 }
 
-/** The worst usable stratum, for when the reference is configured only on another gateway. */
+/** Stratum assumed for a time reference that only another gateway has configured: the highest that NTP clients can still use. */
 const STRATUM_UNKNOWN = 14;
 /** Placeholder address: nothing is sent to port 0. */
 const NO_ADDRESS = { host: '127.0.0.1', port: 0 };

@@ -18,7 +18,7 @@ export class GatewayTopics implements TimeTopics {
 
   publish(topic: string, payload: Uint8Array): boolean {
     if (!this.#options.isUp()) return false;
-    // Lost messages are repeated in the next round.
+    // Ignore a failed publish: the next clock sync round repeats the message.
     this.#options.publish(topic, payload).catch(() => {});
     return true;
   }

@@ -15,7 +15,7 @@ import { command, connectTo } from '../compatibility/scenario.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 
-/* Records a `serve` folder with data of every kind, and checks what a copy of it still has. */
+/* Builds a fixture data directory for `lattice serve` with every kind of data, and checks which data survives in a corrupted copy. */
 
 const SETTINGS = { broker: { journal: { bytesMax: 2 * 1024 * 1024 } } };
 /** The test devices, each named for where its readings are when the node stops. */
@@ -61,7 +61,7 @@ const levelsOf = async (node: TestMesh, device: string): Promise<unknown[]> =>
 
 const LEVELS = Array.from({ length: READINGS }, (_, at) => at + 0.5);
 
-/** The data that users can read, by name. A backup must also work. */
+/** A function to read each kind of user-visible data, by name. Taking a backup counts as one kind. */
 const READS: Record<string, (node: TestMesh) => Promise<unknown>> = {
   'alert rules': (node) => ask(node, '/alerts/rules'),
   labels: async (node) => (await ask<{ labels: unknown }>(node, '/device-labels')).labels,
@@ -95,7 +95,7 @@ const publishReadings = (node: TestMesh, login: Login): Promise<void> =>
     LEVELS.map((level, at) => JSON.stringify({ level, ts: Date.now() - 600_000 + at * 1_000 })),
   );
 
-/** Publishes until the journal has dropped its first segment, so that only checkpoints and copies hold the accounts. */
+/** Publishes until the journal drops its first segment, so that accounts survive only in checkpoints and backup copies. */
 async function rollJournalOver(node: TestMesh): Promise<void> {
   const { username, password } = node.endpoints;
   const { client } = await connectTo(node, { username, password });
@@ -107,7 +107,7 @@ async function rollJournalOver(node: TestMesh): Promise<void> {
   await client.endAsync();
 }
 
-/** Kills the node once the end marks have caught up. They lag their logs by up to 100 ms. */
+/** Kills the node once each log's end mark (the file that records where the log ends) is current. It lags by up to 100 ms. */
 async function kill(node: TestMesh): Promise<void> {
   const marks = (): Promise<unknown[]> =>
     Promise.all(['broker-1/journal', 'store/log'].map((log) => readEndMark(nodeLogFs, join(node.dataDir, log))));
@@ -186,7 +186,7 @@ async function fill(node: TestMesh): Promise<Recording> {
   await kill(node);
   const settingsFile = join(node.dataDir, 'settings.yaml');
   await writeMirrored(settingsFile, JSON.stringify(SETTINGS), { isPlain: true });
-  // Backdate the file, or damage to it could be taken for a user's edit.
+  // Backdate settings.yaml, or the node could mistake a test's corruption of it for a user's edit.
   utimesSync(settingsFile, 1, 1);
   const { username, password } = node.endpoints;
   return { node, valid: [{ username, password }, user, inChunk, rotated], revoked, data };

@@ -44,7 +44,7 @@ export function faultTolerantAverage(
   return { offsetMs, accepted: names, rejected: readings.map((one) => one.name).filter((one) => !names.includes(one)) };
 }
 
-/** Fallback for when no majority agrees. NaN for an empty list. */
+/** The median of the clock offsets, used when no majority of clocks agrees. NaN for an empty list. */
 export function medianOf(offsets: readonly number[]): number {
   const sorted = offsets.toSorted((a, b) => a - b);
   const middle = sorted.length >> 1;

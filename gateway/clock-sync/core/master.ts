@@ -70,7 +70,7 @@ export interface MasterStart {
   stepCount: number;
   isPinned: boolean;
   system: OwnSystemClock;
-  /** Epoch of the mesh time that this gateway followed so far, if any. */
+  /** Id of the origin of the mesh time that this gateway has followed so far, if any. */
   epoch: string | undefined;
 }
 
@@ -83,7 +83,7 @@ export class Master {
   readonly #views = new Map<string, MemberView>();
   /** Mesh time as a function of our monotonic clock; undefined until the first round establishes it. */
   #time: Line | undefined;
-  /** The kind and uncertainty of the mesh time in `#time`, as they were at monotonic time atMs. */
+  /** The quality of `#time` (whether it is tied to UTC, and its uncertainty) at monotonic time atMs. */
   #basis: { atMs: number; quality: Quality } | undefined;
   #isSettled: boolean;
   #settledRounds = 0;
@@ -273,7 +273,7 @@ export class Master {
     return true;
   }
 
-  /** The clocks that seed a new mesh time: the operator-set ones if they are at least half, otherwise those that are not suspect. */
+  /** The clocks that seed a new mesh time: operator-set clocks if they are at least half, otherwise all but the evidently wrong. */
   #coldReadings(clocks: Measured[], ownMs: number, nowMs: number): ClockReading[] {
     const own = { name: this.#options.name, offsetMs: 0 };
     const all = [...clocksOf(clocks, ownMs), own];
@@ -328,7 +328,7 @@ export class Master {
       view.behindMs = time.shownMs - clock.shownMs;
       if (averaged !== undefined && !averaged.accepted.includes(view.name)) view.verdict = 'apart';
     }
-    // Without a majority, the others may be following another master, so return without resetting the growing uncertainty.
+    // If no majority follows this master, the rest may follow another one, so return and let the uncertainty keep growing.
     if ((running.length + 1) * 2 <= this.#views.size + 1) return;
     // A time once synchronised to UTC stays in holdover and is not pulled by the average.
     if (this.#basis?.quality.kind !== 'relative') return;
@@ -413,7 +413,7 @@ export class Master {
     return { kind: 'relative', uncertaintyMs: 0, growthPpm, wanderPpmPerS: RATE_WANDER_PPM_PER_S };
   }
 
-  /** Whether the reference is so far from mesh time that a step is needed. The margin makes every member far enough off to step too. */
+  /** Whether mesh time must be stepped to the reference. The threshold includes `gammaMs`, so that all members also exceed theirs. */
   #isFar({ line, uncertaintyMs }: Estimate, meshMs: number): boolean {
     return Math.abs(line.shownMs - meshMs) > SLEWED_MS_MAX + uncertaintyMs + this.#options.gammaMs;
   }

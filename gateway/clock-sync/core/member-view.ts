@@ -26,7 +26,7 @@ export class MemberView {
   #boot: string | undefined;
   #report: Report | undefined;
   path: ProbePath | undefined;
-  /** The member's outcome in the last averaging round. */
+  /** Whether the member's clock was used in the last round's average and, if not, why. */
   verdict: MemberVerdict = 'unmeasured';
   /** How far the member's clock was behind mesh time in the last round in which it reported. */
   behindMs: number | undefined;

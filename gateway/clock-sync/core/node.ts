@@ -47,7 +47,7 @@ export class ClockNode {
   #isSettled: boolean;
   /** How often the master has stepped mesh time; -1 before its first `adjust` message. */
   #stepCount = -1;
-  /** Length of the last suspend, and the number of rounds for which the master may still use measurements from before it. */
+  /** Length of the last system suspend, and how many more rounds the master may use clock measurements from before it. */
   #slept = { forMs: 0, rounds: 0 };
   /** Whether an operator set the time. Comes from the master, like `#systemDoubt`. */
   #isPinned: boolean;
@@ -323,8 +323,8 @@ export class ClockNode {
   }
 
   /**
-   * Why this member must step its clock; undefined to slew instead. It skips the master's automatic step if it is already close,
-   * since it may not share the error of members that restarted.
+   * Why this member must step its clock; undefined to slew instead. When the master stepped automatically, a member that is
+   * already close to the new time only slews: the error may have been only in members that restarted.
    */
   #causeToStep(target: Line, uncertaintyMs: number, told: StepCause | undefined, nowMs: number): StepCause | undefined {
     if (this.#isBehindBySleep(target, nowMs)) return 'suspend';
@@ -365,7 +365,7 @@ export class ClockNode {
     this.#stepMesh(master, { shownMs, uncertaintyMs, kind, cause: 'operator' }, nowMs);
   }
 
-  /** Until there is a mesh time, the system clock stands in for it. */
+  /** Handles a jump of the system clock. It shifts this gateway's time only while there is no mesh time yet. */
   #onSystemJump({ wallMs, isSuspend }: ClockEvent & { type: 'system' }, nowMs: number): void {
     const byMs = wallMs - this.#system.at(nowMs);
     this.#system.aheadMs += byMs;

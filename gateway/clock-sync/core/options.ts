@@ -62,13 +62,13 @@ export const COLD_ROUNDS = 3;
  * this drift.
  */
 export const PULL_PPM_MAX = 10;
-/** The drift to assume until the rate of mesh time has stabilised: the difference between two crystals. */
+/** Clock drift assumed until the rate of mesh time has stabilised: the frequency difference between two crystal oscillators. */
 export const UNSETTLED_PPM = 200;
 /** Limits how fast the rate of mesh time changes once it is stable, so that a member in holdover can bound its error. */
 export const RATE_WANDER_PPM_PER_S = 0.002;
 /** A member's clock rate counts towards the average rate once its uncertainty is at most this. */
 export const RATE_KNOWN_PPM = 5;
-/** The master sends a member its measured clock rate once its uncertainty is at most this, or after RATE_SLOTS_MIN measurement slots. */
+/** The master uses a member's measured clock rate once the rate's uncertainty is at most this, or after RATE_SLOTS_MIN sample slots. */
 export const RATE_UNKNOWN_PPM = 50;
 export const RATE_SLOTS_MIN = 16;
 /** A clock further than this from its master or reference is stepped: slewing one second takes half an hour. */

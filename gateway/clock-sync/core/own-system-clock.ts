@@ -1,7 +1,7 @@
 import type { SavedClock } from './saved-clock.ts';
 import { SYSTEM_TOLERANCE_MS } from './system-clocks.ts';
 
-/** The system clock is suspect if it is more than this behind the time saved by the previous run. */
+/** The system clock is presumed wrong if it is more than this far behind the time saved by the previous run. */
 const BEHIND_MS_MIN = 60_000;
 /** A saved time further ahead than this probably comes from a run with a wrong clock, and is ignored. */
 const BEHIND_MS_MAX = 30 * 86_400_000;
@@ -34,7 +34,7 @@ export class OwnSystemClock {
     return this.at(monotonicMs) < this.#plausibleSinceMs || this.recordAheadMs(monotonicMs) !== undefined;
   }
 
-  /** Call when NTP or an operator has set or confirmed the clock, which overrides the saved time. */
+  /** Discards the time saved by the previous run. Call it when NTP or an operator has set or confirmed the system clock. */
   confirm(): void {
     this.#recordedMs = undefined;
   }

@@ -7,7 +7,7 @@ export const savedClockSchema = z.object({
   frequencyPpm: z.number().min(-1_000).max(1_000),
   /** Whether the rate of mesh time had been averaged long enough to be stable. */
   isSettled: z.boolean(),
-  /** The mesh time of the last save. A system clock that starts before it is suspect. */
+  /** Mesh time at the last save. After a restart, a system clock that is well behind this time is presumed wrong. */
   lastMs: z.number().optional(),
   /** Present if an operator set the time. `aheadMs`: that time minus system time. `systemAheadMs`: system time minus monotonic time. */
   pin: z.object({ aheadMs: z.number(), systemAheadMs: z.number() }).optional(),

@@ -2,14 +2,14 @@ import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
 import { type AverageName, type AverageOptions, type ClockReading, faultTolerantAverage } from './average.ts';
 
 /*
- * What the system clocks of a site say about mesh time. NTP corrects each machine at its own moment, and any one of them may be wrong,
+ * Checks mesh time against the site's system clocks. NTP corrects each machine at a different moment, and any one may be wrong,
  * so the clocks vote: a time wins when more than half of the members show it. A clock that is evidently wrong abstains.
  */
 
-/** System clocks this close show the same time, and mesh time this close to theirs is not stepped. */
+/** System clocks within this distance count as agreeing. Mesh time within this distance of their majority is not stepped. */
 export const SYSTEM_TOLERANCE_MS = 2_000;
 
-/** A system clock. Its offset is against mesh time. */
+/** One member's system clock; `offsetMs` is its time minus mesh time. */
 export interface SystemClock extends ClockReading {
   /** Whether the clock is evidently wrong: it shows a time before this release, or before the last time that its node saved. */
   isSuspect: boolean;

@@ -4,7 +4,7 @@ import { timePacketKey } from '../../../core/clock-sync/mesh-time/index.ts';
 
 const KEYS_MAX = 4_096;
 
-/** Caches device keys, since deriving one takes three hashes. Only authenticated devices are cached, so others cost no memory. */
+/** Caches device keys, since deriving one takes three hashes. Only authenticated devices are cached, so forged names use no memory. */
 export class DeviceKeys {
   readonly #siteKey: string;
   readonly #proven = new Map<string, KeyObject>();

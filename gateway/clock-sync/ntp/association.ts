@@ -52,7 +52,7 @@ export type Rejection =
   | 'unsolicited'
   | 'bogusOrigin'
   | 'replay'
-  // Genuine responses that are unusable:
+  // The remaining reasons are for genuine responses to our request that cannot be used.
   | 'kissRate'
   | 'kissDeny'
   | 'kissOther'

@@ -37,7 +37,7 @@ export class ClockFilter {
     return sample.delayMs / 2 + sample.dispersionMs + sample.serverDistanceMs + driftMs;
   }
 
-  /** Adds a sample and drops older ones that contradict it, which happens after either clock is stepped. Returns the number dropped. */
+  /** Adds a sample, and drops older samples that contradict it, as after a step of either clock. Returns the number dropped. */
   add(sample: NtpSample): number {
     const nowMs = sample.atMonotonicMs;
     const reachMs = this.rootDistanceMs(sample, nowMs);

@@ -21,7 +21,7 @@ interface Bucket {
  */
 export class RateLimit {
   readonly #limits: RateLimits;
-  /** In least recently seen order. */
+  /** Token buckets by client address, least recently seen first. */
   readonly #buckets = new Map<string, Bucket>();
   #addressesForgotten = 0;
 

@@ -36,12 +36,12 @@ export interface ResponderCounters extends Record<PacketFault, number> {
   /** Packets not in client mode, such as other servers' responses. */
   wrongMode: number;
   kissedRate: number;
-  /** Requests dropped because the client had already received a RATE kiss. */
+  /** Requests dropped because the client had already been sent a RATE kiss-o'-death packet (NTP's "slow down"). */
   droppedRate: number;
 }
 
 export interface ResponderOptions {
-  /** Mesh time at a moment of the monotonic clock, present or just past. */
+  /** Converts a current or very recent monotonic time to mesh time. */
   meshAt(monotonicMs: number): MeshReading;
   monotonicMs(): number;
   rate?: RateLimits;

@@ -35,7 +35,7 @@ export function stampToMs(stamp: bigint): number {
 
 /** Converts ms to the short format, clamped to 0 to 65,536 s. Rounds up, because these values are error bounds. */
 export function shortOfMs(ms: number): number {
-  // The epsilon lets a decoded short round-trip despite floating-point error.
+  // Subtract an epsilon, so that floating-point error does not round a decoded value up when it is encoded again.
   return Math.min(SHORT_MAX, Math.max(0, Math.ceil(ms * SHORTS_PER_MS - 1e-6)));
 }
 

@@ -15,7 +15,7 @@ import type {
   UnansweredListener,
 } from './types.ts';
 
-/** The first sequence number grows by this much per ms, so that a driver restarted within the same boot does not reuse numbers. */
+/** The first probe sequence number is the monotonic time in ms times this, so that a restarted driver never reuses a number. */
 const SEQUENCES_PER_MS = 256;
 const SEQUENCE_MS_MAX = SEQUENCE_END / SEQUENCES_PER_MS / 2;
 

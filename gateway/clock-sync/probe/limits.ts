@@ -3,7 +3,7 @@ export interface ProbeLimits {
   timeoutMs: number;
   /** Maximum probes awaiting a reply, across all peers; further probes are not sent. */
   outstandingMax: number;
-  /** Finished probes to remember, so that late or duplicate replies can be classified. */
+  /** How many answered or timed-out probes to remember, so that a further reply can be classified as duplicate or late. */
   settledMax: number;
   /** Maximum probes per burst; the excess is not sent. */
   burstProbesMax: number;
@@ -12,8 +12,9 @@ export interface ProbeLimits {
   /** Rate limit for answering one peer's probes, and also the burst size. */
   probesPerSMax: number;
   /**
-   * Maximum event loop lag before a packet is timestamped. Handling a packet takes a few tenths of a millisecond with cold code;
-   * a limit of 1 rejects a few percent of probes sent 2 ms apart, and a third of those sent 1 ms apart.
+   * Maximum event loop lag before a packet is timestamped; a probe that waited longer is discarded. Handling a packet takes a few
+   * tenths of a millisecond with cold code, so a limit of 1 rejects a few percent of probes sent 2 ms apart, and a third of those
+   * sent 1 ms apart.
    */
   lagMsMax: number;
   /** How many distinct rejections (by reason, address and sender) are kept for the status page; the oldest is evicted. */

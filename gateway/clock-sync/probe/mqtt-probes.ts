@@ -19,7 +19,7 @@ export class MqttProbes extends CarriedProbes {
       send: (peer, bytes) => publish(meshTopic(own.site, peer, 'time'), bytes),
       onPacket: (listener) =>
         onMessage(ownTopic, (payload) => {
-          // Skip master and member messages, which share this topic.
+          // Skip the clock sync protocol's other messages (ask, report, adjust), which share this topic with probes.
           if (isSealed(payload)) return;
           listener({ bytes: Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength), address: ownTopic });
         }),

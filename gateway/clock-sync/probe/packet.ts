@@ -76,7 +76,7 @@ export interface Reply extends Head {
 
 type PacketFault = 'length' | 'magic' | 'version' | 'kind' | 'flags' | 'identity' | 'stamp' | 'tag';
 
-/** A fault includes the claimed sender if decoding got that far. */
+/** A decoded packet, or the reason it is invalid, with its claimed sender if decoding got that far. */
 export type Decoded = { packet: Probe | Reply } | { fault: PacketFault; sender?: GatewayIdentity };
 
 /**

@@ -34,7 +34,7 @@ interface Choice {
   why: string;
   sinceMs: number;
   unanswered: number;
-  /** When the better paths are tried next. */
+  /** When the more preferred network paths are next retried. */
   retryAtMs: number;
 }
 

@@ -39,7 +39,7 @@ export class Prober {
   readonly #sequences = new Map<string, number>();
   /** Probes awaiting a reply, by nonce, in send order. */
   readonly #outstanding = new Map<string, Outstanding>();
-  /** How probes ended, by nonce. */
+  /** Whether each recently finished probe was answered or timed out, by nonce. */
   readonly #settled = new Map<string, 'answered' | 'timedOut'>();
 
   constructor(options: ProberOptions) {

@@ -4,7 +4,7 @@ import { CarriedProbes, type CarriedProbesOptions } from './carried-probes.ts';
 const CHANNEL = 'clock-probe';
 
 export interface TransportProbesOptions extends CarriedProbesOptions {
-  /** Must use the same peer names as the probes. */
+  /** The connections to other gateways. Their peer names must match the names in the probes. */
   transport: Pick<Transport, 'send' | 'onFrame'>;
 }
 

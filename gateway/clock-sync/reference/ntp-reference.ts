@@ -97,7 +97,7 @@ export class NtpReference implements TimeReference {
   }
 
   #onChange(): void {
-    // Try for the first sample now: the last server that it was waiting for may just have failed.
+    // Try to produce the first reference sample now: the only NTP server that had not yet responded may just have failed.
     if (this.#listeners.last === undefined) this.#onSample();
     else this.#warn(this.#verdict(this.#options.clock.monotonicMs()));
   }
@@ -131,6 +131,6 @@ export class NtpReference implements TimeReference {
 }
 
 function unguessable(): bigint {
-  // 0 means "no timestamp" in NTP.
+  // Replace 0 with 1, because 0 means "no timestamp" in NTP.
   return randomBytes(8).readBigUInt64BE() || 1n;
 }

@@ -1,9 +1,9 @@
 import type { Clock } from '../../../core/time/index.ts';
 
-/** Clock.wallMs returns whole ms. */
+/** Resolution of Clock.wallMs, which returns whole milliseconds. */
 const WALL_RESOLUTION_MS = 1;
 const WIDTH_MS_ENOUGH = 0.005;
-/** Long enough to see the wall clock tick. */
+/** Time limit for sampling the wall clock; long enough to see it advance by one millisecond. */
 const SEARCH_MS_MAX = 3;
 const READINGS_MAX = 100_000;
 

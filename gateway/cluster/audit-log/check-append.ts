@@ -29,7 +29,7 @@ export function checkedAppend({ compare, success, failure }: Transaction): Trans
   check(publicKey !== undefined && hasGoodSignature(entry, publicKey), `invalid signature for ${author}`);
   const head = (of: { sequence: number; hash: string }) => JSON.stringify({ sequence: of.sequence, hash: of.hash });
   const expected: Operation[] = [
-    // No lease, or the entry would be deleted when the lease expires.
+    // Require puts without a lease, since a leased entry would be deleted when the lease expires.
     { op: 'put', key: entryKey(sequence), value: canonicalJson(entry) },
     { op: 'put', key: HEAD_KEY, value: head({ sequence, hash }) },
     ...authorChange(entry),

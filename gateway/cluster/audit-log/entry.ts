@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { isSignedBy, type SigningKey } from '../../../core/auth/index.ts';
 import { canonicalJson } from './canonical-json.ts';
 
-/** Lower-case hexadecimal, because base64 has several encodings of the same bytes. */
+/** Hashes and keys are lower-case hexadecimal, because base64 has several encodings of the same bytes. */
 const hashSchema = z.string().regex(/^[0-9a-f]{64}$/);
 const publicKeySchema = z.string().regex(/^[0-9a-f]{64}$/);
 
@@ -55,7 +55,7 @@ export function hasGoodSignature(entry: AuditEntry, publicKey: string): boolean 
   return isSignedBy(publicKey, statementOf(entry.hash), entry.signature);
 }
 
-/** Domain separation: a signature made for another purpose is invalid here. */
+/** The text to sign. Its prefix gives domain separation: a signature made for another purpose is invalid here. */
 function statementOf(hash: string): string {
   return `lattice ledger entry, version 1: ${hash}`;
 }

@@ -10,5 +10,5 @@ export const entryKey = (sequence: number): string => `${ENTRIES_PREFIX}${String
 export const authorKey = (author: string): string => `${AUDIT_LOG_PREFIX}authors/${author}`;
 /** Exists if the public key is permanently revoked. */
 export const revokedKey = (publicKey: string): string => `${AUDIT_LOG_PREFIX}revoked/${publicKey}`;
-/** Holds the root key once it has signed an entry after a rotation. */
+/** KV key that holds the new root public key once that key has signed an entry after a site key rotation. */
 export const CONFIRMED_ROOT_KEY = `${AUDIT_LOG_PREFIX}confirmed-root`;

@@ -11,7 +11,7 @@ import type { ConsensusOptions } from './types.ts';
 const LOADING_KEY = 'lattice/gateways-seed';
 const KEYS_IN_FLIGHT = 64;
 
-/** Loads a restored backup's keys into etcd, unless the prefix is in use. Rejects as the coordinator does. */
+/** Loads a restored backup's keys into etcd, unless the site's key prefix already holds other data. Rejects with etcd's errors. */
 export async function seedEtcd(
   etcd: Coordinator,
   { dataDir, log }: Pick<ConsensusOptions, 'dataDir' | 'log'>,

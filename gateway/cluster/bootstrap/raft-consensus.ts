@@ -29,7 +29,7 @@ export class RaftConsensus implements Consensus {
   readonly #leadership = new Leadership();
   readonly #stopped = new AbortController();
   #failure: unknown;
-  /** The member id under which this gateway last took part. */
+  /** The Raft member id that this gateway last had. */
   #memberId: number | undefined;
 
   constructor(config: RaftDriverConfig, options: ConsensusOptions) {
@@ -190,7 +190,7 @@ export class RaftConsensus implements Consensus {
     );
   }
 
-  /** Called when this gateway is in the group, possibly again under a new member id. */
+  /** Registers this gateway's disk id when it joins the Raft group, or rejoins under a new member id. */
   async #onMembers(): Promise<void> {
     const { status, disk } = this.#group;
     if (status === undefined || disk === undefined) return;

@@ -28,7 +28,7 @@ interface Compared {
   starts: string;
   allAtMs: number;
   toMs: number;
-  /** Whether the comparison covered all data from before the target's start, which it may have lost with its disk. */
+  /** Whether the comparison covered all data from before the target TSDB started, which a replaced disk would have lost. */
   isComplete: boolean;
 }
 
@@ -102,8 +102,8 @@ export class StoreRepairs {
     const before = this.#status.get(pair) as RepairStatus;
     const isDue = before.state === 'failed' || (last?.toMs ?? 0) < Math.max(this.#missedAtMs, nowMs - HOUR_MS);
     if (!isAll && !isDue && last.isComplete === isComplete) return 0;
-    // Whether queries may already have read the target without the missing data. Until it has caught up, its older data is not
-    // queried.
+    // Whether queries may already have read the target TSDB while data was missing. Its older data is not queried until it
+    // catches up.
     const wasAsked = last?.starts === starts && last.isComplete && !isDefaultOnly;
     this.#note(pair, { state: 'compares', reason: undefined });
     const counts = await repair(from, to, {

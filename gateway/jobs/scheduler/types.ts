@@ -22,7 +22,7 @@ export interface JobContext {
   isAskedFor: boolean;
 }
 
-/** Counted since this gateway started. */
+/** Counts of job runs by outcome, since this gateway started. */
 export interface JobCounters {
   succeeded: number;
   failed: number;

@@ -32,7 +32,10 @@ const bootRemovedSchema = z.strictObject({ kind: z.literal('boot-removed'), memb
 export const bootFrameSchema = z.discriminatedUnion('kind', [bootRequestSchema, bootResponseSchema, bootRemovedSchema]);
 export type BootResponse = z.infer<typeof bootResponseSchema>;
 
-/** `wait`: wait for more responses or, if the group knows the requester under another id or not at all, to be added. */
+/**
+ * What a member with an empty disk may do. `wait`: await more responses, or being added to the group. `begin`: bootstrap the
+ * group. `lostDisk`: the group knows this member by that other disk id.
+ */
 export type BootVerdict = 'wait' | 'begin' | { lostDisk: string };
 
 /**

@@ -116,7 +116,7 @@ export class Boot {
     this.#ask();
   }
 
-  /** Queries the other members until this one takes part and hears a leader. */
+  /** Keeps querying the other members until this member is active and has heard from a leader. */
   keepAsking(): void {
     if (!this.#isStopped) this.#asking ??= repeat(this.#options.clock, ASK_EVERY_MS, () => this.#ask());
   }
@@ -127,7 +127,7 @@ export class Boot {
     this.#stopListening?.();
   }
 
-  /** A newly added member learns its id from the leader's messages, provided that the leader knows it by no other disk. */
+  /** Lets a newly added member learn its id from the leader's messages, unless the leader has another disk id on record for it. */
   onRaftMessage({ type, to }: Message, peer: string): void {
     if (this.#isReady) return;
     const answer = this.#answers.get(peer);
@@ -238,8 +238,8 @@ export class Boot {
 }
 
 /**
- * The lowest unused id, for a member that its own snapshot no longer lists. No peer sends to that id, and the member's next id
- * will be greater.
+ * The lowest unused id, as a placeholder for a removed member that its own snapshot no longer lists. No peer sends to that id,
+ * and the member gets a higher one when it is added again.
  */
 function idWithout(members: readonly Member[]): NodeId {
   for (let id = 1; ; id++) if (!members.some((member) => member.id === id)) return id;

@@ -16,7 +16,10 @@ import type { Group, GroupEvents, GroupNodeDeps, GroupNodeOptions } from './type
 
 /** Size limit for a batch of proposals, to keep the message that forwards it to the leader small. */
 const PROPOSED_BYTES_MAX = 64 * 1024;
-/** An entry too large for a message could never commit and would block all later ones. Leaves room for proposals batched with it. */
+/**
+ * Size limit for one command: an entry too large for a Raft message could never commit, and would block all later entries. The
+ * margin is for other proposals in the same batch.
+ */
 const COMMAND_BYTES_MAX = MESSAGE_BYTES_MAX - 2 * PROPOSED_BYTES_MAX;
 /** Retry interval after a disk failure. */
 const RETRY_MS = 2_000;
@@ -237,7 +240,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     }
   }
 
-  /** Deletes the storage, which belongs to the old id, and waits to be added under a new one. */
+  /** Handles removal from the group: deletes the Raft storage, which belongs to the old member id, and waits to be added again. */
   #onRemoved(): void {
     const { status } = this;
     if (status === undefined) return;
@@ -265,7 +268,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     }
   }
 
-  /** Stays out of the group and keeps its files until a peer has replaced this member. Then it starts empty under the new id. */
+  /** Keeps this damaged member out of the group until a peer has replaced it. Returns a function that restarts it with empty storage. */
   async #awaitReplacement(): Promise<() => Promise<void>> {
     const { directory, name, initialMembers } = this.#options;
     const { clock, fs = nodeLogFs } = this.#deps;

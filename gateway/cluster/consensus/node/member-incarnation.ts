@@ -17,7 +17,7 @@ const HEARTBEAT_TICKS = 2;
 const IDLE_TICK_MS = 5_000;
 const CHECKPOINT_AGAIN_MS = 2_000;
 
-/** Effects passed on to the GroupNode. The incarnation handles `persist`, `checkpoint` and `send` itself. */
+/** Replica effects that are forwarded to the GroupNode. MemberIncarnation handles `persist`, `checkpoint` and `send` itself. */
 export type ForwardedEffect = Exclude<ReplicaEffect, { type: 'persist' | 'checkpoint' | 'send' }>;
 
 export interface MemberIncarnationOptions {
@@ -35,7 +35,7 @@ export interface MemberIncarnationOptions {
   onRemoved: () => void;
   /** The disk may have lost writes, so storage must be reopened. */
   onDiskFailed: (error: unknown) => void;
-  /** An invariant is broken. */
+  /** Called when the replica throws because a Raft invariant is violated. */
   onBroken: (error: unknown) => void;
 }
 
@@ -170,7 +170,7 @@ export class MemberIncarnation {
     if (this.#isOver) return;
     const isLeaderless = this.#replica?.hasLeader === false;
     if (isLeaderless) this.#boot?.keepAsking();
-    // Restart a long tick, so that an election after a crash, a new member or a new lease does not wait for it to end.
+    // Cut a long (steady-state or idle) tick short, so that an election, a new member or a new lease does not wait for it to end.
     if ((this.#isSteadyTick && isLeaderless) || (this.#isIdleTick && this.#wasActive)) this.#armTick();
   }
 

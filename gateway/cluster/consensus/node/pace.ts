@@ -3,7 +3,7 @@ import type { Message, NodeId } from '../raft/index.ts';
 /** The election timeout is kept at this multiple of the expected gap between messages from a healthy peer. */
 const SILENCES_PER_ELECTION = 3;
 const STRETCH_MAX = 20;
-/** Half-life of a measured gap. */
+/** Half-life with which a measured gap between a peer's messages decays. */
 const HALF_LIFE_MS = 5_000;
 /** Messages that count as heartbeats between a leader and its followers. */
 const HEARTBEAT_TYPES = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'MsgHeartbeatResp', 'MsgAppResp']);
@@ -75,7 +75,7 @@ export class Pace {
     return { lengthMs, electionTicks: lengthMs / stretchedMs };
   }
 
-  /** A tick counts for its nominal length, however late it ends. */
+  /** Elapsed time for measuring message gaps. A late tick counts only its nominal length, so stalls of this process are excluded. */
   #countedUntil(nowMs: number): number {
     return this.#countedMs + Math.min(this.#tick.lengthMs, nowMs - this.#tick.startMs);
   }

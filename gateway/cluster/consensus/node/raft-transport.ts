@@ -121,7 +121,7 @@ export class RaftTransport {
   }
 
   #take(message: Message, peer: string): void {
-    // These types are never forwarded, so `from` identifies the peer.
+    // Record which peer has this member id. These message types are never forwarded, so `from` is the peer's own id.
     if (SENT_DIRECTLY.has(message.type)) this.#heard.set(message.from, peer);
     this.#options.onMessage(message, peer);
   }

@@ -17,7 +17,7 @@ const CHANNEL = 'raft-rejoin';
 const REPORT_EVERY_MS = 500;
 const CHANGE_TIMEOUT_MS = 10_000;
 
-/** `incident` distinguishes a repeated report from new damage. */
+/** Frames of the rejoin protocol. `incident` is a random id that distinguishes a repeated damage report from new damage. */
 const frameSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('damaged'), incident: z.number() }),
   z.object({ kind: z.literal('replaced'), incident: z.number(), formerId: z.int().min(1) }),

@@ -47,7 +47,7 @@ export async function salvageSoleMember(options: SalvageOptions): Promise<void> 
   if (saved !== undefined) machine.restore(saved.state);
   for (const { type, data, index } of entries)
     if (type === 'EntryNormal' && data.length > 0) machine.apply(data, index);
-  // A group's first entry has index 2.
+  // The last index that the snapshot covers. Without a snapshot it is 1, because a group's first log entry has index 2.
   const covered = snapshot?.metadata.index ?? 1;
   const lastIndex = entries.at(-1)?.index ?? covered;
   await options.onLoss({

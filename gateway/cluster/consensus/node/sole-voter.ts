@@ -25,7 +25,7 @@ export async function forceSoleVoter(
     if (own === undefined || others.length === 0) return;
     if (gone !== 'all' && !others.every((other) => gone.includes(other.name))) return;
     const steps: ConfChangeSingle[][] = [
-      // Leaves a joint configuration; a no-op outside one.
+      // An empty change makes the group leave a joint configuration, and does nothing if it is not in one.
       [],
       [{ type: 'ConfChangeAddNode', nodeId: own.id }],
       ...others.map(({ id }): ConfChangeSingle[] => [{ type: 'ConfChangeRemoveNode', nodeId: id }]),

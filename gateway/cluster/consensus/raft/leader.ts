@@ -69,7 +69,7 @@ function handleAppendAccepted(raft: Raft, message: Message, progress: Progress):
       progress.becomeReplicate();
       break;
     case 'StateSnapshot':
-      // Any snapshot that the follower applied will do, as long as our log continues from it.
+      // Resume replication if our log continues from the snapshot that the follower applied, even if we sent a different one.
       if (progress.match + 1 >= raft.log.firstIndex()) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -112,7 +112,7 @@ function handleAppendRejected(raft: Raft, message: Message, progress: Progress):
 
 function handleSnapshotStatus(raft: Raft, message: Message, progress: Progress): void {
   if (progress.state !== 'StateSnapshot') return;
-  // Clear this before becomeProbe, which would otherwise probe from the snapshot that never arrived.
+  // After a failure, clear pendingSnapshot first, or becomeProbe would resume from a snapshot that never arrived.
   if (message.reject) progress.pendingSnapshot = 0;
   progress.becomeProbe();
   // After a success, wait for the follower's MsgAppResp. After a failure, retry at the next heartbeat.

@@ -12,7 +12,7 @@ export class Changer {
   readonly #tracker: ProgressTracker;
   readonly #lastIndex: number;
 
-  /** lastIndex is the end of the log, where a new member is probed first. */
+  /** `lastIndex` is the leader's last log index, at which replication to a new member is first attempted. */
   constructor(tracker: ProgressTracker, lastIndex: number) {
     this.#tracker = tracker;
     this.#lastIndex = lastIndex;
@@ -130,7 +130,7 @@ export class Changer {
       next: Math.max(this.#lastIndex, 1),
       inflights: this.#tracker.newInflights(),
       isLearner,
-      // Otherwise the next quorum check might count the member as inactive before it could respond.
+      // Start as active, or the next quorum check might count the new member as inactive before it could respond.
       recentActive: true,
     });
   }
