@@ -19,7 +19,10 @@ function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, d
   return Math.max(nowS(clock), records.get(device)?.issue ?? 0, lockOuts.get(device) ?? 0) + 1;
 }
 
-/** Resolves with the new password's issue number, which no earlier removal or lock-out revokes. Throws USAGE, ACCOUNT_EXISTS. */
+/**
+ * Creates a device account. Resolves with its password's issue number (creation time in Unix seconds), which is high enough to
+ * escape earlier revocations. Throws USAGE, ACCOUNT_EXISTS.
+ */
 export function addDevice<C extends Certificate>(
   editor: AccountEditor,
   device: string,
@@ -31,7 +34,7 @@ export function addDevice<C extends Certificate>(
   return issueCredentials(editor, device, { issue, acl: options.acl }, options);
 }
 
-/** Revokes the earlier passwords and certificates. */
+/** Issues new credentials for the device, and revokes its earlier passwords and certificates. */
 export function rotateDevice<C extends Certificate>(editor: AccountEditor, device: string, options: IssueOptions<C>) {
   const issue = nextIssue(editor, device);
   return issueCredentials(editor, device, { issue, issuedSince: issue }, options);
@@ -61,7 +64,7 @@ export async function removeDevice(editor: AccountEditor, device: string): Promi
   const retained = await editor.retained([`${MESH_ROOT}/${site}/${device}/#`, ...discoveryFilters(site, device)]);
   const topics = new Set(retained.flatMap((messages) => [...messages.keys()]));
   await Promise.all([...topics].map((topic) => editor.publish(topic, '', true)));
-  // Published at each broker, so that it queues behind the device's last readings on every path to a gateway.
+  // Publish the removal at each broker, so that it queues behind the device's last readings on every path to a gateway.
   await editor.publish(meshTopic(site, device, 'removed'), '{}', false);
   await untilIssue(editor.clock, issue);
 }
@@ -70,7 +73,10 @@ function nowS(clock: Clock): number {
   return Math.floor(clock.wallMs() / 1_000);
 }
 
-/** Waits for the clock to reach the issue number (Unix seconds), because `flash` and `lock-out` take theirs from the clock. */
+/**
+ * Waits until the clock reaches `issue` (a creation time in Unix seconds), because `flash` and `lock-out` date passwords and
+ * revocations by the clock.
+ */
 function untilIssue(clock: Clock, issue: number): Promise<void> {
   return delay(clock, Math.min(2_000, Math.max(0, issue * 1_000 - clock.wallMs())));
 }

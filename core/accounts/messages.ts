@@ -38,13 +38,13 @@ export function applyAccountMessage(scope: AccountScope, topic: string, payload:
   return false;
 }
 
-/** The lowest issue number that a lock-out accepts; undefined if it was lifted. */
+/** Parses a lock-out message. Returns the oldest password creation time (Unix seconds) still accepted; undefined if it was lifted. */
 export function issuedSinceIn(payload: Buffer): number | undefined {
   if (payload.length === 0) return undefined;
   try {
     return deviceAccessSchema.parse(JSON.parse(payload.toString('utf8'))).issuedSince;
   } catch {
-    // A malformed lock-out still revokes the plain derived password.
+    // Treat a malformed lock-out as 0, which still revokes the device's password that has no creation time.
     return 0;
   }
 }

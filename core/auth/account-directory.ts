@@ -27,12 +27,12 @@ export class AccountDirectory {
     return this.#records;
   }
 
-  /** By device, the lowest issue number that `device lock-out` still accepts. */
+  /** The cutoffs set by `device lock-out`, by device: passwords created before this time (Unix seconds) are revoked. */
   get lockOuts(): ReadonlyMap<string, number> {
     return this.#lockOuts;
   }
 
-  /** Whether a device password with this issue number (undefined: a plain derived password) is revoked. */
+  /** Whether a device's password is revoked. `issue` is its creation time in Unix seconds, or undefined if it has none. */
   isRevoked(device: string, issue: number | undefined): boolean {
     return isLockedOut(issue, this.#records.get(device)?.issuedSince) || isLockedOut(issue, this.#lockOuts.get(device));
   }

@@ -24,9 +24,9 @@ export const recordSchema = z.looseObject({
   role: z.enum(['operator', 'reader', 'client', 'device']),
   /** Set only for users, because device passwords are derived from the site key. */
   passwordHash: accountSchema.shape.passwordHash.or(z.string().refine(parseMosquittoHash)).optional(),
-  /** Device passwords with a lower issue number, or none, are revoked. */
+  /** Device passwords created before this time (Unix seconds), or without a creation time, are revoked. */
   issuedSince: z.int().optional(),
-  /** The issue number of the last password that a command printed. */
+  /** The creation time (Unix seconds) of the device's newest password. It serves as a generation number for revocation. */
   issue: z.int().optional(),
   certificate: z.string().optional(),
   acl: grantsSchema.optional(),
@@ -48,7 +48,7 @@ export function escapeUsername(username: string): string {
   return username.replace(/[%/+#]/g, encodeURIComponent);
 }
 
-/** Reads and verifies account records, but cannot make one: a secret and a public key, joined by a dot. */
+/** Derives the key that decrypts and verifies account records but cannot sign them: a secret and a public key, joined by a dot. */
 export function accountKeyOf(siteKey: string): string {
   return `${secretOf(siteKey)}.${signerOf(siteKey).publicKey}`;
 }

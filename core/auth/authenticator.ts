@@ -128,8 +128,8 @@ export class Authenticator {
     const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role]);
     const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
     const cached = this.#results.get(mac);
-    // Skip deriving machine passwords for a cached user login, which a fleet may share. Failures derive them, to keep timing
-    // equal.
+    // Skip the machine password check if this user login is cached as valid, since a whole fleet may share it. Cached failures
+    // still run the check, so that timing reveals nothing.
     const machine = cached?.outcome === 'known' ? undefined : this.#machine(username, password);
     if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
     const waitMs = this.#throttle.waitMs(address, username);
@@ -138,7 +138,8 @@ export class Authenticator {
   }
 
   #machine(username: string, password: string): Identity | undefined {
-    // Slashes are reserved for deriving issued passwords; see issued-passwords.ts.
+    // Reject names with a slash, which is the separator in the input from which device passwords are derived; see
+    // issued-passwords.ts.
     if (username.includes('/')) return undefined;
     const { siteKey, credentials } = this.#keys;
     if (siteKey === undefined) return credentials && verifiedMachine(credentials, username, password);
@@ -193,8 +194,8 @@ export class Authenticator {
 }
 
 /**
- * The holder of a previous key can derive any password from it. Reject future issue numbers, which would escape revocation, and
- * process names, which would share a gateway's sessions.
+ * Whether a device password may come from before the key was replaced. The old key's holder can derive any password, so reject
+ * later creation times, which would escape revocation, and process names, which would share a gateway's sessions.
  */
 function couldIssue({ replacedMs }: PreviousSiteKey, device: string, issue = 0): boolean {
   return issue * 1_000 <= replacedMs && !isProcessName(device);

@@ -56,7 +56,7 @@ export function consoleCredentials(keys: SiteKeyRing): Credentials {
   };
 }
 
-/** `writers`: the names of the gateways and of the stores in its group. */
+/** Derives a store's credentials. `writers` names the gateways, and the stores that it replicates with. */
 export function storeCredentials(keys: SiteKeyRing, name: string, writers: readonly string[]): Credentials {
   const { siteKey } = keys;
   // Also accept each writer's gateway password, which a process configured by hand with the site key logs in with.

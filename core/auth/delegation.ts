@@ -41,7 +41,7 @@ export function verifyDelegation(keys: KeySource, header: string, request: Deleg
 }
 
 function macOf({ credentials, siteKey }: KeySource, body: string, { method, url }: DelegatedRequest): string {
-  // Without a session key, gateways reject the signature.
+  // Fall back to an empty key if there is no session key; gateways then reject the signature.
   const key =
     siteKey === undefined ? (credentials?.sessionKey ?? '') : derivedPassword(siteKey, 'console', 'session-key');
   return createHmac('sha256', key).update(`lattice delegation\n${method} ${url}\n${body}`).digest('base64url');

@@ -18,12 +18,15 @@ export function issueOf(siteKey: string, device: string, password: string): numb
   return equalSecrets(mac, macOf(siteKey, device, issue)) ? issue : undefined;
 }
 
-/** `issue` is undefined for a plain derived password; `issuedSince` is undefined if there is no lock-out. */
+/**
+ * Whether a password created at `issue` is revoked by the cutoff `issuedSince`. Any cutoff revokes a password without a creation
+ * time.
+ */
 export function isLockedOut(issue: number | undefined, issuedSince: number | undefined): boolean {
   return issuedSince !== undefined && (issue === undefined || issue < issuedSince);
 }
 
-/** Cannot collide with an account's password, because account names have no slash. */
+/** The MAC part of a device's password. Its input has slashes, which account names cannot, so it never equals an account's password. */
 function macOf(siteKey: string, device: string, issue: number): string {
   return derivedPassword(siteKey, 'device', `issue/${issue}/${device}`);
 }

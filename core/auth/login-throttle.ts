@@ -70,7 +70,7 @@ export class LoginThrottle {
   }
 }
 
-/** Hashed, because unauthenticated clients can send names of up to 64 KiB. */
+/** Builds a throttle key. The name is hashed, because unauthenticated clients can send names of up to 64 KiB. */
 function nameKey(network: string, username: string): string {
   return `${network} ${hash('sha256', username, 'base64')}`;
 }

@@ -43,7 +43,7 @@ export class ByteReader {
     let byte = 0x80;
     for (let shift = 0; byte >= 0x80 && at < bytes.length && shift <= 49; shift += 7) {
       byte = bytes[at++] as number;
-      // Shifts are limited to 32 bits; larger values are rare.
+      // Multiply instead of shifting from bit 28 on, because JavaScript shifts are limited to 32 bits.
       value = shift < 28 ? value | ((byte & 0x7f) << shift) : value + (byte & 0x7f) * 2 ** (shift - 28) * TWO_POW_28;
     }
     if (byte >= 0x80 || value > max) throw this.#fault('A number is truncated or out of range.');

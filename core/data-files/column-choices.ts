@@ -35,7 +35,7 @@ export class ColumnChoices {
     return { name: last('rename'), unit: last('unit'), isDropped: last('drop') !== undefined };
   }
 
-  /** Whether the user dropped the column. For a column that is kept, its options are not marked as used; see checkUsed. */
+  /** Whether the user dropped the column. Asking about a kept column does not mark its options as used for checkUsed. */
   isDropped(column: string): boolean {
     const isNamed = this.#given.some(
       (each) => each.option === 'drop' && comparable(each.column) === comparable(column),
@@ -43,7 +43,7 @@ export class ColumnChoices {
     return isNamed && this.of(column).isDropped;
   }
 
-  /** Throws FILE_INVALID if an option names a column that `of` was never asked for. */
+  /** Throws FILE_INVALID if a `rename`, `unit` or `drop` option matched none of the columns that were looked up. */
   checkUsed(available: readonly string[]): void {
     const unused = this.#given.find(({ isUsed }) => !isUsed);
     if (unused === undefined) return;

@@ -106,7 +106,7 @@ function detectEncoding(raw: string, line: number, report: FileReport): string {
   if (/[\x80-\xff]{4}|[\x81\x8d\x8f\x90\x9d]/.test(raw)) {
     throw report.error(`the text is not UTF-8; set ${option}, such as windows-1251, gbk or shift_jis`, line);
   }
-  // Without `stream`, some Node.js versions decode this as ISO 8859-1.
+  // Pass `stream`, because without it some Node.js versions decode Windows-1252 as ISO 8859-1.
   const text = new TextDecoder('windows-1252').decode(bytes, { stream: true });
   report.warn(`not UTF-8, read as Windows-1252; ${option} overrides this`, line, text);
   return text;

@@ -2,7 +2,7 @@ import { converterOf, isUnit } from '../protocol/index.ts';
 
 /** A heading's quantity in the metric table. */
 export interface Quantity {
-  /** Such as `temperature`, or `indoor.temperature` if the heading says more. */
+  /** The metric name, such as `temperature`, or `indoor.temperature` if the heading has a qualifier. */
   metric: string;
   /** The unit; empty if the heading states none. */
   unit: string;

@@ -44,7 +44,8 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
     throw new LatticeError('REFUSED_FOR_SAFETY', `${key.file} is inside the folder that it encrypts; move it out.`);
   }
   const { parts, logs, files } = contentsOf(dataDir);
-  // Only check the key of a store's catalogue, the one file that shows it in a backup. The store encrypts its files itself.
+  // For a store, only verify that its catalogue (the one file in a backup that identifies the key) has this key. The store
+  // encrypts its own files.
   for (const path of parts.map((part) => join(part, 'catalogue.db'))) if (existsSync(path)) isPlain(path, key);
   const plainFiles = files.filter((path) => isPlain(path, key));
   const plainLogs: string[] = [];
@@ -57,7 +58,7 @@ export async function useEncryption(options: EncryptionOptions): Promise<boolean
 
   const unlocks: (() => Promise<void>)[] = [];
   try {
-    // Locking fails if a process is running in the folder.
+    // Lock every log, which fails if a process is running in the folder.
     for (const log of logs) unlocks.push(await nodeLogFs.lock(log));
     await makePrivateDirectory(dataDir);
     const keyId = key.id.toString('hex');

@@ -18,7 +18,7 @@ export interface Damage {
 }
 
 const FILE = 'damage.json';
-/** Notices beyond this number are dropped; the process is already reported as damaged. */
+/** The most damage notices kept. Further ones are dropped, since the process is already reported as damaged. */
 const NOTICES_MAX = 20;
 const noticeSchema = z.object({ code: z.string(), file: z.string(), lost: z.string() });
 const fileSchema = z.object({ notices: z.array(noticeSchema).min(1) });

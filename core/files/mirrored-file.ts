@@ -14,7 +14,7 @@ import { isRefusedData, readProtectedFileSync, writeProtectedFile } from './prot
 export interface MirrorOptions extends EditRules {
   /** Leaves the file unencrypted, even in an encrypted folder. */
   isPlain?: boolean;
-  /** Users are told to delete the file, so a missing one is not restored. */
+  /** If set, a missing file is not restored from its mirror, because users may delete it on purpose. */
   isDeletable?: boolean;
   /** Receives a warning for each repair. */
   log?: { warn(fields: object, message: string): void } | undefined;
@@ -60,7 +60,8 @@ export async function loadMirrored<T>(
       const message = `${path} was damaged or missing; restoring it from its mirror. To force an edit, delete ${path}${MIRROR_SUFFIX} first.`;
       options.log?.warn({ code: 'DATA_DAMAGED', file: path }, message);
       await writerOf(options)(path, found.content);
-      // Rewrite the mirror too, or the newer file would look edited.
+      // Rewrite the mirror too; otherwise the restored file would be newer than it, and later damage could pass for a user's
+      // edit.
       if (options.isEdit !== undefined) await writeMirror(path, found.content, options);
     }
   } catch (error) {
@@ -86,7 +87,7 @@ interface Inspection {
 }
 
 function inspect(path: string, { isDeletable, isEdit, isHandWritten }: MirrorOptions): Inspection {
-  // Read in the reverse order of the writes, so that the file is never the older of the two.
+  // Read the mirror first (writes do the file first), so that a concurrent write never makes the file the older of the two.
   const mirrored = readMirror(path + MIRROR_SUFFIX);
   try {
     const content = readProtectedFileSync(path);

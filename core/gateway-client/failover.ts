@@ -1,7 +1,7 @@
 import { errnoOf, fetchFaultOf, LatticeError } from '../errors/index.ts';
 
 const NOT_CONNECTED = new Set<unknown>(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT']);
-/** For each list of gateways, the index to try first. Staying with one lets a caller read its own changes. */
+/** For each list of gateways, the index to try first. Sticking to one gateway gives the caller read-your-writes consistency. */
 const preferred = new WeakMap<object, number>();
 
 /** Whether `fetch` failed before it had a connection. An established one can also end in EHOSTUNREACH or ETIMEDOUT. */

@@ -4,8 +4,8 @@ type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
 interface Details {
   /**
-   * The lowest role that may call it; by default `reader` for GET, otherwise `operator`. `device` adds devices to the readers.
-   * `admin` is an operator, at a gateway whose `admin` settings accept the caller.
+   * The lowest role that may call the operation; by default `reader` for GET, otherwise `operator`. `device` admits devices as
+   * well as readers. `admin` needs an operator whom the gateway's `admin` settings allow.
    */
   access?: 'public' | 'device' | 'reader' | 'operator' | 'admin';
   /**

@@ -4,8 +4,8 @@ import { type InputRule, type InputsConfig, ruleSchema } from './config.ts';
 import { fillTemplate } from './pattern.ts';
 
 /*
- * Rules that `lattice input add` adds at run time. Each broker stores them with the range of its journal in which they were in
- * force. Gateways get those ranges with the messages, so no clock, delay or later change affects how a message is decoded.
+ * Decoding rules that `lattice input add` adds at run time. Each broker records the range of journal sequence numbers to which
+ * each rule applies, and sends those ranges to gateways with the messages. So no clock, delay or later change affects decoding.
  */
 
 export const ADDED_RULES_MAX = 200;

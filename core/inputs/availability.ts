@@ -23,7 +23,7 @@ export function confirmDevice({ declared, recent }: RoutedMessage): Pick<Report,
   try {
     declared.set('isDevice', true);
   } catch {
-    // The declaration store is full. Keep the reading; the availability is then reported with each one.
+    // Ignore a full decoder state store, so that the reading is kept. Availability is then reported with every reading.
   }
   const availability = recent.get<Availability>('availability');
   return availability === undefined ? {} : { availability };

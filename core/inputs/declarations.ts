@@ -8,7 +8,7 @@ export interface DeclarationStore {
   get(scope: string, name: string): unknown;
   /** An undefined value deletes the entry. Throws a LatticeError if a size limit is reached. */
   set(scope: string, name: string, value: unknown): void;
-  /** When a field of the device (`site/device`) last got a new value; undefined if it has no such field. */
+  /** When the device (`site/device`) last reported a new value for the field; undefined if it has no such field. */
   changedMs?(device: string, name: string): number | undefined;
   /** The current time, on the same clock as the messages' receive times. */
   nowMs?(): number;
@@ -16,7 +16,7 @@ export interface DeclarationStore {
 
 /** The prefix of a device's own scope, `device/{site}/{device}`, whose entries are deleted with the device. */
 export const DEVICE_SCOPE = 'device/';
-/** Prefixes a declaration's name to form the key of its History. The current value has a separate entry, which 0.2.0 reads too. */
+/** The key prefix for a stored value's earlier versions. The current value stays in its own entry, which release 0.2.0 reads too. */
 export const HISTORY_PREFIX = '\0';
 
 type Timing = Pick<InputMessage, 'receivedMs' | 'isTrial'> & { era?: ClockEra | undefined };
@@ -24,7 +24,7 @@ type Version = [sinceMs: number, value?: unknown];
 type History = [currentSinceMs: number, ...earlier: Version[]];
 
 const EARLIER_VERSIONS_MAX = 3;
-/** A declaration dated further in the future indicates a wrong clock, here or at its source, so its history is discarded. */
+/** The tolerated clock skew. A stored value dated further in the future indicates a wrong clock, so its version history is discarded. */
 const CLOCK_SKEW_MS_MAX = 5_000;
 const VOLATILE_ENTRIES_MAX = 10_000;
 
@@ -85,8 +85,8 @@ export class Access implements Basis {
 }
 
 /**
- * The declarations of one account, decoder and shard key, as of a message's receive time. A message that is read again after a
- * crash or failover therefore gives the same points, and cannot undo a later declaration.
+ * Versioned decoder state (units, aliases) for one account, decoder and shard key, as of a message's receive time. A message that
+ * is replayed after a crash or failover therefore decodes the same, and cannot overwrite newer state.
  */
 export class Declarations {
   readonly #access: Access;

@@ -24,8 +24,8 @@ export interface Descriptor<Name extends string> {
   /** Enables cached decoding plans; without these rules, gateways decode every message in full. */
   payloadRules?: PayloadRules;
   /**
-   * The ACL must cover every topic that the firmware publishes, since a forbidden publish closes its connection. `%u` is the
-   * username.
+   * The topic filters that the firmware's account may publish to (`%u` is the username). They must be complete, since a forbidden
+   * publish closes the connection.
    */
   publish: string[];
   subscribe: string[];

@@ -23,8 +23,8 @@ export const PAYLOAD_RULES: ReadonlyMap<string | undefined, PayloadRules | undef
 );
 
 /**
- * Creates the decoder for all topics outside `mesh/v1/`. `onUnread` gets messages that were ingested for discovery but never
- * announced.
+ * Creates the decoder for all topics outside `mesh/v1/`. `onUnread` gets the messages that match no decoder, rule or Home
+ * Assistant discovery message.
  */
 export function createInputs(
   config: InputsConfig,
@@ -59,7 +59,7 @@ function createDecoder(
     const route = routeOf(topic);
     const access = new Access(store, message, PAYLOAD_RULES.get(route?.input) !== undefined);
     const scopeOf = (input: string, key: string): Pick<RoutedMessage, 'declared' | 'recent'> => {
-      // With the account in the scope, nobody can declare units or aliases for another's device.
+      // Scope decoder state by account, so that no account can set units or aliases for another account's devices.
       const scope = `${input}/${account}/${key}`;
       return { declared: new Declarations(access, scope), recent: recentOf(access, recentStore, scope) };
     };

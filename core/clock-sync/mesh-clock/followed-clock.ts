@@ -114,7 +114,7 @@ export class FollowedClock implements Clock {
     if (!this.#isRunning) return;
     const { ask, onNote } = this.#options;
     const nowMs = this.monotonicMs();
-    // Before the first synchronisation this clock shows system time; measure how far that was set since the follower started.
+    // Measure how far the system clock has jumped, to correct the reported first step: until then, this clock shows system time.
     const movedMs = this.isSynchronised ? 0 : this.#options.clock.wallMs() - this.#follower.at(nowMs).ms;
     for (const effect of this.#follower.step(event, nowMs)) {
       if (effect.type === 'ask') ask(effect.server, effect.question);

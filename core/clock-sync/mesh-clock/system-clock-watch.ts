@@ -40,7 +40,10 @@ export class SystemClockWatch {
     this.#pollTimer = undefined;
   }
 
-  /** The system time, with a jump hidden until onJump has reported it, so that each timestamp is clearly before or after it. */
+  /**
+   * The system time, but ignoring a clock jump until onJump has reported it, so that each timestamp is clearly before or after
+   * the jump.
+   */
   wallMs(): number {
     const { clock } = this.#options;
     const wallMs = clock.wallMs();

@@ -178,7 +178,7 @@ export class LineTracker {
     this.#rate = { skew, uncertainty };
   }
 
-  /** Drops the older half of the window, to converge quickly on the new state. */
+  /** Drops the older half of the samples after a contradiction, so that the estimate adapts quickly to the changed clock. */
   #dropOlderHalf(): void {
     this.contradictions += 1;
     const newest = this.#slots.at(-1);

@@ -44,8 +44,8 @@ export interface Stretch extends Line {
 }
 
 /**
- * The elapsed terms are summed first. Added to the epoch time separately, each would be rounded to a quarter of a microsecond,
- * and close readings could go backwards.
+ * A segment's time at monotonicMs. The elapsed terms are summed first: added to the epoch time separately, each would be rounded
+ * to a quarter of a microsecond, and close readings could go backwards.
  */
 export function stretchAt({ atMs, shownMs, rate, slew, slewUntilMs }: Stretch, monotonicMs: number): number {
   const slewedMs = Math.min(monotonicMs, slewUntilMs) - atMs;

@@ -61,7 +61,8 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     candidates.filter(({ separator, header, data }) => separator !== ' ' || data[0]?.width === header.width),
     ({ separator, header, data }) => {
       const isTable = header.cells.length > 1 && data.some(({ width }) => width > 1);
-      // Tables with a time heading rank equally, so the first one wins; the reader checks later headers against it.
+      // Rank the candidate tables. Those with a time heading tie, so the first wins; later headers are checked against it when
+      // read.
       const isDated = data[0]?.cells.some(parseDate) ?? false;
       const size = namesTime(header) ? [0, 0, 0] : [header.cells.length, isDated, data.length];
       return [isTable && separator !== ' ', isTable, namesTime(header), ...size];

@@ -36,7 +36,7 @@ const PARTS = /^([+-]?)([.,]?\d(?:[\d.,' ]*[\d.])?)(e[+-]?\d+)?(-?) ?(.*)$/i;
 const POINT = /^(?:\d*|[1-9]\d{0,2}(?:[,' ]\d{3})+|[1-9]\d?(?:,\d\d)+,\d{3})(?:\.\d*)?$/;
 const COMMA = /^(?:\d*|[1-9]\d{0,2}(?:[.' ]\d{3})+)(?:,\d+)?$/;
 const CELL_LENGTH_MAX = 64;
-/** A double holds this many digits exactly, so one division by a power of ten rounds correctly. */
+/** The most digits that a double holds exactly; up to this, one division by a power of ten gives the correctly rounded value. */
 const EXACT_DIGITS = 15;
 const MINUS = 0x2d;
 const ZERO = 0x30;

@@ -205,12 +205,13 @@ export class SeriesFinder {
     const recurs = labels.size * 2 <= steps + this.#last.size;
     if (!recurs && (!isText || steps >= FEW_ROWS || key === 'id')) return undefined;
     const isNamed = ID.test(key) || METRIC.test(key) || (isText && PLACE.test(key));
-    // Distrust the heading if there is a device column already (a device may move or be renamed), or if integers may be readings.
+    // Do not rely on the heading alone if there is already a device column (a device may move or be renamed), or if the column's
+    // integers may be measurements.
     const isDetail = this.#columns.device.length > 0 && !METRIC.test(key) && !/sensor|probe|channel|meter/.test(key);
     if (isNamed && !isDetail && (isText || /id$|n[or]$|number|serial|channel/.test(key))) return 'sure';
     const isState = !isNamed && (STATE.test(key) || all.some((label) => STATE_WORD.test(label)));
-    // Whether each label has its own smooth series. Integers need `within > 0`, or a raw reading beside its converted value would
-    // pass.
+    // Whether values change less within one label than across labels. Integer labels must also show some change, or a column of
+    // raw readings beside their converted values would pass.
     const isSmooth = returns.within < returns.across / 2 && (isText || (returns.within > 0 && labels.size <= FEW_ROWS));
     const shares = switches[1] * 10 >= steps && switches[1] >= tied * (isNamed || isSmooth ? 0.1 : 0.95);
     const against = forward - switches[2] >= backward - switches[0] ? 0 : 2;

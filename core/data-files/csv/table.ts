@@ -13,7 +13,7 @@ import { SeriesFinder } from './series-finder.ts';
 import { TimeColumn, type TimeOptions } from './time-column.ts';
 import { ValueColumn } from './value-column.ts';
 
-/** Half of the fields that the store allows in one measurement by default. */
+/** The most metrics in a file: half of the store's default limit on fields per measurement. */
 const METRICS_MAX = 500;
 const DEVICES_MAX = 100_000;
 
@@ -49,8 +49,8 @@ export interface Table {
 
 /**
  * Reads CSV in two streaming passes. The first detects the formats from the whole file, so an ambiguous file is rejected
- * (FILE_INVALID) before any row is used. That pass is repeated if it finds a column that identifies series, unless the first rows
- * already showed it. Everything that is skipped goes to the file's report.
+ * (FILE_INVALID) before any row is used. It is repeated if a column that identifies series is found only after the first rows.
+ * Everything that is skipped goes to the file's report.
  */
 export async function readTable(file: TextFile, options: TableOptions): Promise<Table> {
   const { report } = file;
@@ -167,7 +167,7 @@ class RowReader {
     this.#eachValue(cells, series, (column, cell, unit) => column.survey(cell, unit, line));
   }
 
-  /** Fixes each column's format and name after the first pass, and returns the metric names. */
+  /** Chooses each column's format and name after the first pass, and returns the metric names. */
   settle(): string[] {
     const report = this.#report;
     const { decimal, isReplay = false, keepNames = false } = this.#options;

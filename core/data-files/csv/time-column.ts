@@ -20,7 +20,7 @@ interface Example {
 }
 
 export interface TimeOptions extends FileOptions {
-  /** For timestamps without an offset, unless `timeZone` or the heading names one. */
+  /** The time zone of timestamps without an offset, unless `timeZone` or the heading names one. */
   defaultTimeZone: string;
   /** Whether to accept elapsed times, which count from an unknown start. */
   allowsElapsed?: boolean;
@@ -154,7 +154,10 @@ export class TimeColumn {
     if (isShort && !this.#nearGaps.has(text)) this.#nearGaps.set(text, { line, text });
   }
 
-  /** Throws if a local time that daylight saving skips, which is read as an hour later, would collide with the rows of that hour. */
+  /**
+   * Throws if a row's local time does not exist (daylight saving skips it) and shifting it an hour later would collide with other
+   * rows.
+   */
   #checkGaps(): void {
     const times = [...this.#nearGaps.values()].map((example) => {
       const { localMs } = parseDate(example.text) as DateCell;

@@ -26,7 +26,7 @@ export const manifestSchema = z.object({
   label: z.string().max(64).exactOptional(),
   sizeBytes: z.int().min(1).max(ARTIFACT_BYTES_MAX),
   chunkBytes: z.literal(CHUNK_BYTES),
-  /** See treeRoot. */
+  /** The Merkle root of the chunk hashes; see treeRoot. */
   root: hashSchema,
 });
 export type Manifest = z.infer<typeof manifestSchema>;

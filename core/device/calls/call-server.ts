@@ -38,7 +38,7 @@ export class CallServer {
   /** Handles a `cmd` message. An invalid one is ignored, since it has no id to reply to. Never rejects. */
   async take(payload: Uint8Array): Promise<void> {
     const call = tryParseJson(payload, deviceCommandSchema);
-    // A retry of a call in flight shares the original's reply.
+    // Ignore invalid calls, and retries of a call in flight, which the original's reply will answer.
     if (call === undefined || this.#inFlight.has(call.id)) return;
     if (this.#inFlight.size >= IN_FLIGHT_MAX) {
       const busy = new LatticeError('DEVICE_BUSY', `${IN_FLIGHT_MAX} calls are already in flight.`);
@@ -61,7 +61,7 @@ export class CallServer {
       afterwards: undefined,
     }));
     await waitAtMost(clock, ANSWER_TIMEOUT_MS, answer(reply));
-    // The reply is already sent, so a failure cannot be reported.
+    // Run the method's follow-up action, ignoring failures: the reply is already sent, so they cannot be reported.
     await afterwards?.().catch(() => {});
   }
 

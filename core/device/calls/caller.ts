@@ -14,7 +14,7 @@ export interface DeviceCallerOptions {
 
 /** How long to wait for the device's retained availability message, which arrives right after the SUBACK. */
 const AVAILABILITY_TIMEOUT_MS = 2_000;
-/** The request is repeated, because the device subscribes at QoS 0 and may be switching brokers. */
+/** The interval for resending a call, which can be lost because the device subscribes at QoS 0 and may be switching brokers. */
 const REPEAT_MS = 1_000;
 
 /** Makes one call to one device. The calling code subscribes to the device's topics and passes their messages to `heard`. */

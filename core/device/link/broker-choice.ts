@@ -19,7 +19,7 @@ interface Candidate {
   isDraining: boolean;
 }
 
-/** A configured broker that is missing from the broker list is down or third-party, so it is rarely tried first. */
+/** The selection weight of a configured broker that is not in the advertised list. It is low: such a broker is down or third-party. */
 const UNLISTED_WEIGHT = 0.05;
 /** The preferred broker is chosen while its weight is at least this fraction of the highest. */
 const OWN_SHARE_MIN = 0.5;
@@ -132,7 +132,7 @@ export class BrokerChoice {
       left -= choice.weight;
       if (left < 0) return choice;
     }
-    // All weights are 0, or rounding left a remainder.
+    // Fall back to the last broker if all weights are 0, or rounding left a remainder.
     return choices.at(-1) as Candidate;
   }
 

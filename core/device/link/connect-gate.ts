@@ -2,7 +2,7 @@
 export class ConnectGate {
   readonly #concurrencyMax: number;
   #inFlight = 0;
-  /** Bounded by the number of devices, since each waits at most once. */
+  /** The queue of waiting connects. It is bounded by the number of devices, since each waits at most once. */
   readonly #waiting: (() => void)[] = [];
 
   constructor(concurrencyMax: number) {

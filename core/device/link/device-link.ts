@@ -175,7 +175,8 @@ export class DeviceLink implements Link {
       const onStop = (): void => {
         this.#client = undefined;
         const stopped = new LatticeError('UNREACHABLE', 'stopped.');
-        // While switching brokers the link cannot publish `offline`; drop the socket so that the will does.
+        // If stopped while switching brokers, the link cannot publish `offline`; drop the socket so that the broker sends the
+        // last will.
         if (this.#isLeaving) client.stream.destroy();
         if (wasUp && !this.#isLeaving) this.#disconnect(client, OFFLINE_TIMEOUT_MS, () => end(stopped, 'failed'));
         else end(stopped, 'failed');
@@ -270,7 +271,7 @@ export class DeviceLink implements Link {
       queueQoSZero: false,
       // Disable mqtt.js's packet id cache, which holds 65,536 buffers (10 MB).
       writeCache: false,
-      // The default debug logger costs a kilobyte per client.
+      // Disable mqtt.js's debug logger, which costs a kilobyte per client.
       log: () => {},
       ...(username === undefined ? {} : { username }),
       ...(password === undefined ? {} : { password }),

@@ -8,8 +8,8 @@ export interface RoamingOptions {
   /** The index of the client's preferred broker. Default: none; start at a random one. */
   ownBroker?: number | undefined;
   /**
-   * How long to retry only the lost broker. For clients with messages queued there: a restart is quicker than moving the session.
-   * Default 0.
+   * How long to retry only the lost broker before failing over (default 0). Useful if messages are queued there, since waiting
+   * for its restart is quicker than moving the session.
    */
   failoverDelayMs?: number;
   clock: Clock;
@@ -29,8 +29,8 @@ export type ConnectionEnd =
 /** A connection that lasts this long resets the backoff. */
 const STABLE_MS = 5_000;
 /**
- * The delay before clients start to switch, and the period over which they spread. Draining outlasts that period; a returned
- * broker must first prove stable.
+ * For each reason to switch brokers: the initial delay, and the window over which clients spread their switches. A drain lasts
+ * longer than its window; a broker that is back must first prove stable.
  */
 const LEAVE: Record<LeaveReason, { firstMs: number; spreadMs: number }> = {
   draining: { firstMs: 0, spreadMs: 2_000 },

@@ -71,7 +71,7 @@ function desiredIn(kind: TopicKind, payload: Uint8Array): { version: number; des
   // No shadow exists yet; the first report creates it.
   if (kind === 'shadow/get/rejected') return { version: 0, desired: {} };
   const json: unknown = JSON.parse(Buffer.from(payload).toString('utf8'));
-  // The document adds levels around values that may already be at the limit.
+  // Allow twice the usual nesting, because the shadow document wraps values that may already be at the limit.
   assertNesting(json, 'SHADOW_INVALID', 'The shadow', 2 * NESTING_MAX);
   if (kind === 'shadow/get/accepted') {
     const { version, state } = shadowDocumentSchema.parse(json);

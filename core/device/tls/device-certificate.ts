@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 
-/** A device certificate's subject. Its serialNumber is the issue number of the device's password, so both are revoked together. */
+/** Matches a device certificate's subject. serialNumber is the creation time of the device's password, so both are revoked together. */
 const SUBJECT = /^OU=devices\nCN=([\w.-]{1,64})\nserialNumber=(\d{1,12})$/;
 
 /** The device that a certificate names. This does not verify the certificate. */

@@ -155,7 +155,7 @@ export class Updater {
   }
 
   #reportedRelease(): ShadowState {
-    // Until a desired release arrives, keep the previous report.
+    // Report nothing until a desired release has arrived, so that the shadow keeps its previous value.
     if (this.#desired === undefined) return {};
     const { raw, wanted } = this.#desired;
     const running = runningVersion(this.#state);
@@ -195,7 +195,7 @@ export class Updater {
     }
     for (const effect of effects) this.#perform(effect);
     if (hasChanged) onChange();
-    // A newer release may have been requested meanwhile.
+    // After an update succeeds or is refused, check the desired release again, because it may have changed meanwhile.
     const isSettled = event.type === 'well' || event.type === 'refused';
     const wanted = this.#desired?.wanted;
     if (isSettled && wanted !== undefined) void this.#deliver({ type: 'desired', wanted });

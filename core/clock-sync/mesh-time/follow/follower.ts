@@ -24,7 +24,7 @@ export type FollowerEvent =
   | { type: 'malformed' };
 
 export type FollowerEffect =
-  /** The caller must send the request immediately, because its send timestamp (t1) is the current time. */
+  /** Asks the caller to send a time request, immediately, because its send timestamp (t1) is the current time. */
   { type: 'ask'; server: string; question: TimeQuestion } | { type: 'note'; note: FollowerNote };
 
 export type FollowerNote =

@@ -36,7 +36,7 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   const quantity = unit && quantityOf(unit);
   const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared, unit?.[2]) : { source };
   const isText = (STATES.test(path) && /^(?:on|off|unknown)$/i.test(String(value))) || undefined;
-  // Under a custom topic prefix, ignore the device class when converting units, so that a series from 0.2.0 keeps its scale.
+  // Under a custom topic prefix, do not convert by device class, so that a series stored by release 0.2.0 keeps its unit.
   const measured = converted(value, unit?.[0], unit?.[2] ? undefined : quantity);
   return reportOf(report, [{ ...named, label: source, isText, ...measured }]);
 }
@@ -65,7 +65,7 @@ function sensorField(
 ): Omit<Field, 'value'> {
   const name = metricOf(id) === undefined ? quantity : id;
   if (name === undefined) return { source: id };
-  // 0.2.0 knew no quantities under a custom topic prefix, and stored each sensor under its id.
+  // With a custom topic prefix, use the bare id as the source name, because release 0.2.0 stored such sensors under it.
   const source = name === id ? `sensor.${id}` : hasOwnPrefix ? id : `${id}.${name}`;
   // Respect the metric names that 0.2.0 assigned, which it recorded under `owner/`.
   const owner = declared.latest(`owner/${name}`) ?? id;

@@ -27,7 +27,8 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
       }
       const [first, isSole] = (quantity && declared.get<[string, boolean]>(`quantity/${quantity}/${device}`)) || [];
       const name = first === field && isSole ? (quantity as string) : field;
-      // A field with an id keeps its name permanently, so that a sensor added later cannot take it.
+      // Give an id to a field that may get a metric's name. The id pins its stored name, so that a sensor added later cannot take
+      // it.
       const id = first === field || (/^\w+$/.test(field) && metricOf(field)) ? field : undefined;
       // Keep a sensor's `on` or `off` as text; only binary sensors and switches are booleans.
       const isText =

@@ -7,7 +7,7 @@ export const homeAssistant: Descriptor<'homeassistant'> = {
   topics: [
     /^homeassistant\/(?<path>(?:device|sensor|binary_sensor|switch|number|select)\/(?!0x[\da-f]{16}\/|lattice_)(?<key>[^/]+)(?:\/[^/]+)?)\/config$/,
   ],
-  // Decoding happens in ../../discovery.ts, because it needs the other decoders' topics.
+  // A no-op: ../../discovery.ts does the decoding, because it needs the other decoders' topics.
   decode: () => [],
   publish: ['%u/#', 'homeassistant/#'],
   subscribe: ['%u/#', 'homeassistant/status'],

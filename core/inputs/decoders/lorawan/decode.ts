@@ -90,7 +90,7 @@ function uplinkReport(
     });
 }
 
-/** Gives an id to a field that may compete for a name, so that it keeps its first name although uplinks differ in their fields. */
+/** Sets `id` on a field whose name another field may also want. The id pins its stored name, since uplinks differ in their fields. */
 function identified(field: Field): Field {
   return field.name === undefined && metricOf(field.source) === undefined ? field : { ...field, id: field.source };
 }

@@ -46,11 +46,11 @@ const DESCRIPTION = /^(?:measurement[A-Z]\w*|unit|channel|sensor(?:Id|_id)?|id|t
 /** Mode fields, whose `off` is one of several text states rather than a boolean. */
 const MODE = /(?:^|\.|(?:system|control|hvac|fan|operating|operation|work|working)_?)mode$/i;
 const HISTORY = /histor|(?<!ana)log$/i;
-/** An older timestamp on an entry means that the device's clock is unset. */
+/** The oldest plausible age of an entry's timestamp; anything older means that the device's clock is unset. */
 const AGE_MS_MAX = 10 * 366 * 86_400_000;
 const LIVE_MS = 3_600_000;
 
-/** The fields of an uplink by the time of their measurement. Those of the uplink's own time are under `uplinkMs`. */
+/** Groups an uplink's fields by measurement time. Fields without their own timestamp are under `uplinkMs`. */
 export class Measurements {
   readonly byTime = new Map<number, Field[]>();
   /** The timestamps whose fields are historical, rather than the device's current values. */
@@ -133,7 +133,7 @@ export class Measurements {
   }
 }
 
-/** Adds a normalized value. If it duplicates a codec's field, that field gets its name instead, or its value in the standard unit. */
+/** Adds a normalized value. If a codec's field duplicates it, that field is renamed or given the normalized value instead. */
 function merge(fields: Field[], normalized: Field, path: string): void {
   const key = path.slice(path.lastIndexOf('.') + 1);
   const stems = STEMS.get(key) ?? [key.slice(0, 3).toLowerCase()];

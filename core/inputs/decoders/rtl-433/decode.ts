@@ -6,7 +6,7 @@ import { resolveLocalTime } from '../../local-time.ts';
 
 /* https://github.com/merbanan/rtl_433/blob/master/docs/DATA_FORMAT.md */
 
-/** Pressures in kPa, bar and psi are those of tires, and keep their names. */
+/** Maps rtl_433 fields to metrics. Pressures in kPa, bar and psi are omitted: they are tire pressures, and keep their own names. */
 const QUANTITIES = quantities({
   pressure_hPa: ['pressure'],
   pressure_inHg: ['pressure', 'inHg'],
@@ -89,6 +89,7 @@ export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
 function mapField(field: Field): Field {
   const [, probe, scale] = /^(temperature(?:_\d+)?)_([CF])$/.exec(field.source) ?? [];
   const [name, unit] = probe === undefined ? (QUANTITIES.get(field.source) ?? []) : [probe, `°${scale}`];
-  // Only voltages get an id, to keep a battery's apart from a measured one. Other fields of one name are one sensor in two units.
+  // Give only voltages an id, so that battery and measured voltage get separate fields. Other fields that share a name are one
+  // sensor in two units.
   return { ...field, name, unit, id: name === 'voltage' ? field.source.replace('mV', 'V') : undefined };
 }

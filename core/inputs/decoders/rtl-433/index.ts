@@ -4,8 +4,8 @@ import { decodeRtl433 } from './decode.ts';
 export const rtl433: Descriptor<'rtl_433'> = {
   name: 'rtl_433',
   title: 'rtl_433',
-  // No `key` group, so all topics share a shard: with custom patterns, an event and its fields have only the base topic in
-  // common.
+  // The pattern has no `key` group, so all topics go to one shard: with custom topics, an event and its per-field messages share
+  // only the base topic.
   topics: [/^rtl_433(?:\/(?!(?:.*\/)?(?:states|availability|online|LWT)$|(?:[^/]+\/)?status$)(?<path>.+))?$/],
   decode: decodeRtl433,
   publish: ['rtl_433/#'],

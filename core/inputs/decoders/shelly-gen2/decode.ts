@@ -43,7 +43,7 @@ const QUANTITIES = quantities({
   total_act_ret: ['returned.energy', 'Wh'],
   total_act_ret_energy: ['returned.energy', 'Wh'],
 });
-/** Names that only one component can have, so their fields need no id to keep them. */
+/** Metric names that only one component can have, so their fields need no `id` to pin the stored name. */
 const UNCONTESTED = /^(relay|input|uptime|signal_strength)$/;
 /** Identifies energy meters, whose `temperature:0` is the board's. On an H&T or Wall Display it is the room's; add-ons start at 100. */
 const METER_COMPONENT = /^(em1?(data)?|pm1):/;
@@ -74,7 +74,7 @@ function detectMeter({ declared }: RoutedMessage, components: string[], model: s
   try {
     declared.set('isMeter', true);
   } catch {
-    // The declaration store is full; keep the reading anyway.
+    // Ignore a full decoder state store, so that the reading is still stored.
   }
   return true;
 }

@@ -11,7 +11,7 @@ type Definition = [name: string, alias: string, datatype: number, unit: string];
 
 interface Birth {
   definitions: Definition[];
-  /** When an alias last changed its meaning. Older data, read again after a failover, must not use this birth. */
+  /** When an alias last changed its meaning. Data received earlier and replayed after a failover must not use these definitions. */
   sinceMs: number;
 }
 

@@ -58,7 +58,7 @@ export function sensorFields(json: JsonObject): Field[] {
   const fields: Field[] = [];
   for (const member in json) {
     const readings = json[member];
-    // Smart meter scripts often leave the name empty.
+    // Name an unnamed sensor `SML`, because smart meter scripts often leave the name empty.
     const sensor = fieldName(member || 'SML');
     if (!isObject(readings)) {
       if (!HEADER.has(sensor)) leavesOf(readings, sensor, fields);
@@ -78,7 +78,7 @@ export function sensorFields(json: JsonObject): Field[] {
     };
     for (const key in readings) {
       const value = readings[key];
-      // Analog inputs are numbered: Temperature1.
+      // Strip a trailing digit before the lookup, because analog inputs are numbered, as in Temperature1.
       const quantity = table.has(key) ? key : key.replace(/\d$/, '');
       const known = table.get(quantity);
       if (known === undefined) {

@@ -7,7 +7,10 @@ import { propertiesOf } from './exposes.ts';
 /** The most devices tracked per hub. Any beyond this are not marked offline when the hub goes offline. */
 const MEMBERS_MAX = 500;
 
-/** Maps each device that has published to whether it is itself offline. The hub's own list would include devices that a rule ignores. */
+/**
+ * Maps each device that has published through the hub to whether it was reported offline. The hub's device list is not used,
+ * because it includes devices that a rule ignores.
+ */
 function membersOf(declared: Declarations): Map<string, boolean> {
   return new Map(declared.get<[string, boolean][]>('members'));
 }
@@ -23,12 +26,12 @@ export function noteMember(declared: Declarations, device: string, isOffline?: b
     declared.set('isFull', members.size >= MEMBERS_MAX || undefined);
     own.set('isMember', true);
   } catch {
-    // The declaration store is full; keep the reading anyway.
+    // Ignore a full decoder state store, so that the reading is still stored.
   }
   return own.get('description') ?? {};
 }
 
-/** Applies the hub's availability to its devices, because zigbee2mqtt neither reports them offline with it nor again on reconnect. */
+/** Applies the hub's availability to its devices, because zigbee2mqtt does not update theirs when it disconnects or reconnects. */
 export function hubReports(declared: Declarations, state: unknown): Report[] {
   const availability = availabilityReport('', state)[0]?.availability;
   if (availability === undefined || (availability === 'online' && !declared.get('isOffline'))) return [];
@@ -37,7 +40,8 @@ export function hubReports(declared: Declarations, state: unknown): Report[] {
 }
 
 export function declareDevices({ payload, declared }: RoutedMessage): Report[] {
-  // Not `parsePayload`: the list has about 5 kB per device, so only the broker's packet limit applies.
+  // Bypass `parsePayload` and its size limit, because the list has about 5 kB per device. The broker's packet limit still
+  // applies.
   const list: unknown = tryJson(Buffer.from(payload).toString());
   if (!Array.isArray(list)) throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON list of devices.');
   const [members, kept] = [membersOf(declared), new Map<string, boolean>()];

@@ -22,7 +22,7 @@ export function decodeZigbee2mqtt(message: RoutedMessage): Report[] {
     const reports = availabilityReport(device, asObject(value)['state'] ?? value);
     return reports.map((report) => ({ ...report, ...noteMember(declared, device, report.availability === 'offline') }));
   }
-  // A friendly name may have slashes. Bare values come from `output: attribute`.
+  // An object is the state of a device whose name has slashes; a bare value is one attribute (zigbee2mqtt's `output: attribute`).
   if (isObject(value)) return stateReports(message, path, value);
   // Skip the topics for Home Assistant's triggers, which repeat a field of the state message.
   return ['action', 'click', 'last_seen'].includes(attribute)

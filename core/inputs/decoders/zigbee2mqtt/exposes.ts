@@ -71,7 +71,7 @@ export function stateFields(state: JsonObject, properties: Properties = {}): Sta
     if (OMITTED.test(source)) return [];
     const declared = (Object.hasOwn(properties, source) && properties[source]) || {};
     const { role, unit = source === 'voltage' && isMillivolts(state) ? 'mV' : undefined } = declared;
-    // Before version 2, `illuminance` is the sensor's raw value.
+    // Rename `illuminance` if `illuminance_lux` is present too: before zigbee2mqtt 2, it was the sensor's raw value.
     const isRaw = source === 'illuminance' && 'illuminance_lux' in state;
     const name = isRaw ? 'illuminance_raw' : QUANTITIES.get(source)?.[0];
     const isText = (value !== '' && (declared.isText ?? isTextByName(source, value))) || undefined;

@@ -49,16 +49,17 @@ export function seenReports(message: RoutedMessage, report: Report, fields: Stat
     if (isFresh || (!same && receivedMs - steadyMs >= SLOW_CLOCK.sinceMs)) noteLag(message, isFresh ? 0 : lagMs);
     declared.set('states', [isFresh ? null : seenMs, valuesOf(fields.filter(({ isMeasured }) => !isMeasured))]);
   } catch {
-    // The declaration store is full; keep the reading anyway.
+    // Ignore a full decoder state store, so that the reading is still stored.
   }
   if (isFresh && receivedMs - (same?.firstMs ?? receivedMs) < SAME_SECOND_MS) return reportOf(report, fields);
 
   const isStored = same !== undefined || oldMs === seenMs;
   const history: Report = { ...report, time: seenMs, timing: 'history' };
-  // Store a late report with a new `last_seen` in full, unless it may repeat the last fresh report from before a restart.
+  // Store all fields of a delayed message with a new `last_seen`, unless it may duplicate a report stored before the gateway
+  // restarted.
   if (!isStored && (isLater || oldMs !== null)) {
-    // A report with the hub's usual lag keeps its timestamp but counts as live, so that alerts work or `status` reports the
-    // clock.
+    // If the report is no later than is usual for this hub, keep its timestamp but treat it as live data, so that alerts still
+    // fire or `lattice status` flags the hub's clock.
     const isLive = lagMs <= (message.declared.get<number>('lag') ?? 0) + FRESH_MS;
     return reportOf(isLive ? { ...report, time: seenMs } : history, fields);
   }
@@ -74,7 +75,10 @@ function valuesOf(fields: StateField[]): Values {
   return fields.map(({ source, value }) => [source, value]);
 }
 
-/** Replicates the hub's usual lag, so that late reports count as live for rarely reporting devices too, and after a restart. */
+/**
+ * Saves the hub's usual reporting delay in replicated state, so that it also applies to rarely reporting devices and after a
+ * restart.
+ */
 function noteLag({ declared }: RoutedMessage, lagMs: number): void {
   if (Math.abs((declared.get<number>('lag') ?? 0) - lagMs) > SLOW_CLOCK.jitterMs) declared.set('lag', lagMs);
 }
