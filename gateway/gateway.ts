@@ -57,7 +57,7 @@ import {
 } from './wiring/index.ts';
 
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
-/** Topic kinds that arrive through the feed. Only those that a broker journalled in format 1 come through the MQTT session. */
+/** Topic kinds that are fetched from the brokers' feed. Only messages in the legacy journal format 1 still arrive by subscription. */
 const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
 /** Clock states in which this gateway's time may be behind, so it cannot reject a device's timestamp as being in the future. */
 const UNKNOWN_TIME = new Set<TimeDoubt | undefined>(['implausible', 'behind']);

@@ -20,7 +20,7 @@ export const FLAGS = {
   removed: 128,
   /** Already counted, so statistics and anomaly detection skip it. */
   known: 256,
-  /** Its values are current, but come from the device's hub, so the device does not count as seen. */
+  /** The values are current, but the device's hub sent them on its behalf, so the device's last-seen time is not updated. */
   unheard: 512,
 } as const;
 
@@ -46,7 +46,7 @@ export class ReadingBatch {
   valueAt: Int32Array;
   /** An index into `strings`, or NONE. */
   boot: Int32Array;
-  /** A number, 0 or 1 for a boolean, or an index into `strings`. */
+  /** Each field's value: a number as is, 0 or 1 for a boolean, or a string's index into `strings`. */
   values: Float64Array;
   readonly strings: string[] = [];
 

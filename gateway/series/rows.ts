@@ -46,7 +46,7 @@ export class Shape implements Row {
   readonly device: DeviceRow;
   readonly series: readonly SeriesRow[];
   readonly kinds: readonly ValueKind[];
-  /** This many fields are metrics; original strings and the list of unavailable metrics follow them. */
+  /** The first `metricCount` fields are metrics; original strings and the list of unavailable metrics follow them. */
   readonly metricCount: number;
   readonly unavailable: readonly string[] | undefined;
   /** The units of metrics that are not in the built-in metric table, as the device last stated them. */
@@ -74,7 +74,7 @@ export class Shape implements Row {
 export type StoredFields = Readonly<Record<string, MetricValue>>;
 
 const SHAPES_MAX = 16;
-/** Limit on a device's cached series rows, above the limit on its metric names plus their texts. Further rows are not cached. */
+/** Limit on a device's cached series rows. It exceeds the most metric and text fields that a device may have; others go uncached. */
 const SERIES_MAX = 2_100;
 
 export class DeviceRow implements Row {

@@ -22,7 +22,7 @@ export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' |
   owns: (shard: number) => boolean;
 }
 
-/** Undefined without consensus. Open the site and the fleet first. */
+/** Creates the alert service, or returns undefined without consensus. Open `site` and `fleet` first. */
 export function createAlerts(options: AlertPartsOptions): AlertService | undefined {
   const { config, deps, site, fleet, readings, owns, publish, stores } = options;
   const { agreement, author, meshClock: clock } = site;

@@ -25,9 +25,9 @@ export interface FleetPartsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
   site: SiteParts;
-  /** QoS 0; lost messages are requested again. */
+  /** Publishes at QoS 0; the receiver requests lost messages again. */
   publish: (topic: string, payload: Buffer) => void;
-  /** QoS 1; rejects while the broker is unreachable. */
+  /** Publishes at QoS 1; rejects while the broker is unreachable. */
   publishQos1: (topic: string, payload: string) => Promise<void>;
   /** For recovering the statistics after a crash. */
   buffer: Pick<DurableLog, 'read' | 'durablePosition'>;

@@ -71,7 +71,10 @@ export class InfluxMapping {
     this.#parse(piece, () => {});
   }
 
-  /** Converts a piece to readings. With `isOnlyCopy`, the store never sees the original lines, so skipped ones are reported here. */
+  /**
+   * Converts a chunk of line protocol to Lattice readings. `isOnlyCopy` means that the original lines are not imported as well,
+   * so lines that cannot be converted are reported as skipped.
+   */
   readings(piece: Lines, isOnlyCopy: boolean): string[] {
     const lines: string[] = [];
     const add = (route: Route, value: ParsedLine['values'][number], stamp: bigint | undefined): void => {

@@ -8,7 +8,7 @@ export interface UnnumberedCounts {
 
 /** This gateway's own counters, regardless of shard ownership. All but `buffered` only grow. */
 export class Tally {
-  /** Readings stored and permanently rejected; each write counts. */
+  /** How many readings were stored or permanently rejected. A reading that is written twice counts twice. */
   readonly written: { stored: number; rejected: number };
   readonly unnumbered: UnnumberedCounts;
 
@@ -29,13 +29,13 @@ export class Tally {
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }
 
-  /** Counts a rejected or dropped reading that has no tracked sequence number. Broker cursors count those only if stored. */
+  /** Counts a rejected or dropped reading without a tracked sequence number. The brokers' feed counts treat it as stored. */
   addUnstored(outcome: 'rejected' | 'dropped'): void {
     this.unnumbered.taken++;
     this.unnumbered[outcome]++;
   }
 
-  /** Declares lost readings dropped. */
+  /** Counts as dropped the unnumbered readings that were ingested but are neither stored, rejected nor buffered. */
   writeOff(): void {
     const { taken, stored, rejected, buffered, dropped } = this.unnumbered;
     this.unnumbered.dropped = Math.max(dropped, taken - stored - rejected - buffered);

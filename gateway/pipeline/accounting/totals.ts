@@ -3,7 +3,7 @@ import type { BootCount } from './boot-dedup-index.ts';
 
 const count = z.int().default(0);
 
-/** For numbered readings: sent = taken + dropped + missing, taken = stored + rejected + buffered + lost. */
+/** Counts of readings with sequence numbers: sent = taken + dropped + missing, taken = stored + rejected + buffered + lost. */
 export const totalsSchema = z.object({
   /** Inferred from the highest sequence numbers seen. */
   sent: count,
@@ -30,9 +30,9 @@ export function addTo(totals: DedupTotals, more: DedupTotals | BootCount): void 
   totals.buffered += more.buffered;
 }
 
-/** Skipped numbers, which are in flight or lost. */
+/** How many sequence numbers were skipped; their readings are still in flight or are lost. */
 export const missingIn = ({ sent, taken, dropped }: DedupTotals): number => sent - taken - dropped;
 
-/** Readings lost to damage: taken, but neither settled nor buffered. */
+/** How many readings were lost to disk damage: they were ingested, but are not stored, rejected or still buffered. */
 export const lostIn = ({ taken, stored, rejected, buffered }: DedupTotals): number =>
   Math.max(0, taken - stored - rejected - buffered);

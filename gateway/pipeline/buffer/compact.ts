@@ -46,7 +46,7 @@ const TEXT_BYTES_MAX = 64 * 1024;
 
 const writer = new ByteWriter();
 
-/** A shape's encoded site and device, then each of its names. They are Latin-1 strings, which take far less memory than buffers. */
+/** Caches a shape's encoded site and device, then each field name, as Latin-1 strings, which take far less memory than buffers. */
 const TEMPLATES = new Column<Shape, string[]>(Shape);
 
 function templateOf({ device, series }: Shape): string[] {

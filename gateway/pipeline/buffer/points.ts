@@ -45,7 +45,7 @@ function linkGapPoint(site: string, { node, to, cause, count, fromMs, toMs }: Li
   };
 }
 
-/** The placement key of a record's point, without building the point. */
+/** The measurement and device of a record's point, which decide the stores that own it. Avoids building the point. */
 export function recordPlace(record: Readable): { measurement: string; device?: string } {
   switch (record.type) {
     case 'reading':

@@ -45,7 +45,7 @@ export class RecentRecords {
     return this.#blocks.reduce((sum, { span, bytes }) => (span.from >= position ? sum + bytes : sum), 0);
   }
 
-  /** The start of a span, at most `bytesMax` of it but at least one record; undefined when it is only on disk. */
+  /** Reads a span's first records from the cache: up to `bytesMax`, but at least one. Undefined if they are only on disk. */
   read({ from, to }: Span, bytesMax: number): Slice | undefined {
     const first = this.#blocks.findIndex(({ span }) => span.from <= from && from < span.to);
     if (first < 0) return undefined;

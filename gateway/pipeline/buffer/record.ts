@@ -62,7 +62,7 @@ export function encodeRecord(record: Readable): Uint8Array {
 
 const writer = new ByteWriter();
 
-/** The readings of a batch and then `others`, which must not be readings. */
+/** Encodes the readings of a batch and then `others`, which must not be readings. */
 export function encodeRecords(batch: ReadingBatch, others: readonly Readable[]): RecordRun {
   const offsets = new Uint32Array(batch.count + others.length + 1);
   writer.reset();
@@ -83,7 +83,7 @@ export function recordText(record: Readable): string {
   return JSON.stringify(toStored(record));
 }
 
-/** The FormatCheck of the buffer. A malformed record of a known kind passes, and decodes as `unreadable`. */
+/** Names the record's format if this version does not know it. A malformed record of a known kind decodes as `unreadable`. */
 export function unknownRecordFormat(record: Buffer): string | undefined {
   if (record[0] === READING_MARK || record[0] === GAP_MARK) return undefined;
   return unknownJsonKind(record, ['r', 'g', 'h', 'l']);

@@ -28,7 +28,7 @@ export interface Recovered extends Folded {
 }
 
 interface Replayed extends Folded {
-  /** Whether the buffer had numbered readings beyond the checkpoint. */
+  /** Whether the buffer had readings with sequence numbers that were appended after the checkpoint. */
   hasUncheckedTail: boolean;
 }
 
@@ -55,7 +55,7 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
   if (takenPosition <= buffer.durablePosition) {
     const { floor } = replication.settled;
     const isHoled = buffer.gaps.some((gap) => gap.toPosition >= floor && gap.fromPosition < takenPosition);
-    // Buffered records in a damaged range are lost, so recount.
+    // Recounts the buffered readings if the log has a damaged range, since the records in that range are lost.
     return replay(buffer, isHoled ? { ...start, recount: start.recount ?? 'buffered' } : start);
   }
   // The log is shorter than the checkpoint: its tail was damaged, or its folder removed. Recounts what is left, so that the rest
@@ -74,7 +74,7 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
 }
 
 interface Start extends Folded {
-  /** Whether to recount the buffer. With `stored`, its records were assumed to be stored, and are corrected. */
+  /** Whether to recount the buffer's records. `stored`: they were provisionally counted as stored, and that count is corrected. */
   recount: 'buffered' | 'stored' | undefined;
   finish: () => void;
 }

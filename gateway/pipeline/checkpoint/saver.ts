@@ -19,7 +19,7 @@ export class ProgressSaver {
   /** The earliest time for the next periodic save. */
   #nextMs = Number.NEGATIVE_INFINITY;
   #saving: Promise<void> = Promise.resolve();
-  /** A fingerprint of the last saved state. */
+  /** A fingerprint of the last saved checkpoint, used to skip a save when nothing has changed. */
   #saved: string | undefined;
   #isCheckpointAhead: boolean;
 

@@ -161,7 +161,7 @@ async function* entriesOf(log: DurableLog, from: number): AsyncGenerator<Entry> 
   }
 }
 
-/** The FormatCheck of the log, including the buffer record in a letter. */
+/** Names the format of a dead letter, or of the buffer record inside it, if this version does not know that format. */
 export function unknownLetterFormat(entry: Buffer): string | undefined {
   const { r: record } = jsonFields(entry);
   return typeof record === 'string'

@@ -12,7 +12,7 @@ type WithoutId<T> = T extends unknown ? Omit<T, 'id'> : never;
 
 /** Sends feed requests, by calls to a broker in this process and over MQTT to any other, and matches the responses. */
 export class FeedClient {
-  /** Sees a broker's response before the requester does. */
+  /** Called with each broker response before it is passed to the requester. */
   onResponse: ((origin: string, result: FeedResult) => void) | undefined;
   /** Called when a broker in this process reports other origins or clock eras. */
   onChange: () => void = () => {};
@@ -32,7 +32,7 @@ export class FeedClient {
     this.#local = local;
   }
 
-  /** The broker in this process, while the connection leads to it. */
+  /** The id of the broker in this process, or undefined unless the gateway is connected to that broker. */
   get localOrigin(): string | undefined {
     return this.#local()?.brokerId;
   }

@@ -10,7 +10,7 @@ export interface FeedConsumerOptions extends Omit<OriginReaderOptions, 'onInheri
   /** True if there is no other gateway, so none commits cursors or needs this one's sequence numbers. */
   isOnlyGateway: boolean;
   buffer: Pick<RecordBuffer, 'end' | 'log' | 'sync'>;
-  /** Every buffer record below this position is settled in the store, and durable in the buffer. */
+  /** Every buffer record below this position has been stored or rejected by the store, and is durable in the buffer. */
   settledPosition: () => number;
   /** Sends the standby gateway the sequence numbers that a commit covers, since it will never read those messages itself. */
   beforeCommit: () => void;
@@ -29,7 +29,7 @@ const COMMIT = { intervalMsMin: 500, intervalMsMax: 5_000, costShare: 0.02 };
 
 /** Consumes the feeds of all brokers, and commits a cursor once the store has everything below it. */
 export class FeedConsumer {
-  /** Messages that waited in shards taken over since startup, and the time from the last takeover to its first fetch. */
+  /** How many messages were waiting in shards taken over since startup, and the delay from the last takeover to its first fetch. */
   readonly takeovers = { readings: 0, lastMs: 0 };
   readonly #options: FeedConsumerOptions;
   readonly #readers = new Map<string, OriginReader>();
@@ -70,7 +70,7 @@ export class FeedConsumer {
     void this.#discover();
   }
 
-  /** Brings the counts up to date, as far as the brokers answer promptly. */
+  /** Refreshes the delivery counts from the brokers, waiting at most REFRESH_WAIT_MS for their responses. */
   async refresh(): Promise<void> {
     const { signal } = this.#stopped;
     const refreshed = this.#discover().then(() =>
@@ -98,7 +98,7 @@ export class FeedConsumer {
     this.restart();
   }
 
-  /** Writes off the journals of brokers that have left the mesh. One that returns is read again. */
+  /** Marks the journals of brokers that have left the mesh as lost. If such a broker returns, its journal is read again. */
   async retireDeparted(): Promise<void> {
     const listed = await this.#discover();
     for (const journal of this.#options.delivery.journals.all) {
@@ -124,7 +124,7 @@ export class FeedConsumer {
     this.#running.push(reader.run(this.#stopped.signal));
   }
 
-  /** Commits, and polls for changes that are not pushed: new origins, lost commits, and other gateways' cursors. */
+  /** Commits cursors in a loop, and polls for changes that are not pushed: new brokers, lost commits, other gateways' cursors. */
   async #runRounds(): Promise<void> {
     const { clock, client } = this.#options;
     const { signal } = this.#stopped;

@@ -26,14 +26,14 @@ export interface OriginReaderOptions {
   owns: (shard: number) => boolean;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
-  /** Called with the messages that waited in shards taken over from another gateway. */
+  /** Called with the number of messages that were waiting in shards taken over from another gateway. */
   onInherited: (messages: number) => void;
   onBatch: () => void;
 }
 
 /** The long poll's duration. It is short, since a request or its response may be lost. */
 const WAIT_MS = 5_000;
-/** Doubles with each timeout, so that a batch gets through a slow link. */
+/** The range of the request timeout. It doubles after each timeout, so that a batch gets through a slow link. */
 const TIMEOUT_MS = { min: 5_000, max: 160_000 };
 const RETRY_MS = { min: 50, max: 1_000 };
 /** A message older than this comes from a backlog. */

@@ -26,7 +26,7 @@ export class FetchPacer {
   /** Ends a fetch round, and returns how long to pause before the next. */
   pauseMs(): number {
     const nowMs = this.#clock.monotonicMs();
-    // Do not average a burst over a long preceding silence.
+    // Averages the load over at most one interval, so that a long silence before a burst does not hide the burst.
     const roundsPerInterval = this.#load * Math.max(1, this.#intervalMs / Math.max(1, nowMs - this.#sinceMs));
     const halvings = Math.min(HALVINGS_MAX, Math.ceil(Math.log2(Math.max(1, roundsPerInterval))));
     const periodMs = this.#intervalMs / 2 ** halvings;

@@ -37,7 +37,7 @@ export interface AppenderOptions {
   dedupIndex: DedupIndex;
   tally: Tally;
   observer?: { buffered(record: Readable, position: number): void };
-  /** Called once readings are in the buffer. Probes and already counted readings have `FLAGS.known`. */
+  /** Called once readings are in the buffer. Probes and already counted readings have `FLAGS.known`, so statistics skip them. */
   onBuffered?: (batch: ReadingBatch, from: number, to: number) => void;
 }
 
@@ -62,7 +62,7 @@ export class Appender {
     return this.#stalled.values().next().value ?? this.#options.buffer.fault;
   }
 
-  /** Notes a record that was appended elsewhere and that the dedup index already covers. */
+  /** Advances `takenPosition` past a record that was appended directly to the buffer and needs no entry in the dedup index. */
   noteKnown(position: number): void {
     this.#takenPosition = Math.max(this.#takenPosition, position + 1);
   }

@@ -15,7 +15,7 @@ export type Verdict =
 
 /** Timestamps remembered per device; an overwrite of an older point is not noticed. */
 const STAMPS_MAX = 256;
-/** `seq` modulo this is stored as a timestamp's fraction; a double has room for this many beside a Unix time in ms. */
+/** `seq` modulo this is kept as a remembered timestamp's fraction; a double holds this many fractions beside a Unix time in ms. */
 const FRACTIONS = 2_048;
 
 interface History {
@@ -77,8 +77,7 @@ export class Classifier {
       return isRepeated ? 'overwrite' : 'new';
     }
     if (isRepeated) return 'duplicate';
-    // Older checkpoints lack the data to detect a restart, so the reading is stored. If it is a retry, it overwrites its own
-    // point.
+    // Old checkpoints lack the data to detect a device restart, so the reading is stored; a retry only overwrites its own point.
     if (run.marks === undefined && isKeyedByTime) return 'replay';
     if (!run.isRestart(reading, seq)) return mayBeReplay && !isSeen ? 'replay' : 'duplicate';
     run.noteRestart(reading, seq);
@@ -95,7 +94,7 @@ export class Classifier {
   }
 }
 
-/** Returns whether a recent point of the device has the same timestamp. */
+/** Remembers the reading's timestamp, and returns whether a recent point of the device has the same one. */
 function noteStamp(batch: ReadingBatch, index: number): boolean {
   const history = historyOf(batch, index);
   const stamp = (batch.tsMs[index] as number) + (Math.max(0, batch.seq[index] as number) % FRACTIONS) / FRACTIONS;
@@ -117,7 +116,7 @@ export function isTracked(batch: ReadingBatch, index: number): boolean {
   return batch.boot[index] !== NONE && batch.seq[index] !== NONE && !batch.has(index, FLAGS.plain);
 }
 
-/** Undefined for a reading that the dedup index does not track. */
+/** The reading's deduplication key, or undefined if the dedup index does not track the reading. */
 export function keyOf(reading: StampedReading): ReadingKey | undefined {
   const hasKey = reading.boot !== undefined && reading.seq !== undefined && !reading.isPlain;
   return hasKey ? (reading as ReadingKey) : undefined;

@@ -41,7 +41,7 @@ export interface Arrival extends RuledMessage {
   shard?: number;
   /** The broker whose feed brought it. */
   origin?: string;
-  /** The clock era of `receivedMs`; undefined if the broker's clock is trusted. */
+  /** The clock era (the period between two clock steps) of `receivedMs`; undefined if the broker's clock is trusted. */
   era?: ClockEra | undefined;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
@@ -50,7 +50,7 @@ export interface Arrival extends RuledMessage {
   /** Whether another gateway owned the shard when it was received. */
   isInherited: boolean;
   mayBeReplay: boolean;
-  /** The dedup index may lack readings that were counted before this time. */
+  /** When the shard was resumed from a committed cursor, as after a failover. The dedup index may lack readings from before then. */
   resumedMs?: number | undefined;
   /** The counters for the message's outcomes; undefined for a message from outside the feed. */
   counts: Outcomes | undefined;
@@ -76,7 +76,7 @@ export interface DecodedMessage {
   duplicates: StampedReading[];
 }
 
-/** Follows messages for traces. */
+/** Hooks through which `lattice trace` follows messages. */
 export interface IntakeObserver {
   readonly isTracing: boolean;
   /** Called only while `isTracing`. */
@@ -111,7 +111,7 @@ const NO_HISTORY = new RuleHistory();
 
 export class Decoder {
   readonly counters = { received: 0, refused: 0 };
-  /** The added input rules in force, as last heard from a broker. Dead letters are replayed under them. */
+  /** The input rules added at run time, as last reported by a broker. Dead letters are replayed under these rules. */
   addedRules = NO_RULES;
   /** The rules for which the cached plans were built. */
   #planRules = NO_RULES;
@@ -240,7 +240,7 @@ export class Decoder {
     return { records: added, refusals: refusals.slice(before.refusals), duplicates };
   }
 
-  /** Returns the message's update, if it has just one. */
+  /** Decodes a message with the general decoder. Returns its device update if it produced exactly one. */
   #decodeOne(arrival: Arrival): DeviceUpdate | undefined {
     const topic = parseMeshTopic(arrival.topic);
     const isBackfill = topic?.kind === 'backfill';
@@ -253,7 +253,7 @@ export class Decoder {
     return undefined;
   }
 
-  /** Any failure rejects the message: a retry would fail again and block its broker's feed. */
+  /** Rejects a message after any decoding failure, since a retry would fail again and block its broker's feed. */
   #refuse(source: Source | undefined, arrival: Arrival, cause: unknown): void {
     const { topic, payload, receivedMs, tieBreak, era, account, counts } = arrival;
     const error =
@@ -366,7 +366,8 @@ export class Decoder {
   #takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, { counts, resumedMs }: Counting): void {
     const { batch, eras } = this.#decoded;
     const { device: row } = batch.shapes[index] as Shape;
-    // The dedup index is kept by the device's own shard, so a reading that came through another shard is not tracked in it.
+    // The dedup index is partitioned by the device's own shard, so a reading that came through another shard is not tracked in
+    // it.
     if (batch.shard[index] !== row.shard) markPlain(batch, index);
     const verdict = this.#classifier.classify(batch, index, mayBeReplay);
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
@@ -389,7 +390,7 @@ function isSetBack(era: ClockEra | undefined): era is ClockEra {
   return (era?.stepMs ?? 0) < 0;
 }
 
-/** Throws READING_SCHEMA if a limit has left the reading no field. */
+/** Builds the reading to store, with its timestamp and tie break. Throws READING_SCHEMA if a limit removed all of its fields. */
 function stamped({ site, device, input }: DeviceUpdate, parsed: NormalReading, arrival: Arrival): StampedReading {
   const { tsMs = arrival.receivedMs, seq, boot, timeQuality, metrics } = parsed;
   const issue = parsed.issues?.at(-1);
@@ -424,7 +425,7 @@ function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Ve
     counts.plain++;
     return;
   }
-  // Counts as uncertain a possible retry of an already committed reading. One without its own timestamp is always a new point.
+  // A possible retry of a committed reading is counted as `uncertain` below. One with a tie break is always a new point.
   if (batch.tieBreak[index] !== NONE) return;
   const isOld = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
   if (verdict === 'replay' || (verdict === 'new' && isOld)) counts.uncertain++;

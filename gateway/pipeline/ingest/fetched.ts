@@ -6,7 +6,7 @@ export interface Fetched {
   origin: string;
   messages: FeedMessages;
   eras: readonly ClockEra[] | undefined;
-  /** The origin's added input rules. Default: none. */
+  /** The history of the input rules that were added at run time, as the source broker reports it. Default: none. */
   rules?: RuleHistory;
   shards: readonly ShardProgress[];
   /** Messages received before this time come from a backlog. */

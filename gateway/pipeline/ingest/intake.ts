@@ -42,7 +42,7 @@ export class Intake extends Appender {
     this.#decoder.forget(shards);
   }
 
-  /** Takes a batch of the feed and `extra` records. Retries until all is in the buffer; rejects when the signal aborts first. */
+  /** Ingests a feed batch and `extra` records. Retries until all are in the buffer; rejects if the signal aborts first. */
   async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
     const { onRefused, onProvisional, declarations, buffer } = this.#options;
     const ready = declarations?.ready(fetched.messages);
@@ -56,7 +56,7 @@ export class Intake extends Appender {
       await onProvisional?.(fetched.origin, decoded);
   }
 
-  /** Takes a message of the MQTT session, received now or at `keptMs`. Rejects if it has to be delivered again. */
+  /** Ingests a message from the MQTT session, received now or at `keptMs`. Rejects if the broker must redeliver it. */
   async take(deliveredTopic: string, payload: Uint8Array, keptMs?: number, tieBreak = ++this.#tieBreak): Promise<void> {
     const topic = parseShardTopic(deliveredTopic)?.topic ?? deliveredTopic;
     if (!topic.startsWith('mesh/')) return;

@@ -9,14 +9,14 @@ import { type DroppedReading, DroppedReadings } from './dropped-readings.ts';
 import { Thinning } from './thinning.ts';
 
 /*
- * Space is freed by trimming the oldest segment, once all its records are settled or dropped.
+ * Space is freed by trimming the oldest segment, once all its records are stored, rejected or dropped.
  *
  *    log size   0 ......... softBytes ........... hardBytes ................... bytesMax
  *               accept all  | drop the oldest     | accept only gaps and copies | the log refuses
  *
  * To drop a segment: append the gap records and the readings that `thin` keeps; once these are durable, update the accounting and
- * the settled positions together; checkpoint; trim. After a crash in between, the readings are still buffered, so the gap records
- * overstate the loss until the pass is repeated.
+ * the replication progress together; checkpoint; trim. After a crash in between, the readings are still buffered, so the gap
+ * records overstate the loss until the pass is repeated.
  */
 export interface Bounds {
   bytesMax: number;
@@ -61,7 +61,7 @@ const HARD_SEGMENTS = 2;
 const READ_BYTES = 128 * 1024;
 /** Readings dropped per event loop turn. */
 const TURN_READINGS = 2_000;
-/** Infrequent, since each age check writes a gap record for every device. */
+/** How often the age limit is enforced. This is infrequent, since each pass writes a gap record for every device. */
 const AGE_CHECK_MS = 60_000;
 
 export class BufferLimits {
@@ -143,7 +143,7 @@ export class BufferLimits {
     return Math.max(this.#options.log.bytes - softBytes, this.#shortBytes);
   }
 
-  /** Drops the unsettled records below `end`, stopping at the first that is not `isOld`. */
+  /** Drops the records below `end` that are not yet stored or rejected, stopping at the first that is not `isOld`. */
   async #dropRecords(
     end: number,
     why: 'bytes' | 'disk' | 'age',
@@ -180,7 +180,7 @@ export class BufferLimits {
     if (readings + givenUp.others > 0) onDropPass({ readings, others: givenUp.others, why });
   }
 
-  /** Appends copies and gap records, which must not be applied to the dedup index again. */
+  /** Appends gap records and the readings that thinning keeps. They must not be applied to the dedup index again. */
   async #append(payloads: readonly Uint8Array[]): Promise<void> {
     const positions = await Promise.all(payloads.map((payload) => this.#options.buffer.append(payload)));
     for (const position of positions) this.#options.intake.noteKnown(position);

@@ -7,7 +7,7 @@ const TO = 'store';
 
 export interface DroppedReading extends Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'> {
   position: number;
-  /** Undefined for a reading without a number. */
+  /** Undefined for a reading without a sequence number. */
   deviceBoot: DeviceBoot | undefined;
   seq: number;
 }

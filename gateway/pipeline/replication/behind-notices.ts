@@ -9,7 +9,7 @@ export interface BehindNoticesOptions {
   members: number;
 }
 
-/** Reports to a store group which members lag, since they cannot know what is still buffered for them here. */
+/** Tells a store group which of its members lag behind, since the members cannot see what this gateway still buffers for them. */
 export class BehindNotices {
   readonly #options: BehindNoticesOptions;
   /** The log's end at the last check; a store that keeps up has reached it by now. */

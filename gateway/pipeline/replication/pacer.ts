@@ -2,7 +2,7 @@ export interface PacerOptions {
   /** The initial and minimum rate, in records per second. */
   ratePerSecondMin: number;
   ratePerSecondMax: number;
-  /** A slower write reduces the rate. */
+  /** A write that takes longer than this reduces the backfill rate. */
   latencyMsMax: number;
 }
 
@@ -38,7 +38,7 @@ export class Pacer {
     return this.#tokens >= 0 ? 0 : (-this.#tokens / this.#ratePerSecond) * 1_000;
   }
 
-  /** `isLiveLate`: live records were delayed during this write. */
+  /** Adjusts the rate after a backfill write. `isLiveLate`: live records were delayed during this write. */
   note(latencyMs: number, isLiveLate: boolean): void {
     const { ratePerSecondMin, ratePerSecondMax, latencyMsMax } = this.#options;
     const isStrained = latencyMs > latencyMsMax || isLiveLate;

@@ -10,7 +10,7 @@ export const replicationProgressSchema = z.object({
   storesNeeded: z.int().min(1),
   /** Positions that count as stored or rejected. */
   settled: coverageSchema,
-  /** By store name. */
+  /** The buffer positions already written to each store, by store name. */
   targets: z.record(z.string(), coverageSchema),
 });
 export type ReplicationProgress = z.output<typeof replicationProgressSchema>;
@@ -41,7 +41,7 @@ export function startOf(
 ): CoverageSnapshot[] {
   const { settled, targets } = progress;
   const known = Object.keys(targets);
-  // A checkpoint in the single-store format.
+  // A checkpoint in the legacy single-store format names no stores, so its progress applies only to the first store.
   if (known.length === 0) return names.map((_name, at) => (at === 0 ? settled : { floor: 0, ranges: [] }));
   const isSame =
     storesNeeded === progress.storesNeeded &&

@@ -9,7 +9,7 @@ import { everyStore, type Owners } from './owners.ts';
 import { type ReplicationProgress, startOf } from './progress.ts';
 import { type Copied, type QueueOptions, type RejectedRecord, Target, type TargetEvents } from './target.ts';
 
-/** How many of the stores have to have a reading for it to count as stored. */
+/** The write quorum: how many of the stores must have a reading for it to count as stored. */
 export type Consistency = 'one' | 'majority' | 'all';
 
 type Fate = 'stored' | 'rejected';
@@ -192,13 +192,13 @@ export class Replicator {
     }
   }
 
-  /** Skips all records below the position for every store, including retries. The caller has declared the unsettled ones as gaps. */
+  /** Skips all records below the position for every store, including retries. The caller has declared the unstored ones as gaps. */
   dropBelow(position: number): void {
     for (const target of this.#targets) target.dropBelow(position);
     this.#settled.add({ from: 0, to: position });
   }
 
-  /** Settles the records of a finished write that now have their write quorum, and the positions of damaged records. */
+  /** After a write, finalizes as stored or rejected the records that now have a write quorum, and skips damaged records. */
   #noteCopied({ slice, rejected, heldMs = 0 }: Copied): void {
     const { clock, latency, onSettled, onUnreadable } = this.#options;
     const { span, batch, positions, others } = slice;

@@ -18,12 +18,12 @@ export interface QueueOptions {
   lingerMs: number;
   backoffMsMin: number;
   backoffMsMax: number;
-  /** Backfill slows down when live records are later than half of this. */
+  /** Backfill slows down when live writes lag by more than half of this. */
   liveLateMsMax: number;
   /** In records per second. */
   backfillRateMin: number;
   backfillRateMax: number;
-  /** A slower write reduces the backfill rate. */
+  /** A backfill write that takes longer than this reduces the backfill rate. */
   backfillLatencyMsMax: number;
   /** Writes pause while the store has this many acknowledged but unflushed records. Default: no limit. */
   replayRecordsMax?: number;
@@ -32,15 +32,15 @@ export interface QueueOptions {
 /** The final outcome of one write. */
 export interface Copied {
   slice: Slice;
-  /** The readings that the store owns. */
+  /** The batch indexes of the readings that this store owns. */
   indexes: number[];
   /** Permanent rejections, by position. */
   rejected: ReadonlyMap<number, string>;
-  /** The time spent in the replay window since the acknowledgement. */
+  /** The time between the store's acknowledgement and the confirmation that it has flushed the write. */
   heldMs?: number;
 }
 
-/** `generation` is set only if the store may still lose the write. */
+/** A write's result. `generation`, the store's restart count, is set only if the store may still lose the write in a crash. */
 interface Acknowledged extends SliceResult {
   generation?: number | undefined;
 }
@@ -76,7 +76,7 @@ const HOLES_MAX = 64;
 const FLUSH_CHECK_MS = 2_000;
 /** The feed pauses when this many bytes wait for a healthy store's live loop. */
 const WAITING_BYTES_MAX = 1024 * 1024;
-/** Decoding more at once would block the event loop for too long. */
+/** Limit on one read from the buffer's log, since decoding more at once would block the event loop for too long. */
 const DISK_READ_BYTES_MAX = 128 * 1024;
 /** At this size, the series table for disk reads is reset. */
 const DISK_DEVICES_MAX = 20_000;
@@ -283,7 +283,7 @@ export class Target {
     }
   }
 
-  /** Reads a span of the replay window in batches, skipping dropped records. */
+  /** Rereads acknowledged but unflushed records from the buffer in batches, skipping those dropped since. */
   async *#reread({ from, to }: Span, refusals: ReadonlyMap<number, string>): AsyncGenerator<Copied> {
     let position = from;
     while (Math.max(position, this.coverage.floor) < to && !this.#stopping.signal.aborted) {
@@ -300,12 +300,12 @@ export class Target {
     const startMs = clock.monotonicMs();
     await this.#write(slice);
     const endMs = clock.monotonicMs();
-    // An idle live loop is not late.
+    // Live writes count as late only if records are waiting for them, not when the live loop is idle.
     const isLiveWaiting = buffer.end > this.#livePosition;
     this.#pacer.note(endMs - startMs, isLiveWaiting && endMs - this.#caughtUpMs > liveLateMsMax / 2);
   }
 
-  /** The first records of a span; undefined if stopped during the disk read. */
+  /** Reads the first records of a span, from the cache or from disk. Undefined if stopped during the disk read. */
   async #read(span: Span, bytesMax = this.#options.batchBytesMax): Promise<Slice | undefined> {
     const { buffer } = this.#options;
     return buffer.recent.read(span, bytesMax) ?? this.#disk.run(() => this.#readDisk(span), this.#stopping.signal);
@@ -378,7 +378,7 @@ export class Target {
       );
     }
     this.counters.rejected += rejected.size;
-    // The coverage and the counts change in one turn, since they are saved together and must agree.
+    // Updates the written positions and the counts in one event loop turn, since they are checkpointed together and must agree.
     this.coverage.add(slice.span);
     if (this.coverage.floor >= this.#options.buffer.end) this.#diskTable = undefined;
     this.#events.onCopied(copied);

@@ -6,9 +6,9 @@ import { decodeRecord } from '../buffer/index.ts';
 
 /** A record whose timestamp depends on a broker's clock during one era (the period between two clock steps). */
 export type Entry =
-  /** Its timestamp is the receive time, or derived from it. */
+  /** A reading whose timestamp is the broker's receive time, or is derived from it. */
   | { kind: 'received'; reading: StampedReading }
-  /** From a device that follows some time server, perhaps the mesh. `leadMs`: its timestamp minus the receive time. */
+  /** A reading from a device that syncs to a time server, perhaps the mesh. `leadMs`: its timestamp minus the receive time. */
   | { kind: 'synced'; reading: StampedReading; leadMs: number }
   /** A reading from a synced device that arrived after the era's closing clock step, but is still stamped with the earlier time. */
   | { kind: 'late'; reading: StampedReading }
@@ -17,7 +17,7 @@ export type Entry =
 
 export const KINDS = { received: 0, synced: 1, late: 2, refused: 3 } as const;
 
-/** How long after a step a device may still use the earlier time. */
+/** How long after a clock step a device may still stamp readings with the time from before the step. */
 export const FOLLOWER_LAG_MS_MAX = 15 * 60_000;
 
 /** Whether the era's timestamps are wrong, or may turn out to be. */
@@ -25,7 +25,7 @@ export function isProvisional({ isOpen, offsetsMs, fromMs }: ClockEra): boolean 
   return isOpen || offsetsMs.length > 0 || fromMs < PLAUSIBLE_SINCE_MS;
 }
 
-/** A message's era; undefined if its clock is trusted, as on a site with NTP. */
+/** Finds the clock era in which a message was received; undefined if the broker's clock is trusted, as on a site with NTP. */
 export function eraOf(
   eras: readonly ClockEra[] | undefined,
   eraTag: number | undefined,
@@ -53,7 +53,7 @@ export function isOnEarlierClock(
   );
 }
 
-/** An entry is its kind, then: `synced` an f64 lead and a buffer record; `refused` two f64; the others a buffer record. */
+/** Encodes an entry: its kind, then an f64 lead and a buffer record (`synced`), two f64 (`refused`), or just a buffer record. */
 export function writeReadingEntry(
   writer: ByteWriter,
   kind: number,

@@ -28,7 +28,8 @@ export class Followers {
     const boot = this.#boots.get(bootOf(reading)) ?? { matching: 0, ahead: 0 };
     this.#boots.set(bootOf(reading), boot);
     if (Math.abs(leadMs) <= DISAGREEMENT_MS) boot.matching = Math.max(boot.matching, seq);
-    // Counts only a lead below half the step: a device that follows the mesh but steps before the broker leads by the whole step.
+    // Counts a timestamp as ahead only by less than half the clock step: a device that steps before the broker leads by all of
+    // it.
     else if (leadMs > 0 && this.#era.offsetsMs.some((offsetMs) => leadMs < offsetMs / 2))
       boot.ahead = Math.max(boot.ahead, seq);
   }

@@ -5,12 +5,12 @@ import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../series/index.t
 import { encodeRecords } from '../buffer/index.ts';
 import { isOnEarlierClock, isProvisional, KINDS, writeReadingEntry, writeRefusedEntry } from './entries.ts';
 
-/** A batch of the feed, once it is in the buffer and the dead letters. */
+/** A feed batch whose readings have been appended to the buffer, and whose rejected messages are saved as dead letters. */
 export interface Taken {
   batch: ReadingBatch;
   /** The batch's readings as buffer records. */
   encoded?: RecordRun;
-  /** By index in the batch. */
+  /** The clock era of each reading, by its index in the batch. */
   eras: (ClockEra | undefined)[];
   refusals: readonly { receivedMs: number; tieBreak: number; era?: ClockEra | undefined; error: { code: string } }[];
 }

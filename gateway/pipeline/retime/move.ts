@@ -11,7 +11,7 @@ export interface RetimeTarget {
   isOwner: (reading: StampedReading) => boolean;
 }
 
-/** The offset to the true time, and the offsets at which a store may still have the readings. */
+/** The offset that gives the readings' true time, and the wrong offsets at which a store may still hold copies of them. */
 export interface Correction {
   offsetMs: number;
   staleOffsetsMs: number[];
@@ -31,7 +31,7 @@ export interface MoveResult {
   removed: number;
   /** Readings that the store still has at a wrong time. */
   remaining: number;
-  /** A sample of their devices. */
+  /** A sample of the devices whose readings remain at a wrong time. */
   devices: Set<string>;
 }
 

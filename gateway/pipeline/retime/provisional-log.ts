@@ -21,7 +21,7 @@ const READ_BYTES = 256 * 1_024;
 const stateSchema = z.object({
   era: clockEraSchema,
   origin: z.string(),
-  /** The position at which the era's entries begin. */
+  /** The log position at which this clock era's entries begin. */
   from: z.int(),
   /** Readings omitted for lack of space. */
   omitted: z.int(),
@@ -31,9 +31,9 @@ const stateSchema = z.object({
 });
 type State = z.infer<typeof stateSchema>;
 
-/** An era that has entries in the log. */
+/** A clock era (the period between two clock steps) that has entries in the log. */
 export interface HeldEra extends State {
-  /** The position after its last entries. */
+  /** The log position after the era's last entries. */
   end: number;
   readings: number;
   bytes: number;
@@ -181,7 +181,7 @@ export class ProvisionalLog {
   }
 }
 
-/** The FormatCheck of the log. */
+/** Names the format of a record in the provisional log if this version does not know it. */
 export function unknownProvisionalFormat(record: Buffer): string | undefined {
   return record[0] === ENTRIES_MARK ? undefined : unknownJsonKind(record, ['era']);
 }

@@ -35,7 +35,7 @@ type Mark = HeldEra['settled'];
 
 /** The progress of correcting one clock era. It is not persisted; losing it only repeats work. */
 interface Progress {
-  /** The buffer has the era's readings below this position. */
+  /** All of this clock era's readings are below this buffer position. */
   bufferEnd: number;
   /** How far each target store has been corrected. */
   moved: Mark[];
@@ -137,7 +137,7 @@ export class Retimer {
     return (this.#unsyncedEnds[0] ?? Number.POSITIVE_INFINITY) - 1;
   }
 
-  /** Resolves once all that was kept is durable, or counted as omitted. Never rejects. */
+  /** Resolves once every reading passed to `keep` is durable, or counted as omitted. Never rejects. */
   flush(): Promise<void> {
     const { provisional, buffer } = this.#options;
     const chunks = this.#unsynced.splice(0);
@@ -304,7 +304,7 @@ export class Retimer {
     return isSettled || !correction?.staleOffsetsMs.length ? undefined : correction;
   }
 
-  /** Readings that stay at a wrong time fail `status` until an operator acknowledges them. `count` is null if unknown. */
+  /** Reports readings left at a wrong time as a loss, which fails `status` until acknowledged. `count` is null if unknown. */
   async #report({ era }: HeldEra, count: number | null, store?: string, devices: string[] = []): Promise<void> {
     if (count === 0) return;
     const { gateway, delivery, clock, log, save } = this.#options;

@@ -1,4 +1,4 @@
-/** The map's key is also the prefix of reports and weights, so that one read returns all of them. */
+/** The shard map's KV key. It is also the prefix of the keys for reports and weights, so that one read returns all of them. */
 export const SHARDS_KEY = 'lattice/fleet/shards';
 const REPORTS_PREFIX = `${SHARDS_KEY}/reports/`;
 const WEIGHTS_PREFIX = `${SHARDS_KEY}/weights/`;

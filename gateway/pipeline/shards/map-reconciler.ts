@@ -22,7 +22,7 @@ export interface MapReconcilerOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** The retry delay, half of which is jitter. The default is only 500, since a dead owner's shards wait for the new map. */
+  /** The retry delay in ms, half of which is jitter. The default is only 500, since a dead owner's shards wait for the new map. */
   retryMs?: number;
   /** The load check interval. Default 10,000. */
   balanceMs?: number;

@@ -43,7 +43,7 @@ export class Reporter {
     });
   }
 
-  /** Reports the subscribed shards for which the map of this epoch names this gateway `next`. */
+  /** Reports as ready the subscribed shards for which the shard map of this epoch names this gateway as the next owner. */
   ready(epoch: number, shards: readonly number[]): void {
     const isNews = shards.length > 0 && JSON.stringify([epoch, shards]) !== JSON.stringify(Object.values(this.#wanted));
     this.#wanted = { epoch, ready: [...shards] };

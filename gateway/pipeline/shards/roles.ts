@@ -43,7 +43,7 @@ export class Roles {
     return this.#entries[shard]?.next === this.#gateway;
   }
 
-  /** Without `role`, the shards in which the gateway has any role. */
+  /** The shards in which this gateway has `role`, or any role if it is omitted. */
   with(role?: ShardRole): number[] {
     const shards = [...Array(SHARD_COUNT).keys()];
     return shards.filter((shard) => (role === undefined ? this.of(shard) !== undefined : this.of(shard) === role));

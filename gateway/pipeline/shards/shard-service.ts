@@ -70,7 +70,7 @@ export class ShardService {
     await Promise.all([this.#watching, this.#saving, this.#reporter.stop()]);
   }
 
-  /** The shards to subscribe to: those that this gateway owns or is moving into. */
+  /** The shards to subscribe to: those that this gateway owns or is about to take over. */
   get wanted(): number[] {
     return this.#roles.with().filter((shard) => this.#roles.of(shard) === 'owner' || this.#roles.isNext(shard));
   }

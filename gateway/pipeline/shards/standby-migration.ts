@@ -62,7 +62,7 @@ export async function migrateStandbyLog(options: StandbyMigrationOptions): Promi
   await rm(takenOverFile, { force: true });
 }
 
-/** The FormatCheck of the standby log. */
+/** Names the format of a record in the legacy standby log if this version does not know it. */
 export function unknownMirroredFormat(record: Buffer): string | undefined {
   return unknownVersion(record[0], [1]);
 }

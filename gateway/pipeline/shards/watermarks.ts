@@ -13,7 +13,7 @@ const DEVICES_PER_FRAME_MAX = 100;
 const watermarkSchema = z.object({
   v: z.literal(1),
   devices: z.array(deviceFatesSchema),
-  /** The offsets up to which the sender has read. */
+  /** The broker journal offsets up to which the sender has read; messages below them may be replays. */
   replayEnds: z.record(z.string(), z.int().min(0)).default({}),
 });
 
@@ -30,7 +30,7 @@ export class Watermarks {
   /** Invalid frames. */
   refused = 0;
   readonly #options: WatermarksOptions;
-  /** The version of each shard that each peer has. */
+  /** For each peer, the dedup index version of each shard that was last sent to it. */
   readonly #sent = new Map<string, number[]>();
   readonly #stops: (() => void)[] = [];
 

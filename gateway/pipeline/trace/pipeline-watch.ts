@@ -28,7 +28,7 @@ export interface PipelineWatchOptions {
 
 /** Tolerated broker clock lag, so that new messages are not mistaken for a backlog. */
 const CLOCK_SLACK_MS = 250;
-/** A trace takes no more messages once it follows this many readings. */
+/** A trace accepts no more messages once it is following this many readings. */
 const READINGS_MAX = 10_000;
 
 /** Records this gateway's rejections, and follows messages for `lattice trace`. Without a trace, each hook costs one check. */
@@ -36,7 +36,7 @@ export class PipelineWatch implements IntakeObserver {
   readonly #options: PipelineWatchOptions;
   readonly #traces: Traces<Journey>;
   readonly #rejections = new RejectionLog();
-  /** Messages with readings that some store has yet to take. */
+  /** Traced messages with readings that some store has not yet accepted. */
   readonly #moving = new Set<Journey>();
 
   constructor(options: PipelineWatchOptions) {

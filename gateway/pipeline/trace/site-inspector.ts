@@ -134,7 +134,7 @@ export class SiteInspector {
     return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   }
 
-  /** Collects this gateway's and the brokers' findings. Only brokers know the ACLs, so ours are shown only if one checked the topics. */
+  /** Collects this gateway's and the brokers' findings. Only brokers know the ACLs, so the gateway's need a broker's authorization. */
   async #findings(inquiry: Inquiry): Promise<Findings> {
     const { config, watch, feed, owners } = this.#options;
     const { rejections, sightings, ...state } = watch.inspect(inquiry);

@@ -15,8 +15,8 @@ import { type Slot, slotsOf } from './slots.ts';
 import { type FieldSource, SLOTS, type Template } from './template.ts';
 
 /*
- * A template is derived from the general decoder, so it has no naming rules of its own. The payload is decoded again with other
- * values in its slots. Each field must then either follow exactly one slot, or stay as it was.
+ * A template is inferred by running the general decoder again with other values in the payload's slots (its variable parts), so
+ * it has no naming rules of its own. Each decoded field must either track exactly one slot or stay constant.
  */
 
 const PAYLOAD_BYTES_MAX = 2_048;
@@ -31,7 +31,7 @@ export interface Example {
   rules: PayloadRules | undefined;
 }
 
-/** Equal `key`s mean equal templates. Undefined if the payload cannot have a template. `decode` must have no side effects. */
+/** Compiles a template from an example, or returns undefined. Equal `key`s mean equal templates. `decode` must have no side effects. */
 export function compile(
   example: Example,
   decode: (message: InputMessage) => DeviceUpdate[],

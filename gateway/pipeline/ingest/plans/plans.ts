@@ -15,7 +15,7 @@ import type { Example } from './compile.ts';
 import type { FieldSource, Scanner, Template } from './template.ts';
 import { Templates } from './templates.ts';
 
-/** A template, bound to a topic's device. */
+/** A cached way to decode one topic's messages: a payload template, and the device and fields that its values belong to. */
 interface Plan {
   template: Template;
   shape: Shape;
@@ -23,9 +23,9 @@ interface Plan {
   account: string;
   shard: number;
   boot: string | undefined;
-  /** The texts of the template's `boundSlots`. */
+  /** The strings, such as sensor ids, that a payload must have in the template's `boundSlots` for this plan to apply. */
   texts: readonly string[] | undefined;
-  /** The declarations that it depends on. */
+  /** The device's declarations (such as discovery messages) that the plan depends on. The plan is invalid once they change. */
   basis: Basis | undefined;
   /** The receive time of the last message that the general decoder handled for this plan. */
   checkedMs: number;
@@ -52,7 +52,7 @@ export const PLAN_LIMITS = {
   topicsMax: 40_000,
   templatesMax: 1_000,
   plansPerTopicMax: 4,
-  /** After this long, a message takes the general decoder, which refreshes the device's input, label and units in the CRDT state. */
+  /** A plan expires after this long, so that the general decoder refreshes the device's input, label and units in the CRDT state. */
   ageMsMax: 5 * 60_000,
 } as const;
 /** A topic may compile once per this many messages, which limits wasted work if its payloads keep changing shape. */
@@ -67,7 +67,7 @@ const UNTIMED = TIME_QUALITIES.indexOf('none');
  */
 export class Plans {
   readonly #timeZone: string;
-  /** By hash. Of two topics with one hash, the second has no plans. */
+  /** Topics by hash. If two topics collide, the second gets no plans and always uses the general decoder. */
   readonly #topics = new Map<number, Topic>();
   readonly #templates: Templates;
   #clearedMs = 0;
@@ -182,7 +182,7 @@ export class Plans {
     return topic;
   }
 
-  /** Clears the cache, but rarely: with too many topics, most keep their plans and the rest take the general decoder. */
+  /** Clears a full cache at most once per `ageMsMax`, so that with too many topics most keep their plans instead of thrashing. */
   #noteFull(receivedMs: number): undefined {
     if (Math.abs(receivedMs - this.#clearedMs) < PLAN_LIMITS.ageMsMax) return;
     this.#clearedMs = receivedMs;

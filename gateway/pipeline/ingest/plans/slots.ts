@@ -1,7 +1,7 @@
 import { isHeaderKey, type PayloadRules } from '../../../../core/protocol/index.ts';
 import { SLOTS, SLOTS_MAX } from './template.ts';
 
-/** A value in a payload that may differ in the next one. */
+/** The location of a value in a payload that may differ in the next message, such as a measurement or a timestamp. */
 export interface Slot {
   start: number;
   end: number;
@@ -13,8 +13,8 @@ const TOKEN = /"([^"]*)"(\s*:)?|-?\d[\d.e+-]*|true|false|[{}[\]]/gi;
 const DEPTH_MAX = 6;
 
 /**
- * The slots of a JSON payload, given as Latin-1. Other values, such as null and most strings, are part of the template.
- * `rules` are undefined for Lattice's own topics. Undefined if the values might affect more than their own fields.
+ * Finds the slots (variable values) of a JSON payload, given as Latin-1. Null and most strings count as constant. `rules` is
+ * undefined for Lattice's own topics. Returns undefined if a value might affect more than its own field.
  */
 export function slotsOf(text: string, rules: PayloadRules | undefined): Slot[] | undefined {
   if (text.includes('\\') || !isJson(text)) return undefined;
@@ -29,7 +29,7 @@ export function slotsOf(text: string, rules: PayloadRules | undefined): Slot[] |
       if (parent === undefined || parent.keys.has(key)) return undefined;
       parent.keys.add(key);
     } else if (token === '{' || token === '[') {
-      // On Lattice's own topics a list may hold several readings.
+      // Gives up on deep nesting, and on an array on Lattice's own topics, where it may hold several readings.
       if (open.push({ key, keys: new Set() }) > DEPTH_MAX || (token === '[' && rules === undefined)) return undefined;
       if (parent !== undefined && rules === undefined && isHeaderKey(key)) return undefined;
     } else if (token === '}' || token === ']') key = open.pop()?.key ?? '';

@@ -1,12 +1,12 @@
 import type { Converter } from '../../../../core/protocol/index.ts';
 
-/** What varies between two constant parts of a payload. `bare` is a number that is the whole payload. */
+/** The kinds of slot, which is a variable value between two constant parts of a payload. `bare`: the whole payload is a number. */
 export const SLOTS = { number: 0, bare: 1, boolean: 2, text: 3 } as const;
 export const SLOTS_MAX = 128;
 
 /** A field of the reading: a slot's value, converted if it has a unit, or else a constant. */
 export interface FieldSource {
-  /** NONE for a constant. */
+  /** The index of the slot that holds the field's value, or NONE for a constant. */
   slot: number;
   convert: Converter | undefined;
   constant: number | string;
@@ -15,14 +15,14 @@ export interface FieldSource {
   max: number;
 }
 
-/** How payloads that differ only in their values become a reading. Devices with the same firmware share one. */
+/** Describes how to decode payloads that differ only in their values. Devices with the same firmware share one template. */
 export interface Template {
   constants: DataView;
   /** Where each constant part ends in `constants`. A slot follows every part but the last. */
   partEnds: Uint16Array;
   slots: Uint8Array;
   fields: readonly FieldSource[];
-  /** Slots with a special meaning, or NONE. */
+  /** The indexes of the slots that hold the timestamp, sequence number, boot id and time string; NONE if absent. */
   tsSlot: number;
   seqSlot: number;
   bootSlot: number;
@@ -31,7 +31,7 @@ export interface Template {
   boundSlots: readonly number[];
   /** Reads the text in `timeSlot`; see PayloadRules. */
   timeOf: ((text: string, receivedMs: number) => unknown) | undefined;
-  /** Without a `timeSlot`: an index into TIME_QUALITIES. */
+  /** The readings' time quality, as an index into TIME_QUALITIES. Used only if there is no `timeSlot`. */
   timeQuality: number;
   hasTieBreak: boolean;
   /** FLAGS.decoded or 0. */
@@ -58,9 +58,9 @@ const MISMATCH = -1;
 
 /** Matches payloads against templates, without allocating. */
 export class Scanner {
-  /** By slot, after a match: a number, 0 or 1, or where a text starts. */
+  /** After a match, each payload slot's content: a number's value, 0 or 1 for a boolean, or a string's start offset in `bytes`. */
   readonly values = new Float64Array(SLOTS_MAX);
-  /** By slot, after a match: where a text ends. */
+  /** After a match, the end offset in `bytes` of each slot that holds a string. */
   readonly textEnds = new Uint32Array(SLOTS_MAX);
   readonly bytes: Buffer;
   readonly #view: DataView;
@@ -105,7 +105,7 @@ export class Scanner {
     return true;
   }
 
-  /** A JSON number below 2^53, with the value that JSON.parse gives it. */
+  /** Scans a JSON number below 2^53 into the slot, with the value that JSON.parse would give. Returns its end offset or MISMATCH. */
   #number(slot: number, start: number, end: number, isBare: boolean): number {
     const { bytes } = this;
     const first = bytes[start] === MINUS ? start + 1 : start;

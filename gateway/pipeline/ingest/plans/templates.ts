@@ -25,11 +25,11 @@ export class Templates {
     this.#byForm.clear();
   }
 
-  /** Undefined if the example cannot have a template. */
+  /** Finds or compiles the example's template. Returns `full` at the cache's limit, and undefined if no template is possible. */
   of(example: Example, shape: Shape, matches: (template: Template) => boolean): Template | 'full' | undefined {
     const { topic } = example.message;
     const { input, basis } = example.update;
-    // Devices that send the same bytes may have declared different units.
+    // Includes the declared units in the cache key, since devices that send the same bytes may have declared different units.
     const declared = basis && JSON.stringify([basis.values, example.reading.convertedFrom]);
     const kind = [input, isStateTopic(topic), topic.slice(topic.lastIndexOf('/')), declared];
     const form = [...kind, ...shape.series.map(({ name }) => name)].join('\n');

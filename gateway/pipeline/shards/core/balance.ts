@@ -25,9 +25,9 @@ export interface Balance {
   factor: number;
   busyChecks: number;
   calmChecks: number;
-  /** Multiplies the calm period required for a rise. */
+  /** Multiplies the number of calm checks required before the weight factor rises again. */
   backoff: number;
-  /** The last step was a rise, so becoming busy now increases the backoff. */
+  /** Whether the last change raised the weight factor. If so, becoming busy now increases `backoff`. */
   isTrying: boolean;
 }
 
@@ -48,7 +48,7 @@ function loadState(load: LoadReport, meanPerS: number): LoadState {
   return isCalm ? 'calm' : 'between';
 }
 
-/** Gateways without a load report keep their balance. */
+/** Updates each gateway's weight factor from its load report. A gateway without a report is left unchanged. */
 export function updateBalances(
   before: ReadonlyMap<string, Balance>,
   loads: ReadonlyMap<string, LoadReport>,
@@ -78,7 +78,7 @@ function step(before: Balance, state: LoadState): Balance {
       };
     case 'calm':
       if (calmChecks + 1 < CALM_CHECKS * backoff) return { ...still, calmChecks: calmChecks + 1 };
-      // Calm at full weight resets the backoff.
+      // A gateway that stays calm at its full weight has its backoff reset.
       if (factor === 1) return NEW_BALANCE;
       return { ...still, factor: rounded(Math.min(1, factor + STEP_UP)), isTrying: true };
     case 'between':
@@ -86,7 +86,7 @@ function step(before: Balance, state: LoadState): Balance {
   }
 }
 
-/** Avoids values such as 0.30000000000000004 in the map. */
+/** Rounds to two decimals, to keep values such as 0.30000000000000004 out of the shard map. */
 function rounded(factor: number): number {
   return Math.round(factor * 100) / 100;
 }

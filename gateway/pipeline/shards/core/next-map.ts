@@ -7,16 +7,16 @@ export interface SiteView {
   dead: ReadonlySet<string>;
   /** Weights set by operators, by gateway. */
   setWeights: ReadonlyMap<string, number>;
-  /** Load factors, by gateway. */
+  /** The load-based factors (0.2 to 1) that scale each gateway's weight. */
   factors: ReadonlyMap<string, number>;
   reports: ReadonlyMap<string, ShardReport>;
 }
 
-/** The next map, written under the leader's `term`; undefined if the current map is still right. */
+/** Computes the next shard map, under the leader's `term`; undefined if the current map needs no change. */
 export function nextMap(before: ShardMap | undefined, view: SiteView, term: number): ShardMap | undefined {
   const members = [...view.members].sort();
   const weights = weightsOf(members, view);
-  // Exceeds every epoch that gateways report: after the cluster is recreated they may hold a higher one, and would ignore this
+  // The new epoch must exceed all that gateways report: after the cluster is recreated, one with a higher epoch would ignore the
   // map.
   const known = Math.max(0, ...[...view.reports.values()].map((report) => report.epoch));
   const epoch = Math.max(before?.epoch ?? 0, known) + 1;
@@ -40,7 +40,7 @@ function effectiveWeights(weights: ShardMap['weights']): Map<string, number> {
   return new Map(Object.entries(weights).map(([gateway, { set, factor }]) => [gateway, set * factor]));
 }
 
-/** `members` is sorted, so equal weights serialize identically. */
+/** The gateways' non-default weights. `members` is sorted, so equal weights serialize identically. */
 function weightsOf(members: readonly string[], { setWeights, factors }: SiteView): Record<string, ShardWeight> {
   const entries = members.map((member): [string, ShardWeight] => [
     member,

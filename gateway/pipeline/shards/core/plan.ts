@@ -7,7 +7,7 @@ import { SHARD_COUNT, type ShardEntry, shardPreference, type Weights } from '../
 
 export interface PlanInput {
   members: readonly string[];
-  /** Suspected gateways, including non-members. */
+  /** The gateways that the failure detector considers down, including non-members. */
   dead: ReadonlySet<string>;
   /** The default weight is 1. */
   weights: Weights;

@@ -14,7 +14,7 @@ export type LoadReport = z.infer<typeof loadReportSchema>;
 const shardReportSchema = z.object({
   /** The epoch of the gateway's current map. */
   epoch: z.int().nonnegative(),
-  /** The shards for which the gateway is `next` and has subscribed. */
+  /** The shards for which the gateway is the designated next owner and has already subscribed. */
   ready: z.array(z.int().min(0).max(63)),
   load: loadReportSchema.optional(),
 });
