@@ -10,7 +10,7 @@ export interface KeyValue {
   /** The revision at which the key was created. It changes if the key is deleted and recreated. */
   createRevision: number;
   modRevision: number;
-  /** 1 at creation, one more with each change. */
+  /** The key's version: 1 at creation, incremented by each change. */
   version: number;
   /** The attached lease, or '' for none. */
   leaseId: string;
@@ -105,7 +105,7 @@ export interface CoordinatorStatus {
   leader?: string;
   term: number;
   revision: number;
-  /** Absent for etcd, which does not report it. */
+  /** The oldest retained revision. Absent for etcd, which does not report it. */
   compactedRevision?: number;
   members: { name: string; role: 'voter' | 'learner' }[];
 }
@@ -117,7 +117,7 @@ export interface CoordinatorStatus {
  */
 export interface Coordinator {
   get(key: string, options?: ReadOptions): Promise<KeyValue | undefined>;
-  /** Returns keys in order. */
+  /** Reads the keys in the range, with their values, in key order. */
   range(range: KeyRange, options?: ReadOptions): Promise<{ keyValues: KeyValue[]; revision: number; hasMore: boolean }>;
   put(key: string, value: string, options?: CallOptions & { leaseId?: string }): Promise<{ revision: number }>;
   delete(range: KeyRange, options?: CallOptions): Promise<{ revision: number; deleted: number }>;

@@ -57,7 +57,7 @@ export class Checkpointer {
     void this.checkpoint();
   }
 
-  /** Never rejects. */
+  /** Writes a checkpoint of the CRDT state. Logs a failure instead of rejecting. */
   async checkpoint(): Promise<void> {
     const { store, log, counters, durable, flushed } = this.#options;
     try {

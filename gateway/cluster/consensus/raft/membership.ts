@@ -49,7 +49,7 @@ function takeEffect(raft: Raft): ConfState {
   if (confState.voters.length === 0) return confState;
 
   if (maybeCommit(raft)) {
-    // A smaller quorum may commit more entries.
+    // The new, smaller quorum committed more entries, so send the followers the new commit index.
     broadcastAppend(raft);
   } else {
     for (const id of progress.keys()) {

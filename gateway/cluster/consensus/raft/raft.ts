@@ -32,7 +32,7 @@ export class Raft {
   /** Ticks since the last message from the leader or, at a leader, since its last quorum check. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Ticks, in [electionTick, 2 * electionTick). */
+  /** The current election timeout in ticks, chosen at random from [electionTick, 2 * electionTick). */
   randomizedElectionTimeout = 0;
 
   /** Outgoing messages that can be sent without waiting for a disk write. */

@@ -168,10 +168,7 @@ export class RawNode {
     if (ready.committedEntries.length > 0) ready.messages.push(storageApply(this.#raft, ready.committedEntries));
   }
 
-  /**
-   * Routes messages that wait for the write: those to peers go after the other messages, and those to this member are stepped by
-   * advance().
-   */
+  /** Routes the messages that must wait for the log write: those for peers go last in the Ready, and advance() handles our own. */
   #addAfterAppend(ready: Ready): void {
     if (this.#stepsOnAdvance.length > 0) throw new RaftInvariantError('ready() was called twice without advance()');
     for (const message of this.#raft.messagesAfterAppend) {

@@ -16,7 +16,7 @@ export interface PendingRead {
  * read confirms all earlier ones.
  */
 export class ReadOnly {
-  /** The map's insertion order is the queue order. */
+  /** Pending reads by request context. The map's insertion order is the queue order. */
   readonly #pending = new Map<string, PendingRead>();
   #lastContext: Uint8Array | undefined;
 
@@ -24,7 +24,7 @@ export class ReadOnly {
     return this.#pending.size;
   }
 
-  /** Ignores a context that is already queued. */
+  /** Queues a read, unless one with the same request context is already queued. */
   add(request: Message, index: number): void {
     const key = keyOf(request.context);
     if (this.#pending.has(key)) return;

@@ -60,7 +60,7 @@ function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot.metadata;
   if (index <= raft.log.committed) return false;
   if (raft.role !== 'StateFollower') throw new RaftInvariantError(`a snapshot came to ${raft.id} in ${raft.role}`);
-  // Reject a snapshot that does not list this member, which much of the code assumes. votersOutgoing includes learnersNext.
+  // Reject a snapshot that omits this member, since other code assumes it is listed. votersOutgoing covers learnersNext too.
   const isMember = [confState.voters, confState.learners, confState.votersOutgoing].some((ids) =>
     ids.includes(raft.id),
   );

@@ -113,8 +113,9 @@ export function maybeCommit(raft: Raft): boolean {
 }
 
 /**
- * One proposal may exceed the limit if nothing else is uncommitted. Empty entries always pass, because a term's first entry and
- * leaving a joint configuration must not be rejected.
+ * Counts proposed bytes, or returns false if they exceed the limit on uncommitted data. One proposal may exceed it if nothing
+ * else is uncommitted. Empty entries always pass, because a term's first entry and leaving a joint configuration must not be
+ * rejected.
  */
 function increaseUncommittedBytes(raft: Raft, bytes: number): boolean {
   const total = raft.uncommittedBytes + bytes;
@@ -123,7 +124,7 @@ function increaseUncommittedBytes(raft: Raft, bytes: number): boolean {
   return true;
 }
 
-/** Call when entries are applied. Clamps at 0, since some of them may never have been counted. */
+/** Subtracts applied entries from the uncommitted size. Clamps at 0, since some of them may never have been counted. */
 export function reduceUncommittedBytes(raft: Raft, bytes: number): void {
   raft.uncommittedBytes = Math.max(0, raft.uncommittedBytes - bytes);
 }

@@ -12,7 +12,7 @@ function varintBytes(value: number): number {
 /** An entry's size in raftpb encoding. All size limits use this measure, whatever the wire format, so that they behave as in etcd. */
 export function entryBytes(entry: Entry): number {
   const dataBytes = entry.data.length;
-  // Three tags and the type, one byte each; empty data is not written.
+  // The 4 bytes are three protobuf field tags and the entry type. An empty data field is omitted.
   const headBytes = 4 + varintBytes(entry.term) + varintBytes(entry.index);
   return dataBytes === 0 ? headBytes : headBytes + 1 + varintBytes(dataBytes) + dataBytes;
 }

@@ -6,7 +6,7 @@ export interface BasicStatus {
   id: NodeId;
   hardState: HardState;
   softState: SoftState;
-  /** Index that the application has confirmed. */
+  /** The highest log index that the application has confirmed as applied. */
   applied: number;
   leadTransferee: NodeId;
   readsDropped: number;

@@ -19,7 +19,7 @@ export function storageAppend(raft: Raft, ready: Ready): Message {
     message.commit = ready.hardState.commit;
   }
   if (ready.snapshot !== undefined) message.snapshot = ready.snapshot;
-  // The response that trims the unstable log goes last, so that the others can still read those entries from memory.
+  // Put the response that trims the unpersisted log tail last, so that earlier responses can still read its entries from memory.
   message.responses = raft.messagesAfterAppend;
   if (needsStorageAppendResponse(raft, ready)) message.responses.push(storageAppendResponse(raft, ready));
   return message;

@@ -18,7 +18,7 @@ export interface Entry {
   term: number;
   index: number;
   type: EntryType;
-  /** Empty in a term's first entry. Immutable once in a log. */
+  /** The entry's payload; empty in a term's first entry. Must not be modified once the entry is in a log. */
   data: Uint8Array;
 }
 
@@ -41,7 +41,7 @@ export interface ConfState {
   voters: NodeId[];
   learners: NodeId[];
   votersOutgoing: NodeId[];
-  /** Voters of the old half that become learners when the joint configuration is left. */
+  /** Outgoing voters that become learners when the joint configuration is left. */
   learnersNext: NodeId[];
   autoLeave: boolean;
 }

@@ -9,7 +9,7 @@ export interface CheckpointPolicy {
 
 /** Snapshot chunks serialised per step: a few milliseconds of work, so that a large state does not stall a leader's heartbeats. */
 const PIECES_PER_STEP = 16;
-/** Size limit for the entries kept before a checkpoint. They stay in memory, and each may be as large as a message. */
+/** Size limit for the log entries kept behind a checkpoint for lagging members. They stay in memory, and each may be large. */
 const TRAILING_BYTES_MAX = 32 * 1024 * 1024;
 /**
  * Size limit for the retained log entries while a member is catching up. Without the entries after its snapshot, it would need
@@ -61,7 +61,7 @@ export class Checkpoints {
     return this.#entries >= rarer * checkpointEntries || this.#bytes >= rarer * checkpointBytes;
   }
 
-  /** `pieces` must reflect the current state, however late they are read. */
+  /** Starts a checkpoint. `pieces` must yield the state as of this call, however late it is iterated. */
   begin(metadata: Snapshot['metadata'], pieces: Iterable<Uint8Array>): void {
     this.#taking = { metadata, pieces: pieces[Symbol.iterator](), taken: [] };
     this.#resetCounts();

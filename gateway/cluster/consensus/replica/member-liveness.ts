@@ -11,7 +11,7 @@ export class MemberLiveness {
     this.#heardAtTick.set(id, tick);
   }
 
-  /** The member's process has exited. */
+  /** Marks the member as no longer alive, because its process has exited. */
   left(id: NodeId): void {
     this.#heardAtTick.delete(id);
   }

@@ -95,7 +95,7 @@ export class MemberRegistry {
 
 const decoder = new TextDecoder();
 
-/** A context for the same request that always conflicts, so that the requester gets a rejection. */
+/** Returns a context for the same membership request that always fails the conflict check, so that the requester gets a rejection. */
 export function voidContext({ requestId }: MemberContext): MemberContext {
   return { requestId, added: [{ id: NONE, name: '', address: '' }] };
 }

@@ -3,7 +3,7 @@ import type { PersistBatch } from './types.ts';
 
 interface Outstanding {
   message: Message;
-  /** Undefined if nothing is left to write. */
+  /** The data to write for this message; undefined if there is none, or once it is durable. */
   batch: PersistBatch | undefined;
   hasVote: boolean;
 }

@@ -10,7 +10,7 @@ interface Pending {
 }
 
 interface Waiting extends Pending {
-  /** When it was first proposed to the current leader. */
+  /** The tick at which the request was first proposed to the current leader. */
   sinceTick: number;
   retries: number;
 }
@@ -24,7 +24,7 @@ export class Proposals {
   readonly #pending = new Map<string, Waiting>();
   readonly #retryTicks: number;
   #tick = 0;
-  /** Latency of the last completed request. */
+  /** Latency of the last completed request, in ticks. */
   #answerTicks = 0;
 
   constructor(retryTicks: number) {

@@ -44,12 +44,12 @@ export class Reads {
     );
   }
 
-  /** Start time of the last confirmed round. A majority still followed the leader at that time. */
+  /** Start time of the last heartbeat round that a majority acknowledged. The leader's read lease is measured from it. */
   get confirmedSinceMs(): number {
     return this.#confirmedSinceMs;
   }
 
-  /** Call on a new leader or term, for which earlier confirmations are invalid. */
+  /** Ends the read lease. Call it on a new leader or term, for which earlier heartbeat confirmations are invalid. */
   forgetLease(): void {
     this.#confirmedSinceMs = Number.NEGATIVE_INFINITY;
   }
@@ -59,7 +59,7 @@ export class Reads {
     if (this.#asked === undefined) this.#begin(tick, nowMs);
   }
 
-  /** Adds a read that needs no round, because the leader holds a lease and knows that `index` is committed. */
+  /** Adds a read that needs no heartbeat round, because the leader holds a lease and knows that `index` is committed. */
   addConfirmed(read: Read, index: number): void {
     this.#confirmed.push({ index, reads: [read] });
   }
@@ -125,7 +125,7 @@ export class Reads {
     };
     this.#waiting = this.#waiting.filter(inTime);
     if (this.#asked !== undefined) this.#asked.reads = this.#asked.reads.filter(inTime);
-    // Drop empty groups too: a disk may be full for days, and nothing is applied meanwhile.
+    // Also drop batches whose reads have all expired, or they would pile up while a full disk stops entries from being applied.
     this.#confirmed = this.#confirmed.flatMap(({ index, reads }) => {
       const left = reads.filter(inTime);
       return left.length === 0 ? [] : [{ index, reads: left }];
@@ -143,8 +143,8 @@ export class Reads {
 const CONTEXT_BYTES = 16;
 
 /**
- * Encodes the requester and its round number; a leader appends its own pair. `owner` is unique per incarnation, so that an old
- * response is not mistaken for a new one.
+ * Encodes a ReadIndex context: the requester's id and its heartbeat round number; a leader appends its own pair. `owner` is
+ * unique to each run of a member, so that a response from before a restart is not mistaken for a new one.
  */
 function encodeContext(owner: number, number: number): Uint8Array {
   const context = Buffer.allocUnsafe(CONTEXT_BYTES);

@@ -21,7 +21,7 @@ export class ReplicaStorage extends MemoryStorage {
     return last?.index ?? from;
   }
 
-  /** Throws StorageError snapshotTemporarilyUnavailable. */
+  /** The latest snapshot. Throws StorageError snapshotTemporarilyUnavailable if it predates the newest member. */
   override snapshot(): Snapshot {
     const snapshot = super.snapshot();
     if (snapshot.metadata.index < this.sentFromIndex) throw new StorageError('snapshotTemporarilyUnavailable');

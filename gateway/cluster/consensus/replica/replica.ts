@@ -36,10 +36,7 @@ const INFLIGHT_MESSAGES_MAX = 256;
 const INFLIGHT_BYTES_MAX = 16 * MIB;
 const UNCOMMITTED_BYTES_MAX = 64 * MIB;
 const RETRY_ELECTIONS = 2;
-/**
- * Election timeouts that a leader waits for its followers' first responses, or for a transfer target. The network or disks may be
- * slow.
- */
+/** How many election timeouts a leader waits for its followers' first responses, or for a transfer target, as disks may be slow. */
 const LEADER_TIMEOUT_FACTOR = 8;
 /** Fraction of the lease reserved for clock drift between members. More drift can make a lease read stale. */
 const LEASE_DRIFT = 0.1;
@@ -88,7 +85,7 @@ export class Replica {
   #isActiveLeader = false;
   /** Whether a leadership transfer began in this term. If so, lease reads are unsafe: the target may be elected at any later time. */
   #mayBeSucceeded = false;
-  /** Term of the last known leader. Elections since then have failed. */
+  /** Term of the last known leader. Each later term counts as one failed election, for the election backoff. */
   #settledTerm: number;
 
   /** `recovered` is the state read from disk. For a new group, it is a snapshot that lists the initial members. */
@@ -281,8 +278,8 @@ export class Replica {
   }
 
   /**
-   * Handles the exit of a member's process. If it was the leader, skip the election timeout and its hold on our vote. Members
-   * campaign in turn to avoid split votes.
+   * Handles the exit of a member's process. If it was the leader, forget it, so that this member can vote and campaign without
+   * waiting for the election timeout. Members campaign in turn to avoid split votes.
    */
   #onDead(peer: NodeId): void {
     this.#attendance.left(peer);
@@ -382,7 +379,7 @@ export class Replica {
       this.#effects.push({ type: 'restored', index: snapshot.metadata.index }, this.#group.membersEffect());
     }
     for (const response of responses) {
-      // Raft rejects a leader's response to itself if it was removed meanwhile.
+      // Pass our own responses back to Raft, ignoring the rejection that occurs if this member was removed meanwhile.
       if (response.to === this.id) this.#requests.raftTakes((raft) => raft.step(response));
       else this.#effects.push({ type: 'send', message: response });
     }

@@ -30,7 +30,7 @@ export class Requests {
     return this.#reads.confirmedSinceMs;
   }
 
-  /** Waiting requests, which need ticks to be retried or to time out. */
+  /** The number of pending proposals and reads. While there are any, ticks are needed to retry them or time them out. */
   get size(): number {
     return this.#proposals.size + this.#reads.size;
   }
@@ -47,8 +47,8 @@ export class Requests {
   }
 
   /**
-   * Proposes only once, since a retry could undo another change made in between. Waits for `isSettled`, because a leader with a
-   * possibly unapplied change drops this one silently.
+   * Proposes a membership change only once, since a retry could undo another change made in between. Waits until `isSettled`
+   * returns true, because a leader that may have an unapplied membership change would silently drop this one.
    */
   proposeMembers(id: string, change: ConfChangeV2, deadlineMs: number, tick: number, isSettled: () => boolean): void {
     if (this.#hasNoRoom(id)) return;

@@ -23,7 +23,7 @@ export class Succession {
     this.#standAtTick = Number.POSITIVE_INFINITY;
   }
 
-  /** Returns true once, when it is this member's turn. */
+  /** Returns true once, when it is this member's turn to start an election. */
   isDue(tick: number): boolean {
     if (tick < this.#standAtTick) return false;
     this.#standAtTick = Number.POSITIVE_INFINITY;

@@ -11,7 +11,7 @@ export interface StateMachine {
   query(query: unknown): unknown;
   /** The current state in chunks. Commands may be applied between chunks without affecting the result. */
   snapshot(): Iterable<Uint8Array>;
-  /** Throws when the bytes are damaged. */
+  /** Replaces the state with a snapshot. Throws if the snapshot is corrupt. */
   restore(snapshot: Uint8Array): void;
 }
 
@@ -57,7 +57,7 @@ export type ReplicaEvent =
   /** A tick of the logical clock. `electionTicks` is its weight towards the election timeout: at most 1, and 1 by default. */
   | { type: 'tick'; electionTicks?: number }
   | { type: 'message'; message: Message }
-  /** The oldest unconfirmed `persist` is durable. */
+  /** The oldest `persist` effect that was not yet confirmed has been written to disk. */
   | { type: 'persisted' }
   /** The checkpoint at `index` is durable, so the log can be compacted. */
   | { type: 'checkpointed'; index: number }
@@ -89,7 +89,7 @@ export interface PersistBatch {
 
 export type ReplicaEffect =
   | { type: 'send'; message: Message }
-  /** Must be written in order, each confirmed by one `persisted` event. */
+  /** Writes a batch to disk. The host must write batches in order, and confirm each with one `persisted` event. */
   | { type: 'persist'; batch: PersistBatch }
   | { type: 'checkpoint'; snapshot: Snapshot }
   | { type: 'answer'; id: string; answer: unknown }

@@ -27,7 +27,7 @@ export async function forgetRaftStorage(directory: string, id: NodeId, fs: LogFs
   await finishForgetting(directory, fs);
 }
 
-/** Does nothing unless a forgetRaftStorage was interrupted. */
+/** Completes a move of the Raft storage to `former` that forgetRaftStorage began; does nothing if none is in progress. */
 export async function finishForgetting(directory: string, fs: LogFs): Promise<void> {
   const names = await fs.readDirectory(directory);
   if (!names.includes(MARK)) return;

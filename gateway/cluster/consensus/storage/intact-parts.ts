@@ -21,7 +21,7 @@ export interface IntactParts {
   mayLackTail: boolean;
 }
 
-/** Rejects with the disk's errors. */
+/** Reads the snapshot and log entries that survive in a damaged storage. Rejects with the disk's errors. */
 export async function readIntactParts(
   directory: string,
   { clock, fs = nodeLogFs }: RaftStorageDeps,

@@ -170,7 +170,7 @@ class DiskStorage implements RaftStorage {
     // Trim first, or a full log would never have room for the next record. Skip this while the replacement of the log by a
     // snapshot is unrecorded, since the old records show which entries are obsolete.
     if (this.#pendingReset === undefined) await this.#trim(snapshot.metadata.index);
-    // Rewrite the vote, so that it survives the trim.
+    // Append the term and vote again, so that trimming the older records does not lose them.
     const hardState = { ...this.#hardState, commit: snapshot.metadata.index };
     await this.#append({ hardState, resetTo: undefined, entries: [] });
     await this.#trim(snapshot.metadata.index);
@@ -204,7 +204,7 @@ class DiskStorage implements RaftStorage {
     return appended;
   }
 
-  /** Drops the records that hold nothing above the index. */
+  /** Drops the leading log records that contain no entry above `index`, but always keeps the last record. */
   async #trim(index: number): Promise<void> {
     const needed = this.#ends.findIndex(({ lastIndex }) => lastIndex > index);
     const count = needed === -1 ? this.#ends.length - 1 : needed;

@@ -11,8 +11,8 @@ export class Replay {
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
   #entries: Entry[] = [];
   /**
-   * Set if a crash came between writing a leader's snapshot and its reset record. The next record must carry the reset, or
-   * entries appended after the snapshot could not be distinguished from obsolete ones.
+   * The snapshot's index, if a crash came between writing a leader's snapshot and the record that resets the log to it. The next
+   * record must carry the reset, or entries appended after the snapshot could not be distinguished from obsolete ones.
    */
   pendingReset: number | undefined;
 
@@ -60,7 +60,7 @@ export class Replay {
     if (first !== undefined && entry.index >= first.index) {
       const at = entry.index - first.index;
       if (at <= this.#entries.length) this.#entries.length = at;
-      // A crash came between a leader's snapshot and its reset record, and the log continued after the snapshot.
+      // Drop the obsolete entries: the log continues from a leader's snapshot, and a crash prevented recording that reset.
       else if (entry.index <= this.#base + 1) this.#entries = [];
       else throw damaged(`the entries before ${entry.index} are missing`);
     } else {

@@ -69,7 +69,7 @@ export async function loadSnapshot(
   const indexes = found.map((snapshot) => snapshot?.metadata.index ?? -1);
   const newest = found[indexes.indexOf(Math.max(...indexes))];
   if (newest === undefined) {
-    // Prefer a read error, which may be transient.
+    // If neither copy is usable, throw a read error in preference to a corruption error, since a read error may be transient.
     if (errors.length > 0) throw errors.find((error) => codeOf(error) !== 'RAFT_STORAGE_DAMAGED') ?? errors[0];
     return undefined;
   }
@@ -98,8 +98,8 @@ export async function readSnapshotFile(
 }
 
 /**
- * Describes an unknown snapshot version. One flipped bit in the magic number, which has no checksum, counts as damage, so later
- * versions must differ by more.
+ * Describes an unknown snapshot version. The magic number has no checksum, so a difference of one bit is treated as corruption;
+ * the magic numbers of later versions must differ by more.
  */
 export function unknownSnapshotVersion(file: Buffer): string | undefined {
   const magic = file.readUInt32BE(0);

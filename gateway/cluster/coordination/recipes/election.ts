@@ -19,7 +19,7 @@ export interface Leadership {
   isHeld(): boolean;
   /** Changes the value that observers see. Rejects with FENCED if leadership was lost. */
   proclaim(value: string, options?: CallOptions): Promise<void>;
-  /** Idempotent. */
+  /** Gives up leadership. Idempotent. */
   resign(): Promise<void>;
 }
 
@@ -63,7 +63,7 @@ export class Election {
         }
       } catch (error) {
         if (signal.aborted) return;
-        // After a compaction or a transient error, loop and reread the leader.
+        // After a history compaction or a transient error, loop and reread the leader.
         if (codeOf(error) !== 'REVISION_COMPACTED' && !isTransient(error)) throw error;
       }
     }

@@ -8,7 +8,7 @@ export interface HeldLock {
   lost: AbortSignal;
   /** Checks the lease against the clock. True is no guarantee: the process may pause before it acts. */
   isHeld(): boolean;
-  /** Idempotent. */
+  /** Releases the lock. Idempotent. */
   release(): Promise<void>;
 }
 

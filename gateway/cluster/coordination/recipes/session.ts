@@ -69,7 +69,7 @@ export class Session {
     await this.untilLost(() => this.coordinator.delete({ key }, { signal: this.lost }));
   }
 
-  /** Retries an idempotent call while the session is alive. Errors after its end are ignored. */
+  /** Retries an idempotent call until it succeeds or the session ends. Errors after the session has ended are ignored. */
   async untilLost(call: () => Promise<unknown>): Promise<void> {
     if (this.isLost) return;
     await retrying(this.deps, this.lost, call).catch((error) => {

@@ -17,7 +17,7 @@ export interface TurnOptions {
 
 export interface Turn {
   key: string;
-  /** Strictly increasing within one lock or election. */
+  /** The fencing token: strictly greater than that of any earlier holder of this lock or leadership. */
   fencingToken: number;
   /** Aborts with a LOCK_LOST error when the lock or leadership is lost or released. */
   lost: AbortSignal;
@@ -28,8 +28,8 @@ export interface Turn {
 }
 
 /**
- * Queues under the prefix and waits for the turn. Rejects with LOCK_TIMEOUT on timeout or abort, or LEASE_NOT_FOUND if the
- * session is lost; either way its queue entry is removed.
+ * Joins the queue of a lock or election under `prefix`, and waits to reach its front. Rejects with LOCK_TIMEOUT on timeout or
+ * abort, or LEASE_NOT_FOUND if the session is lost; either way its queue entry is removed.
  */
 export async function takeTurn(
   session: Session,
@@ -115,7 +115,7 @@ async function waitForTurn(session: Session, prefix: string, place: Place, signa
   }
 }
 
-/** Throws LEASE_NOT_FOUND if our own queue entry is gone. */
+/** The queue entry just ahead of ours; undefined if ours is first. Throws LEASE_NOT_FOUND if our own entry is gone. */
 function predecessorOf(place: Place, keyValues: readonly KeyValue[]): KeyValue | undefined {
   if (!keyValues.some((one) => isSameCreation(one, place))) throw placeGone(place.key);
   let predecessor: KeyValue | undefined;

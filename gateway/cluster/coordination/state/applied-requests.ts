@@ -29,12 +29,12 @@ export type ClientRecord = [
  * of requestsPerClientMax. Beyond clientsMax, the least recently active client is evicted, and its retries are applied again.
  */
 export class AppliedRequests {
-  /** Least recently active first. */
+  /** Deduplication state by client id, least recently active client first. */
   readonly #clients = new Map<string, Client>();
   /** The cached results that the size limit has not evicted yet, oldest first. */
   readonly #kept = new Set<Answer>();
   readonly #limits: StateLimits;
-  /** The last client in #clients, remembered to avoid reinserting it. */
+  /** Id of the most recently active client. It is already last in #clients, so its next request need not reinsert it. */
   #lastHeard = '';
   #bytes = 0;
 
@@ -64,7 +64,7 @@ export class AppliedRequests {
     };
   }
 
-  /** Records a request for which find() returned undefined. */
+  /** Records a newly applied request and its result, so that a retry is deduplicated. Call it only if find() returned undefined. */
   add({ client, sequence }: RequestId, index: number, result: CommandResult): void {
     const known = this.#clients.get(client) ?? { highest: 0, answers: new Map() };
     this.#heard(client, known);

@@ -93,7 +93,7 @@ export function encodeRequest(request: Request): Uint8Array {
   return Buffer.from(JSON.stringify(request));
 }
 
-/** Undefined for invalid input. */
+/** Parses a Raft log entry's data as a request; undefined if it is malformed. */
 export function decodeRequest(bytes: Uint8Array): Request | undefined {
   return tryParseJson(bytes, requestSchema);
 }

@@ -8,7 +8,7 @@ const CHUNK_ITEMS_MAX = 512;
  */
 export class KeyIndex<Item extends { readonly key: string }> {
   readonly #byKey = new Map<string, Item>();
-  /** No chunk is empty. */
+  /** The items in key order, split into non-empty chunks. */
   readonly #chunks: Item[][] = [];
 
   get(key: string): Item | undefined {

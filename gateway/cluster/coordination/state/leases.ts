@@ -2,7 +2,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Lease, WatchEvent } from '../types.ts';
 import { compareKeys } from './keys.ts';
 
-/** A lease with its renewal count, which lets a renewal cancel a revocation that follows it in the log. */
+/** A lease with its renewal count. An expiry revokes the lease only if the count is unchanged, so a concurrent renewal wins. */
 export interface HeldLease extends Lease {
   renewals: number;
 }
@@ -16,7 +16,7 @@ export class LeaseTable {
     this.#leasesMax = leasesMax;
   }
 
-  /** In the order in which they were granted. */
+  /** Yields the leases in the order in which they were granted. */
   *[Symbol.iterator](): Generator<HeldLease> {
     for (const [id, { ttlMs, renewals }] of this.#leases) yield { id, ttlMs, renewals };
   }

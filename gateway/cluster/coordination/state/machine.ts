@@ -64,7 +64,7 @@ export class CoordinationMachine {
     return this.#store.bytes;
   }
 
-  /** The part of `bytes` that only past reads and watches need. */
+  /** The part of `bytes` that is history, needed only by watches and by reads at past revisions. */
   get historyBytes(): number {
     return this.#store.historyBytes;
   }

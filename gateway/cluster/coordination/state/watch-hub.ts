@@ -10,7 +10,7 @@ export interface WatchHistory {
   eventsAt(revision: number): WatchEvent[];
 }
 
-/** `more`: further batches are available. `compacted`: the next revision is gone, so the watcher was cancelled. */
+/** A watcher's next events. `more`: further batches are ready. `compacted`: its next revision is gone, so it was cancelled. */
 export type Taken =
   | { type: 'batches'; batches: WatchBatch[]; more: boolean }
   | { type: 'compacted'; compactedRevision: number };
@@ -18,7 +18,7 @@ export type Taken =
 interface Watcher {
   readonly id: string;
   readonly range: KeyRange;
-  /** The next revision to deliver while `behind`; otherwise the watcher waits for a new one. */
+  /** The next revision to deliver. Unless `behind` is set, the watcher has caught up and waits for a new revision. */
   nextRevision: number;
   behind: boolean;
 }
@@ -94,7 +94,7 @@ export class WatchHub {
     return woken;
   }
 
-  /** Call when a leader's snapshot has replaced the history with unpublished revisions. Returns the watchers to wake. */
+  /** Call when a leader's snapshot has replaced the history, adding revisions that watchers have not seen. Returns those to wake. */
   replaced(previousRevision: number): string[] {
     const woken: string[] = [];
     for (const watcher of this.#watchers.values()) {

@@ -19,7 +19,7 @@ import { readReplica, readVector, writeVector } from './vector-codec.ts';
 const VERSION = 1;
 const ENTRIES_MAX = 4_000_000;
 
-/** Numbers document, leaf and replica names by first appearance. */
+/** Assigns numbers to document, field and replica names in order of first appearance. */
 class Numbering {
   readonly names: string[] = [];
   readonly #numbers = new Map<string, number>();

@@ -75,7 +75,7 @@ export function readValue(reader: ByteReader, tag: number, fault: (detail: strin
   }
 }
 
-/** False for non-finite numbers and oversized values. */
+/** Whether the value can be stored in a CRDT: false for non-finite numbers and oversized values. */
 export function isStorable(value: StateValue): boolean {
   if (typeof value === 'number') return Number.isFinite(value);
   if (typeof value === 'string') return Buffer.byteLength(value) <= VALUE_BYTES_MAX;
@@ -84,7 +84,7 @@ export function isStorable(value: StateValue): boolean {
   return Buffer.byteLength(JSON.stringify(value)) <= VALUE_BYTES_MAX;
 }
 
-/** 0, -1, 1, -2, … as 0, 1, 2, 3, … */
+/** Zigzag encoding: maps 0, -1, 1, -2, … to 0, 1, 2, 3, …, so that small negative numbers make short varints. */
 export function zigzag(value: number): number {
   return value < 0 ? -2 * value - 1 : 2 * value;
 }

@@ -17,7 +17,7 @@ export function writeVector(writer: ByteWriter, vector: VersionVector): void {
   });
 }
 
-/** Requires sorted, unique replica ids. */
+/** Reads a version vector. Throws unless its replica ids are sorted and unique. */
 export function readVector(reader: ByteReader, fault: (detail: string) => Error): Map<ReplicaId, number> {
   const vector = new Map<ReplicaId, number>();
   const count = reader.varint(REPLICAS_MAX);

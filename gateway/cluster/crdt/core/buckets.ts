@@ -37,7 +37,7 @@ export function bucketsOf(entries: Entries, wanted: ReadonlySet<number>): Bucket
   return [...found].map(([bucket, standing]) => ({ bucket, entries: standing }));
 }
 
-/** Joins the sender's buckets. Local entries in them that the sender has seen but no longer has are dropped. */
+/** Merges the sender's hash buckets. A local entry in them is dropped if the sender has seen it but no longer has it. */
 export function joinBuckets(entries: Entries, { to, buckets, news }: BucketsDelta): void {
   const theirs = new Set(buckets.flatMap((bucket) => bucket.entries.map(dotName)));
   inBuckets(entries, buckets, (doc, leaf) =>
@@ -46,7 +46,7 @@ export function joinBuckets(entries: Entries, { to, buckets, news }: BucketsDelt
   for (const entry of inOrder([...buckets, { entries: news }])) joinEntry(entries, entry, to);
 }
 
-/** Inserts the sender's entries that our vector covers but that are missing here. Drops nothing. */
+/** Restores the sender's entries that are missing here although our version vector says we have seen them. Drops nothing. */
 export function repairBuckets(entries: Entries, buckets: readonly Bucket[]): void {
   const own = new Set<string>();
   inBuckets(entries, buckets, (doc, leaf) => {

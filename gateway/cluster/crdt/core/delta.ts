@@ -24,8 +24,8 @@ export interface Delta {
   from: VersionVector;
   to: VersionVector;
   /**
-   * The version up to which the sender has pruned tombstones, which `entries` therefore lacks. A receiver that covers only part
-   * of it might keep removed values. Empty when `from` covers it.
+   * The version up to which the sender has pruned tombstones, so that `entries` lacks them. A receiver that has not reached this
+   * version might keep removed values. Empty if `from` already includes it.
    */
   floor: Floor;
   /** Sorted by (replica, counter). */

@@ -5,7 +5,7 @@ const SHARED_NAMES_MAX = 65_536;
 
 export class Documents {
   readonly #collections = new Map<string, Map<string, Doc>>();
-  /** Interned leaf and collection names, shared by up to a million entries. */
+  /** Interned field and collection names, shared by up to a million entries. */
   readonly #names = new Map<string, string>();
   #size = 0;
 

@@ -45,7 +45,7 @@ export class RaftLog {
     return term;
   }
 
-  /** Undefined if the index is compacted or beyond the end. The term of firstIndex - 1 is still available. */
+  /** The term of the entry at `index`; undefined if it is compacted or beyond the end. That of firstIndex - 1 is still available. */
   term(index: number): number | undefined {
     const unstableTerm = this.unstable.term(index);
     if (unstableTerm !== undefined) return unstableTerm;
@@ -127,7 +127,7 @@ export class RaftLog {
     return true;
   }
 
-  /** Never lowers the commit index. */
+  /** Raises the commit index to `index`; never lowers it. */
   commitTo(index: number): void {
     if (index <= this.committed) return;
     if (index > this.lastIndex()) {
@@ -215,7 +215,8 @@ export class RaftLog {
     const roomBytes = bytesMax - entriesBytes(stable);
     if (roomBytes <= 0) return stable;
     const rest = limit(this.unstable.slice(offset, high), roomBytes);
-    // `limit` always returns one entry, but only the very first entry of the result may exceed the size limit.
+    // Omit an unpersisted entry that does not fit: `limit` returns at least one, but only the result's first may exceed the
+    // limit.
     if (rest.length === 1 && entriesBytes(rest) > roomBytes) return stable;
     return stable.concat(rest);
   }

@@ -27,13 +27,13 @@ export class Unstable {
     return this.snapshot === undefined ? undefined : this.snapshot.metadata.index + 1;
   }
 
-  /** Undefined when there is neither an entry nor a snapshot. */
+  /** Index of the last unpersisted entry, or else of the pending snapshot; undefined if there is neither. */
   lastIndex(): number | undefined {
     if (this.#entries.length > 0) return this.offset + this.#entries.length - 1;
     return this.snapshot?.metadata.index;
   }
 
-  /** Undefined if the index is outside the unstable part. */
+  /** The term of the entry at `index`; undefined if the index is outside the unpersisted tail of the log. */
   term(index: number): number | undefined {
     if (index >= this.offset) return this.#entries[index - this.offset]?.term;
     return this.snapshot?.metadata.index === index ? this.snapshot.metadata.term : undefined;

@@ -29,12 +29,12 @@ export class JointConfig {
     return new NodeSet([...this.incoming, ...this.outgoing]);
   }
 
-  /** The highest index that both halves have committed. Infinity without voters. */
+  /** The highest index that a majority of both the incoming and the outgoing voters have. Infinity without voters. */
   committedIndex(ackedIndex: AckedIndex): number {
     return Math.min(this.incoming.committedIndex(ackedIndex), this.outgoing.committedIndex(ackedIndex));
   }
 
-  /** Won if both halves are won, lost if either is lost. */
+  /** The vote is won if both the incoming and the outgoing voters approve, and lost if either set rejects it. */
   voteResult(votes: ReadonlyMap<NodeId, boolean>): VoteResult {
     const incoming = this.incoming.voteResult(votes);
     const outgoing = this.outgoing.voteResult(votes);

@@ -32,7 +32,7 @@ export class MajorityConfig extends NodeSet {
     return yes + missing >= quorum ? 'VotePending' : 'VoteLost';
   }
 
-  /** A text chart with one bar per voter, as long as the number of voters that it is ahead of. */
+  /** A text chart of the voters' acknowledged indexes. A voter's bar has one mark for each voter that it is ahead of. */
   describe(ackedIndex: AckedIndex): string {
     return describeProgress(this, ackedIndex);
   }

@@ -86,7 +86,7 @@ export class ProgressTracker {
     return this.config.voters.voteResult(heard) === 'VoteWon';
   }
 
-  /** The voters of both halves, sorted by id. */
+  /** The ids of all voters, incoming and outgoing, sorted. */
   voterNodes(): NodeId[] {
     return this.config.voters.ids().sorted();
   }

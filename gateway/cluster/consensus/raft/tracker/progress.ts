@@ -40,7 +40,7 @@ export class Progress {
     this.recentActive = recentActive;
   }
 
-  /** The copy shares `inflights`. */
+  /** Copies this progress. The copy shares `inflights` with the original. */
   clone(): Progress {
     const copy = new Progress(this);
     copy.state = this.state;
@@ -70,7 +70,7 @@ export class Progress {
     this.#sentCommit = snapshotIndex;
   }
 
-  /** An append with that many entries from `next` on was sent. Throws INTERNAL in StateSnapshot. */
+  /** Records that an append with that many entries, starting at `next`, was sent. Throws INTERNAL in StateSnapshot. */
   sentEntries(entries: number, bytes: number): void {
     switch (this.state) {
       case 'StateReplicate':
@@ -151,7 +151,7 @@ export class Progress {
   }
 }
 
-/** Must be sorted by id, because messages are sent in iteration order. */
+/** Each member's replication progress. Must be sorted by id, because messages are sent in iteration order. */
 export type ProgressMap = ReadonlyMap<NodeId, Progress>;
 
 export function describeProgressMap(progress: ProgressMap): string {

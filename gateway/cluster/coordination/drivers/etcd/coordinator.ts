@@ -105,7 +105,7 @@ export class EtcdCoordinator implements Coordinator {
     return { id: fromEtcdLease(answer.ID), ttlMs: Number(answer.TTL) * MS_PER_S };
   }
 
-  /** Idempotent, so it is retried like a read. */
+  /** Renews a lease. Renewal is idempotent, so it is retried like a read. */
   async keepAlive(leaseId: string, options: CallOptions = {}): Promise<Lease> {
     const ID = toEtcdLease(leaseId);
     const answer = await this.#caller.read('keepAlive', options, (deadline) => this.#keepAliveOnce(ID, deadline));

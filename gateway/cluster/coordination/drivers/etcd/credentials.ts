@@ -7,7 +7,7 @@ import type { EtcdDriverConfig } from './config.ts';
 /** Login timeout. etcd3 tries the members in order without a deadline, so a member that hangs would block every login. */
 const LOGIN_TIMEOUT_MS = 3_000;
 
-/** etcd drops its users' tokens when it restarts, and any token unused for a few minutes. */
+/** etcd's error for a token that it has dropped, as it does on restart and after a few minutes without use. */
 export const TOKEN_FORGOTTEN = 'etcdserver: invalid auth token';
 /** etcd's error for a JWT issued before the latest change to any user or role. */
 export const TOKEN_OUTDATED = 'etcdserver: revision of auth store is old';

@@ -22,13 +22,13 @@ export async function openEtcdCoordinator(config: EtcdDriverConfig, deps: Caller
 async function clientOptions(config: EtcdDriverConfig, clock: Clock): Promise<IOptions> {
   const resting = new MemberBackoff(clock);
   return {
-    // etcd3 would treat a trailing slash as part of the address.
+    // Pass only each URL's origin, since etcd3 would treat a trailing slash as part of the address.
     hosts: config.endpoints.map((endpoint) => new URL(endpoint).origin),
     ...(await credentialsOf(config, clock)),
     faultHandling: { host: (host) => resting.policyOf(host), global: NO_POLICY },
     grpcOptions: {
       callInvocationTransformer: renewOutdatedTokens,
-      // By default, grpc-js rejects responses over 4 MB.
+      // Remove the response size limit: by default, grpc-js rejects responses over 4 MB.
       'grpc.max_receive_message_length': -1,
       'grpc.keepalive_time_ms': PING_INTERVAL_MS,
       'grpc.keepalive_timeout_ms': PING_TIMEOUT_MS,

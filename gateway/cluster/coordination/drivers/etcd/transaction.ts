@@ -41,7 +41,7 @@ export function encodeOperation(operation: Operation, keys: KeySpace): IRequestO
   }
 }
 
-/** Responses match the operations in order and kind. */
+/** Converts etcd's response to one operation of a transaction. etcd returns one response per operation, in the same order. */
 export function decodeResult(operation: Operation, response: IResponseOp, keys: KeySpace): OperationResult {
   switch (operation.op) {
     case 'put': {

@@ -55,7 +55,7 @@ export async function* watchEtcd(
         if (response.created) {
           nextRevision ??= headerRevision + 1;
         } else if (response.events.length === 0) {
-          // A progress notice: everything up to its revision has been sent.
+          // An empty response is a progress notification: etcd has sent all events up to its revision, so resume after that.
           nextRevision = Math.max(nextRevision ?? 0, headerRevision + 1);
         }
         for (const batch of batchesOf(response, keys)) {
@@ -97,7 +97,7 @@ function throwIfCanceled(response: IWatchResponse): void {
   throw new Error(`etcd ended the watch: ${response.cancel_reason}`);
 }
 
-/** A response contains one or more complete revisions, in order. */
+/** Splits a watch response, which contains one or more complete revisions in order, into one batch per revision. */
 function batchesOf(response: IWatchResponse, keys: KeySpace): WatchBatch[] {
   const batches = new Map<number, WatchEvent[]>();
   for (const raw of response.events) {

@@ -35,7 +35,7 @@ export interface HttpRequest {
   path: string;
   query?: Record<string, string | number | undefined>;
   body?: unknown;
-  /** Sequence of the audit log entry that records this request. */
+  /** Sequence number of the audit log entry that records this request. */
   entry?: number;
   /**
    * Retry safety. A `read` is harmless and a `change` is deduplicated by request id. `once` is not idempotent, so it is retried

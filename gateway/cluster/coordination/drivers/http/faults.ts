@@ -26,7 +26,7 @@ export function answerFault(status: number, text: string, base: string): Fault {
   const error = errorOf(text);
   if (error === undefined) {
     const detail = `${base} returned HTTP ${status} in an unknown format.`;
-    // A closing server or a proxy did not pass the request on.
+    // HTTP 503 means that a closing server or a proxy did not pass the request on, so nothing was changed.
     if (status === 503) return { outcome: 'undone', error: new LatticeError('COORDINATION_UNAVAILABLE', detail) };
     if (status > 500) return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail) };
     return { outcome: 'refused', error: new LatticeError('UNREACHABLE', detail) };

@@ -66,7 +66,7 @@ export const watchLineSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('watching'), fromRevision: whole }),
   z.object({ type: z.literal('batch'), revision: whole, events: z.array(eventSchema) }),
   z.object({ type: z.literal('heartbeat') }),
-  /** The last line. */
+  /** The last line of a watch that ends with an error. */
   errorSchema.extend({ type: z.literal('error') }),
 ]);
 export type WatchLine = z.infer<typeof watchLineSchema>;

@@ -9,7 +9,7 @@ import {
 } from '../../state/index.ts';
 import type { KeyRange } from '../../types.ts';
 
-/** History kept for watches and past reads. The leader compacts when either the revisions or the bytes reach twice this. */
+/** Revisions of history kept for watches and past reads. The leader compacts at twice this, or at twice HISTORY_BYTES. */
 const HISTORY_REVISIONS = 10_000;
 const HISTORY_BYTES = 8 * 1024 * 1024;
 

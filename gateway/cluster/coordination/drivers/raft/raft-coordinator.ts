@@ -63,7 +63,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     this.#seenRevision = machine.state.revision;
     group.on('changed', (_index, change) => {
       const batch = change as WatchBatch;
-      // Use the batch's revision, since the state machine's may already be ahead.
+      // Record the batch's revision as the last one sent to watchers; the state machine's revision may already be ahead.
       this.#seenRevision = batch.revision;
       this.#watches.changed(batch);
     });
