@@ -179,7 +179,8 @@ export class Bridge {
         this.#log.info('bridge connected');
         this.#outbox?.open(channel);
         this.#sendRetained();
-        // Subscribe after the backlog: otherwise a stale remote retained value could swap places with a newer queued one.
+        // Subscribe only after the queued messages are sent. Otherwise the remote broker's stale retained value could overwrite a
+        // newer local one.
         this.#outbox?.afterBacklog(subscribe);
       },
       onReplay: (hasBacklog) => this.#inbox.expectReplay(hasBacklog),

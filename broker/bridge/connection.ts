@@ -23,7 +23,7 @@ export interface ConnectionOptions {
   /** Whether the remote persistent session, if any, is known to hold the subscriptions. */
   isSubscribed: boolean;
   take: (message: InMessage, echoes: EchoMemory | undefined) => Promise<void>;
-  /** The callee must call `subscribe` once. */
+  /** Called once connected. The handler must call `subscribe` once. */
   onUp: (channel: Channel, subscribe: () => void) => void;
   onSubscribed: () => void;
   /** Called before a SUBSCRIBE that makes the remote broker send its retained messages. */
@@ -95,7 +95,7 @@ export class BridgeConnection {
     this.#client.stream.on('drain', onRoom);
     onUp(this.#channelOf(connack), () => {
       if (this.#hasAsked) return;
-      // With MQTT 5, retain handling 1 suppresses the replay for a subscription that exists.
+      // With MQTT 5, a resumed session gets no retained messages again (Retain Handling 1), so expect them only in other cases.
       if (config.protocolVersion === 4 || !connack.sessionPresent) onReplay(connack.sessionPresent);
       this.#subscribe();
     });

@@ -37,7 +37,7 @@ export interface Leaving {
   topic: string;
   payload: Uint8Array | string;
   retain: boolean;
-  /** The message was published here or carries its path, so FLOOD_PASSES does not apply. */
+  /** True if the message was published here or lists the brokers it has passed, which exempts it from the FLOOD_PASSES limit. */
   mayFlood: boolean;
 }
 

@@ -150,7 +150,7 @@ export class Outbox implements SessionConsumer {
     const { message, topic } = delivery;
     const { payload, marks } = message;
     const remoteTopic = routes.toRemote(topic);
-    // The routes have changed since the message was queued.
+    // Drop the message if no route matches any more: the routes have changed since it was queued.
     if (remoteTopic === undefined) {
       counters.invalid += 1;
       this.#settle(delivery);

@@ -17,7 +17,7 @@ export interface BridgePort {
 
   /** Resolves once the message is durable and routed. After a rejection the remote broker resends it. */
   publish(clientId: string, message: BridgedMessage): Promise<void>;
-  /** The caller has already removed the delivery from its queue. */
+  /** Journals that the bridge has delivered a message. The caller has already removed it from the session's queue. */
   acknowledged(clientId: string, id: DeliveryId): void;
 }
 

@@ -17,7 +17,7 @@ export class ReplayWindow {
     this.#hasBacklog = hasBacklog;
   }
 
-  /** Whether a message with the retain flag is a replay. `isRepeat`: its payload was received before. */
+  /** Whether a retained message is an old one, resent because of SUBSCRIBE. `isRepeat`: the same payload was received before. */
   isReplay(topic: string, isRepeat: boolean, nowMs: number): boolean {
     if (nowMs > this.#untilMs || this.#settled.has(topic)) return false;
     if (isRepeat || !this.#hasBacklog) this.#settled.add(topic);

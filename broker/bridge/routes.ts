@@ -33,7 +33,7 @@ export class Routes {
 
 function mapped(routes: readonly BridgeRoute[], topic: string, from: Side, to: Side): string | undefined {
   for (const route of routes) {
-    // `a/#` also matches `a`, which does not begin with the prefix `a/`.
+    // Check the prefix too, because the filter `a/#` also matches the topic `a`, which does not begin with `a/`.
     if (!topic.startsWith(route[from]) || !filterMatches(route[from] + route.filter, topic)) continue;
     const name = route[to] + topic.slice(route[from].length);
     if (name !== '') return name;

@@ -23,7 +23,7 @@ const ERAS_MAX = 16;
 const NTP_CHECK_MS = 10_000;
 /** NTP clients poll at least every 35 minutes. */
 const NTP_AGE_MS_MAX = 3_600_000;
-/** A device may have taken readings for this long before the broker started, and timestamp them once it has the time. */
+/** How long before the broker's start a device may have taken readings that it timestamps later, once it knows the time. */
 const HEAD_START_MS_MAX = 600_000;
 
 /** Records steps of the broker's clock, so that gateways can correct earlier receive times. */
@@ -50,7 +50,10 @@ export class ClockEras {
     return this.#current.tag;
   }
 
-  /** Adds all eras to a state response. A batch gets those of the current run and its messages' runs. Waits until they are on disk. */
+  /**
+   * Attaches clock eras (periods between clock steps) once they are on disk: all to a state response, and to a batch those of the
+   * current process run and of the runs that received its messages.
+   */
   async addTo(result: FeedResult): Promise<FeedResult> {
     const eras = this.#eras;
     await this.#saved;

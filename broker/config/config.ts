@@ -17,7 +17,7 @@ const port = z.int().min(0).max(65_535);
 const KIB = 1_024;
 const MIB = 1_024 * KIB;
 const HOUR_MS = 3_600_000;
-/** Every broker's journal and links accept messages of this size, whatever its own limit, or a peer's stream would stall. */
+/** The largest packet that any broker may allow. All journals and links accept this size, or a peer's stream could stall. */
 export const PACKET_BYTES_MAX = 2 * MIB;
 
 const limitsSchema = z.strictObject({

@@ -57,7 +57,7 @@ export interface LinkFederation extends Federation {
 const PRE_AUTH_MAX = 64;
 const LEAVES_MAX = 256;
 const REFUSAL_LOGS_MAX = 100;
-/** The handshake key of a link whose ends TLS has authenticated by their pins. It survives a change of the site key. */
+/** An all-zero handshake key, for links that TLS has already authenticated by key pins. They survive a change of the site key. */
 const NO_SECRET = Buffer.alloc(32);
 
 /** Throws CONFIG_INVALID if a peer has this broker's id, ids repeat, or a leaf has peers. */

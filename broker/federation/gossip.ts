@@ -14,7 +14,7 @@ export interface GossipOptions {
   follower: InterestFollower;
   neighbours: () => Iterable<Neighbour>;
   ownSnapshot: () => InterestFrame[];
-  /** A peer holds an advertisement from an earlier incarnation of this broker. `count` is the running total. */
+  /** Called when a peer holds an advertisement from an earlier run of this broker, which must be superseded. `count`: times so far. */
   onOutbid: (count: number) => void;
   /** The topology changed. */
   onRoutes: () => void;

@@ -24,7 +24,7 @@ interface Waiter {
   timer: Timer;
 }
 
-/** Acknowledges an interest version to the broker that announced it. */
+/** Encodes the acknowledgement that a version of another broker's subscription filters has been applied here. */
 export function encodeApplied(boot: string, version: number): Buffer {
   return Buffer.from(JSON.stringify({ boot, version }));
 }

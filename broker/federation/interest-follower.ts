@@ -25,7 +25,7 @@ interface Pull {
 
 export class InterestFollower {
   readonly #options: InterestFollowerOptions;
-  /** One request per broker at a time, because snapshots can be large. */
+  /** Pending requests for a snapshot of a broker's filters. At most one per broker, because snapshots can be large. */
   readonly #pulls = new Map<string, Pull>();
 
   constructor(options: InterestFollowerOptions) {

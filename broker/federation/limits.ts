@@ -57,7 +57,7 @@ export interface LinkCounters {
   /** Messages published at this broker. */
   sent: number;
   received: number;
-  /** Transit messages. */
+  /** Messages relayed between two other brokers. */
   forwarded: number;
   duplicates: number;
   dropped: Record<DropCause, number>;

@@ -126,7 +126,7 @@ export class Link {
     node.attach(neighbour);
   }
 
-  /** Closes the connection, because its handshake named this broker's previous incarnation. */
+  /** Closes the connection so that it is re-established: its handshake named this broker's previous incarnation (journal id). */
   reconnect(): void {
     const connection = this.#connection;
     if (connection === undefined) return;

@@ -34,7 +34,7 @@ export interface NeighbourEvents {
   onRetained(neighbour: Neighbour, frame: Frame): Promise<void>;
   /** The data queue has room again. */
   onRoom(neighbour: Neighbour): void;
-  /** The hybrid logical clock, sent in PING. */
+  /** Reads this broker's hybrid logical clock, which is sent in PING. */
   stampMs(): number;
   observeStampMs(stampMs: number, peer: string): void;
 }
@@ -75,13 +75,13 @@ export class Neighbour {
   #bulkBytes = 0;
   /** Data bytes that the peer still accepts. */
   #credit = 0;
-  /** Received bytes not yet granted back: being processed, or consumed since the last grant. */
+  /** Flow control: received bytes for which the peer has not been given new credit yet. */
   #uncredited = 0;
   #consumed = 0;
   #isOver = false;
   #receivedAtMs: number;
   #tickedAtMs: number;
-  /** The last tick was late, so it skipped the silence check. */
+  /** Whether the last timer tick was late because this process stalled, and so skipped the check for a silent peer. */
   #wasStalled = false;
   #pingedAtMs: number;
   #pingId = 0;
@@ -175,7 +175,8 @@ export class Neighbour {
     if (this.#isOver) return;
     const { limits, clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    // A late tick means that this process stalled. Timers run before socket reads, so wait one more tick.
+    // A late tick means that this process stalled. Timers run before socket reads, so wait one more tick before declaring the
+    // peer silent.
     this.#wasStalled = !this.#wasStalled && nowMs - this.#tickedAtMs > limits.keepAliveMs;
     this.#tickedAtMs = nowMs;
     if (nowMs - this.#receivedAtMs >= limits.silenceMsMax && !this.#wasStalled) {

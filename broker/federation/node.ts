@@ -25,7 +25,7 @@ export interface NodeOptions {
   limits: LinkLimits;
   clock: Clock;
   log: Logger;
-  /** This broker has a new incarnation, so its links must reconnect. */
+  /** Called when this broker gets a new incarnation (journal id), so that its links reconnect. */
   onRenewed: () => void;
 }
 
@@ -38,7 +38,10 @@ export interface Hop {
 
 const TICKS = 4;
 const APPLIED = 'applied';
-/** How long retained messages found by anti-entropy wait for their origin's stream. On timeout, the next comparison refetches them. */
+/**
+ * How long to wait for the origin broker's stream before merging retained messages found by anti-entropy. On timeout they are
+ * skipped, and the next comparison fetches them again.
+ */
 const CATCH_UP_MS_MAX = 10_000;
 
 type ReachableCallback = (joined: readonly string[], left: readonly string[]) => void;
@@ -179,7 +182,7 @@ export class FederationNode {
     this.#streams.outflow.setAwaited(nodes, removed);
   }
 
-  /** Resolves when all received batches have settled. */
+  /** Resolves once every received batch has been stored or rejected. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const timer of this.#timers) timer.cancel();

@@ -24,8 +24,8 @@ export class OwnIncarnation {
   }
 
   /**
-   * Supersedes a stale advertisement of this broker. One flood is usually enough, but two processes with the same id would
-   * continue forever, so a high `count` is rate-limited.
+   * Floods this broker's advertisement to supersede a stale one. Once is usually enough, but two processes with the same id would
+   * do so forever, so a high `count` is rate-limited.
    */
   outbid(count: number): void {
     const { clock, log, port, floodOwn } = this.#options;

@@ -20,7 +20,7 @@ export interface FederatedMessage {
   stamp?: { ms: number; broker: string };
   /** The share group members chosen at publish time. */
   shares?: readonly ShareTarget[];
-  /** Deliver only to `shares`. */
+  /** Deliver only to the shared-subscription members in `shares`, not to ordinary subscribers. */
   isForShareOnly?: true;
   /** Set if gateways fetch the message from the origin broker's journal (its feed). */
   isFed?: true;
@@ -38,7 +38,7 @@ export interface RetainedEntry {
   stampBroker: string;
 }
 
-/** Where a batch came from. With it, this broker has the origin's journal up to position `until`, exclusive. */
+/** Where a batch came from. After accepting it, this broker has the origin's journal up to position `until`, exclusive. */
 export interface BatchSource {
   origin: string;
   incarnation: string;
@@ -114,7 +114,7 @@ export interface Cluster {
   caughtUp(node: string, timeoutMs: number): Promise<boolean>;
   /** The remote `$share/{group}/{filter}` subscriptions that match a topic, each with the brokers that have members. */
   shareNodes(topic: string): ReadonlyMap<string, readonly string[]>;
-  /** Whether a QoS 0 message must be journalled to avoid overtaking an earlier one on its topic. */
+  /** Whether a QoS 0 message must go through the journal, so that it does not overtake an earlier journalled one on its topic. */
   mustFollow(topic: string): boolean;
   /** Whether a remote client subscribes to the topic. Also true while some broker's filters are unknown. */
   isWanted(topic: string): boolean;

@@ -19,7 +19,7 @@ export interface RetainedSyncOptions {
 }
 
 interface Comparison {
-  /** The journal's end when the link came up. The stream delivers everything before it. */
+  /** This broker's journal end when the link came up. Earlier messages reach the peer by the stream, not by the comparison. */
   position: number;
   sinceMs: number;
   isDue: boolean;

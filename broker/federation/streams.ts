@@ -116,7 +116,7 @@ export class Streams {
     ];
   }
 
-  /** Resolves when all received batches have settled. */
+  /** Resolves once every received batch has been stored or rejected. */
   async stop(): Promise<void> {
     for (const unsubscribe of this.#unsubscribes) unsubscribe();
     await this.outflow.stop();

@@ -48,7 +48,7 @@ export class FeedBacklog {
   onProgress: (cost: number) => void = () => {};
   readonly #options: FeedBacklogOptions;
   readonly #shards: Shard[];
-  /** Past samples of the received offsets, kept until everything before them is fetched. */
+  /** Periodic samples of each shard's next offset, used to estimate the backlog's age. Each is kept until gateways fetch past it. */
   #marks: { atMs: number; offsets: number[] }[] = [];
   #activeCost = 0;
   /** The total `ingestCost` of the messages fetched in about the last `WINDOW.ms`. */
@@ -110,7 +110,7 @@ export class FeedBacklog {
     const { site, feed, clock } = this.#options;
     if (!feed.consumers.has(site)) return;
     for (const [index, shard] of this.#shards.entries()) {
-      // Also clears the cost of messages lost to disk errors or journal eviction.
+      // Reset a drained shard's backlog cost, which may still include messages lost to disk errors or journal eviction.
       if (this.#waiting(index) === 0) shard.cost = shard.votes = 0;
     }
     this.#recount();

@@ -17,15 +17,18 @@ export interface ThrottledPublisher {
   forMs: number;
 }
 
-/** Each connection's allowance regardless of backlog, in `ingestCost`: about 150 readings, then 70 a second. */
+/** Each connection's guaranteed allowance, in bytes plus overhead (`ingestCost`): a burst of about 150 readings, then 70 a second. */
 const GUARANTEED = { burst: 32 * 1_024, perMs: 16 };
-/** The fraction of each fetched batch's cost that paused connections get as credit. The rest drains an excess backlog. */
+/** When a gateway fetches a batch, this fraction of its size goes to paused connections as credit. The rest shrinks the backlog. */
 const REFILL_SHARE = 0.5;
 /** A cautious estimate of `ingestCost` per byte read, since the shortest messages cost several times their size. */
 const COST_PER_BYTE = 8;
 const READ_BYTES_MIN = 1_024;
 const TICK_MS = 250;
-/** For this long after the backlog was full, capacity is rationed; otherwise the first connection to resume would take it all. */
+/**
+ * For this long after the backlog was full, connections use only their own credit; otherwise the first to resume would take all
+ * the room.
+ */
 const CONTENDED_MS = 1_000;
 /** A connection is reported as throttled after `afterMs` of repeated pauses, until `quietMs` pass without one. */
 const REPORT = { afterMs: 1_000, quietMs: 2_000, rateShare: 0.25 };
@@ -139,7 +142,7 @@ export class IntakeShare {
     this.topic = topic;
   }
 
-  /** How many bytes to read before asking again. After 0, the publisher is resumed later. */
+  /** How many bytes may be read from the connection now. Returning 0 pauses it until `publisher.resume()` is called. */
   allowedBytes(): number {
     const available = this.available();
     if (available > 0) return Math.max(READ_BYTES_MIN, Math.floor(available / COST_PER_BYTE));

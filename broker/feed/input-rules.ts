@@ -64,7 +64,7 @@ export class InputRules {
     this.#use(isStale ? [] : spans);
     this.#update(isStale);
     store.state.retained.onChange((_, added) => {
-      // Deferred, because the store is applying a record.
+      // Update in a microtask, because the store is in the middle of applying a record.
       if (added?.topic.startsWith(this.#prefix)) queueMicrotask(() => this.#update());
     });
   }
@@ -106,7 +106,7 @@ export class InputRules {
     const ended = open.filter(({ rule }) => !rules.some((each) => isDeepStrictEqual(each, rule)));
     const begun = rules.filter((each) => !open.some(({ rule }) => isDeepStrictEqual(each, rule)));
     if (ended.length + begun.length === 0 && !mustSave) return;
-    // First append the messages routed by the old rules. Later messages become durable only after the spans.
+    // Flush the messages routed by the old rules first, so that the new rules' journal range starts exactly after them.
     store.beforeAppend();
     store.flushDeferred();
     const now = this.#nextSequence();

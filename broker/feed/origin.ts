@@ -15,7 +15,7 @@ type FetchRequest = Extract<FeedRequest, { type: 'fetch' }>;
 
 export interface Consumer extends ReadOptions {
   site: string;
-  /** Only a gateway's request makes the journal keep messages for the site. */
+  /** Whether the consumer is a gateway. Only a gateway's request makes the journal keep messages for its site. */
   isGateway: boolean;
 }
 
@@ -27,7 +27,7 @@ export interface FeedOriginOptions {
   clock: Clock;
   random: Random;
   eras?: Pick<ClockEras, 'addTo'> | undefined;
-  /** Commits within this time share one record. */
+  /** Cursor commits that arrive within this time share one journal record. */
   commitDelayMs: number;
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
 }
@@ -35,7 +35,7 @@ export interface FeedOriginOptions {
 /** Limit on concurrent feed requests. Any beyond it get an error. */
 export const REQUESTS_MAX = 4_096;
 const EPOCH_DIGITS = 16;
-/** Deferred cursors get a write of their own after this many times `commitDelayMs`. */
+/** A deferred cursor commit waits to share another journal write for at most this many times `commitDelayMs`. */
 const DEFERRAL_FACTOR = 10;
 
 /** Serves feed requests from this broker's journal. */
@@ -44,7 +44,7 @@ export class FeedOrigin {
   readonly #store: BrokerStore;
   readonly #reader: FeedReader;
   readonly #polls = new Map<() => void, Offsets>();
-  /** Shards by site whose cursors are not yet in the journal. */
+  /** For each consuming site, the shards whose committed cursors are not yet in the journal. */
   readonly #unsaved = new Map<string, Set<number>>();
   #save: { sinceMs: number; isDeferred: boolean; timer: Timer; done: PromiseWithResolvers<void> } | undefined;
   #newEpoch: Promise<unknown> | undefined;
@@ -95,7 +95,7 @@ export class FeedOrigin {
   joinWrite(): void {
     const { clock, commitDelayMs } = this.#options;
     if (this.#save === undefined || clock.monotonicMs() - this.#save.sinceMs < commitDelayMs) return;
-    // Deferred, because the caller is in the middle of an append.
+    // Save in a microtask, because the caller is in the middle of a journal append.
     queueMicrotask(() => this.#saveNow());
   }
 
@@ -108,7 +108,10 @@ export class FeedOrigin {
     return this.#options.eras?.addTo(result) ?? result;
   }
 
-  /** Whether `epoch` is current. A consumer ahead of the journal ends the epoch: the journal's tail was lost, as after a restore. */
+  /**
+   * Whether `epoch` is the current numbering of offsets. A consumer ahead of the journal invalidates it: the journal's tail was
+   * lost, as after a restore.
+   */
   #checkEpoch(epoch: string, offsets: Offsets): boolean {
     const { feed } = this.#store.state;
     if (epoch === feed.epoch && offsets.some(([shard, offset]) => offset > feed.received[shard]!))

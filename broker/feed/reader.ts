@@ -48,7 +48,8 @@ export class FeedReader {
     const head = this.#head();
     const scan = new Scan(from, [start, head], this.#names, options);
     while (scan.position < head.position && !scan.isFull) {
-      // The cache reaches the journal's end, so after a cache hit no await occurs that could invalidate the scan's views of it.
+      // Try the in-memory cache first. It extends to the journal's end, so no await follows a hit, and the returned buffer views
+      // stay valid.
       const recent = scan.position < this.#store.log.firstPosition ? undefined : this.#tail?.at(scan.position);
       if (recent !== undefined) {
         scan.add(recent);
@@ -62,7 +63,7 @@ export class FeedReader {
         scan.add(asBuffer(payload));
       }
     }
-    // At the journal's end, adopt its offsets: messages that were counted but not found are lost.
+    // At the journal's end, jump to the current offsets, so that messages that the scan did not find count as lost.
     if (scan.position === head.position) scan.jumpTo(head);
     if (this.#recent.push({ position: scan.position, offsets: scan.offsets }) > RECENT_MARKS_MAX) this.#recent.shift();
     const messages = scan.messages();

@@ -68,8 +68,9 @@ export class FeedRecorder {
   }
 
   /**
-   * Only gateways know which topics an account has announced, so every candidate topic is ingested. One shard per account keeps
-   * states ordered after their discovery messages. NO_SHARD if the account is not an announcer.
+   * The shard for topics that this account may have declared by Home Assistant discovery; NO_SHARD if it may not use discovery.
+   * Only gateways know which topics it declared, so all candidates are ingested. One shard per account keeps states ordered after
+   * their discovery messages.
    */
   announcerShardOf(account: string): number {
     return this.#options.isAnnouncer(account) ? shardOf(this.#options.site, account) : NO_SHARD;
@@ -85,14 +86,14 @@ export class FeedRecorder {
     return { receivedMs: Math.floor(clock.wallMs()), isClockSynced: isClockSynced(), eraTag: eras?.tag, account };
   }
 
-  /** Derives one message's context from that of its batch. */
+  /** One message's receive time and account: those of its batch, with a distinct millisecond if `distinctTimes` is set. */
   contextIn(shard: number, shared: ReceiptContext): ReceiptContext {
     if (this.#times === undefined || shard === NO_SHARD) return shared;
     const receivedMs = this.#times.next(shard, shared.receivedMs);
     return receivedMs === shared.receivedMs ? shared : { ...shared, receivedMs };
   }
 
-  /** Undefined for a topic that is not ingested. */
+  /** The message's shard, receive time and account; undefined for a topic that gateways do not ingest. */
   receiptOf(topic: string, account: string): Receipt | undefined {
     const own = this.announcerShardOf(account);
     const shard = own !== NO_SHARD && this.isAnnounceable(topic) ? own : this.shardOf(topic);
@@ -114,7 +115,7 @@ export class FeedRecorder {
     this.#timer ??= this.#options.clock.setTimer(this.#options.delayMs, () => this.#flush());
   }
 
-  /** Call before the bytes given to `recordPacket` change. */
+  /** Finishes copying the packets given to `recordPacket`. Call before their buffer is reused. */
   detach(): void {
     this.#writer.detach();
   }

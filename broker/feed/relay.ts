@@ -39,7 +39,7 @@ const envelopeSchema = z.object({
   site: z.string().max(64),
   isGateway: z.boolean(),
   hops: z.int().max(HOPS_MAX),
-  /** The filter lists of the links passed. A topic must match each list. */
+  /** The topic filter lists of the links that the request has crossed. A topic is returned only if it matches every list. */
   gates: z.array(z.array(z.string())),
   request: feedRequestSchema,
 });

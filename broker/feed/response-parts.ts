@@ -30,7 +30,7 @@ export function tokenOf(part: Buffer): number {
 export class ResponseAssembler {
   readonly #parts: Buffer[] = [];
 
-  /** Returns the response once it is complete. After a missing part it never is, and the consumer retries. */
+  /** Returns the response once all its parts have arrived. If a part is lost, it never completes, and the consumer retries. */
   add(part: Buffer): Buffer | undefined {
     if (part[INDEX_AT] !== this.#parts.length) return undefined;
     this.#parts.push(part.subarray(HEADER_BYTES));

@@ -47,7 +47,7 @@ export class AccountNames {
   }
 }
 
-/** Counts the messages of consecutive records and collects the requested ones, up to the mark `end`. */
+/** Walks consecutive journal records up to `end`, counting each shard's offsets and collecting the requested messages. */
 export class Scan {
   position: number;
   offsets: number[];

@@ -111,7 +111,7 @@ export class Balancer {
     try {
       await this.#options.remember(this.isDraining);
     } catch (error) {
-      // The change still applies until a restart.
+      // Only log the failure: the new drain state still applies until a restart.
       this.#options.log.error(
         { code: 'DISK_FAILED', error: messageOf(error) },
         'failed to persist the drain state; a restart will lose it',

@@ -53,7 +53,7 @@ export class Roster {
       if (health === undefined || heardMs === undefined || health.node === own.node) continue;
       if (nowMs - heardMs <= HEALTH_AGE_MS_MAX) entries.push(entryOf(health, false));
     }
-    // This broker is first, so the limit never removes it.
+    // This broker is first in `entries`, so truncating the list never removes it.
     return entries.slice(0, BROKERS_LISTED_MAX).sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 

@@ -18,7 +18,7 @@ export type ClaimEffect =
   | { type: 'admit'; clientId: string; connection: number; holders: string[] }
   /** Close the connection, which may not be admitted yet. */
   | { type: 'close'; clientId: string; connection: number; code: 'SESSION_TAKEN_OVER' | 'CLIENT_ID_TAKEN'; by: string }
-  /** A late or previously unreachable broker has a session for an admitted client. */
+  /** Migrate the session from `from`, which responded only after the client was admitted. */
   | { type: 'fetch'; clientId: string; from: string }
   /** The client started a clean session at another broker. */
   | { type: 'end'; clientId: string };

@@ -35,7 +35,7 @@ interface Entry {
   /** The claiming connection, preceded by any admitted one that it will replace. */
   connections: number[];
   deadlineMs: number;
-  /** Immutable arrays, so that the usual empty ones can be shared across connections. */
+  /** The brokers that have not responded yet. Never mutated, so that connections can share the usual empty array. */
   unanswered: readonly string[];
   holders: readonly string[];
   retryAtMs: number;

@@ -18,7 +18,10 @@ export interface MoveRequest {
   /** The timestamp of the requester's claim on the client id. Only the newest known claim may take a session. */
   stampMs: number;
   step: MoveStep;
-  /** Increases each time the requester starts at page 0, to detect late duplicates. `confirm` carries the run that it confirms. */
+  /**
+   * The transfer attempt. It increases with each restart at page 0, to detect late duplicates. `confirm` names the attempt that
+   * it confirms.
+   */
   run: number;
   page: number;
 }

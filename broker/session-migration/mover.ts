@@ -61,7 +61,7 @@ export class Mover {
     const { cluster, isCurrent } = options;
     const { sessionOf, forget, end } = options.store;
     const quiesce = (clientId: string): boolean => {
-      // The requester has the newer claim, so it takes over any import still in progress here.
+      // Abort any import of this session still in progress here, because the requesting broker has the newer claim.
       this.abort(clientId);
       return !this.#importers.has(clientId) && !options.store.isConnected(clientId);
     };

@@ -59,7 +59,8 @@ export class SessionExporter {
     if (!this.#options.quiesce(clientId)) return reply('busy');
     if (step === 'confirm') {
       const transfer = this.#transferTo(asker, clientId);
-      // After a restart the transfer is unknown, so its deliveries are sent again in `rest`.
+      // Delete the confirmed deliveries. After a restart the transfer is unknown, so they stay and are sent again in the `rest`
+      // step.
       if (transfer?.run === run && transfer.isLast) await this.#options.forget(clientId, transfer.given);
       return reply('ok');
     }

@@ -28,7 +28,7 @@ export interface SessionImporterOptions {
 
 const RETRY_DELAY_MS = 200;
 const RETRY_DELAY_MS_MAX = 2_000;
-/** Extra wait for messages still on their way to the source broker, in case `settle` timed out. */
+/** Extra wait for messages still on their way to the source broker, in case the subscriptions did not propagate in time. */
 const LINGER_MS = 1_000;
 
 interface Expected {
@@ -88,7 +88,7 @@ export class SessionImporter {
     this.#ready();
     await this.#ask('confirm', 0);
     await delay(clock, LINGER_MS, this.#aborted.signal);
-    // A lagging link may still be delivering this session's messages, to the source or here.
+    // Wait for both brokers to catch up, because a lagging link may still be delivering this session's messages to either.
     await Promise.race([catchUp(this.#aborted.signal), this.#abortion()]);
     await this.#takeDeliveries('rest');
     await this.#ask('end', 0);

@@ -103,7 +103,7 @@ export class AccountCopy {
     return topic.endsWith('/access') && parseMeshTopic(topic)?.site === this.#scope.site;
   }
 
-  /** Compares account records by update time. Lock-outs have none, so the stricter one counts as newer. */
+  /** Whether `payload` supersedes `other`. Account records compare by update time; lock-outs have none, so the stricter one wins. */
   #isNewer(topic: string, payload: Buffer, other: Buffer | undefined): boolean {
     const rank = (bytes: Buffer | undefined): number =>
       (bytes && (this.#isRecord(topic) ? this.#updatedMs(topic, bytes) : issuedSinceIn(bytes))) ?? -1;

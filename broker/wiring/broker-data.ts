@@ -104,7 +104,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     await durableLog.close();
     throw error;
   });
-  // A full disk must not keep the broker from starting; the next start tries again.
+  // Re-encrypt outdated account records. A failure such as a full disk is only logged; the next start tries again.
   await Promise.all(accounts?.upgrade().map((record) => store.commit(record)) ?? []).catch((error: unknown) =>
     log.error({ reason: messageOf(error) }, 'could not re-encrypt the account records'),
   );

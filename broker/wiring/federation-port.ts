@@ -197,7 +197,8 @@ export class BrokerFederationPort implements FederationPort {
     const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
     const message: BatchMessage = { topic, payload: bytes, qos, retain };
     if (stamp !== undefined) {
-      // The origin has acknowledged the message, so if its timestamp is rejected, deliver it without retaining it.
+      // If the timestamp is too far ahead, deliver the message without retaining it: the origin broker has already acknowledged
+      // it.
       message.retain = this.#store.hlc.receive(stamp.ms, stamp.broker);
       if (message.retain) Object.assign(message, { stampMs: stamp.ms, stampBroker: stamp.broker });
     }
@@ -210,7 +211,7 @@ export class BrokerFederationPort implements FederationPort {
     return message;
   }
 
-  /** The sender chose this broker, which now chooses the member. */
+  /** Picks the local member of a shared subscription; the sending broker only chose this broker. */
   #memberFor(share: ShareTarget): ShareTarget {
     return this.#shares.localTarget(share.filter) ?? share;
   }

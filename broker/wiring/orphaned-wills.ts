@@ -11,7 +11,7 @@ export interface OrphanedWillsOptions {
   policy: Parameters<typeof storedPermissions>[0];
 }
 
-/** Wills per sync after a crash. Clients cannot connect until all are published. */
+/** How many wills are published per journal sync after a crash. Clients cannot connect until all are published. */
 const WILLS_AT_ONCE = 100;
 
 /**

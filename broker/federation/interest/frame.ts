@@ -4,7 +4,10 @@ import { z } from 'zod';
 export const FILTERS_MAX = 1_000_000;
 const FRAME_TEXT_BYTES_MAX = 256 * 1024;
 
-/** The client limit of 1,024, plus the marker of a share whose members are offline (shared-subscriptions/advertised.ts). */
+/**
+ * The clients' filter limit of 1,024, plus the `~` that marks a share group whose members are offline
+ * (shared-subscriptions/advertised.ts).
+ */
 const FILTER_CHARS_MAX = 1_025;
 
 const filters = z.array(z.string().min(1).max(FILTER_CHARS_MAX));

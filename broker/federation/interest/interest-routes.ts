@@ -4,7 +4,7 @@ import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/inde
 export interface TopicRoute {
   /** Brokers with a subscriber to the topic, directly or under its shard prefix. */
   readonly nodes: ReadonlySet<string>;
-  /** The route for a message on an ingested topic that gateways cannot fetch from a journal: it adds the gateways' brokers. */
+  /** The route to use if a reading is not in the journal feed, from which gateways normally fetch it. It adds the gateways' brokers. */
   readonly unfed?: TopicRoute;
   /** For each `$share/{group}/{filter}` that matches it, the brokers with members, sorted. */
   readonly shares: ReadonlyMap<string, readonly string[]>;
@@ -16,7 +16,7 @@ const NOBODY: TopicRoute = { nodes: new Set(), shares: new Map() };
 /** Indexes all brokers' filters together, so that a topic needs only one lookup. */
 export class InterestRoutes {
   readonly #plain = new FilterTree<Set<string>>();
-  /** Keyed by the inner filter, because its groups all match the same topics. */
+  /** Shared subscriptions, keyed by the filter after `$share/{group}/`, because all groups with that filter match the same topics. */
   readonly #shared = new FilterTree<Map<string, Set<string>>>();
   readonly #cache = new Map<string, TopicRoute>();
   #filters = 0;

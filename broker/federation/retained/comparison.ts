@@ -136,7 +136,7 @@ export function onKeys(body: Buffer, messages: () => Iterable<RetainedMessage>):
       theirs.set(topic, { topic, stampMs: reader.finite(), stampBroker: reader.text(TEXT_BYTES_MAX) });
       last = topic;
     }
-    // A bucket appears once per frame; repeats could cause unbounded work.
+    // Reject a bucket that appears twice in a frame, because repeats could cause unbounded work.
     if (parts.has(bucket)) throw linkProtocolError(`Duplicate bucket ${bucket} in a keys frame.`);
     parts.set(bucket, { after, until: isLast ? undefined : last });
   }

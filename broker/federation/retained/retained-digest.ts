@@ -9,7 +9,7 @@ export interface RetainedKey {
   stampBroker: string;
 }
 
-/** The number of groups, and of buckets per group. */
+/** The fan-out of the digest's hash tree: the number of groups, and of buckets per group. */
 export const FANOUT = BucketSums.FANOUT;
 export const BUCKETS = FANOUT * FANOUT;
 /** The size of a bucket's checksum: two 32-bit halves. */

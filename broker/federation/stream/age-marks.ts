@@ -1,5 +1,5 @@
 const MARKS_MAX = 512;
-/** The maximum gap between marks, as a fraction of their age. */
+/** The maximum time between two samples of the journal's end, as a fraction of their age. */
 const RESOLUTION = 1 / 16;
 
 /** The journal's end was `position` during this span of monotonic time. */
@@ -40,7 +40,7 @@ export class AgeMarks {
     return expired;
   }
 
-  /** An upper bound on a record's age; a lower bound if it predates the first mark. */
+  /** An upper bound on the age of the record at `position`; a lower bound if the record predates the first sample. */
   ageMs(nowMs: number, position: number): number {
     const written = this.#marks.findLast((mark) => mark.position <= position);
     const sinceMs = written === undefined ? this.#marks[0]?.fromMs : written.untilMs;

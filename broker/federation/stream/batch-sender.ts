@@ -19,7 +19,7 @@ export class BatchSender {
     this.#signal = signal;
   }
 
-  /** Sends one batch to each group; false if none was ready. */
+  /** Sends one batch to each group of destinations that are at the same journal position; false if none was ready. */
   async sendToAll(): Promise<boolean> {
     const groups = this.#groups();
     for (const group of groups) {
@@ -37,7 +37,7 @@ export class BatchSender {
     const byPosition = new Map<number, Destination[]>();
     for (const destination of this.#destinations.values()) {
       const { isLive, inflightBytes, node } = destination;
-      // Skip no records while the destination's filters are out of date.
+      // Leave a destination waiting while its subscription filters are out of date, or records that it wants could be skipped.
       if (!isLive || !isCurrent(node)) continue;
       if (destination.next >= unwanted.from && destination.next < unwanted.until) {
         destination.pass(Math.min(unwanted.until, end));
@@ -75,7 +75,7 @@ export class BatchSender {
       messages.push(...found);
     }
     if (until === start) {
-      // The records were evicted or damaged.
+      // Nothing could be read: the records were evicted or damaged, so count them as dropped and move past them.
       until = Math.min(end, limit);
       this.#dropMissing(present, until - start);
     }

@@ -40,7 +40,7 @@ export class Destination {
   /** `sentUntil` at the time of the unanswered position query. */
   #askedAt: number | undefined;
   rewoundMs = Number.NEGATIVE_INFINITY;
-  /** Consecutive rewinds without progress. */
+  /** How many times in a row the stream was resent from the acknowledged position without making progress. */
   failedRewinds = 0;
   /** The route as one string, to detect changes. Empty while unreachable. */
   path = '';
@@ -95,7 +95,10 @@ export class Destination {
     this.#askedAt = this.sentUntil;
   }
 
-  /** Whether the response shows that data sent before the query is missing. True if no query is pending. */
+  /**
+   * Whether the destination's reported position shows that data sent before the position query was lost. True if no query is
+   * pending.
+   */
   isMissing(acceptedUntil: number): boolean {
     const askedAt = this.#askedAt;
     this.#askedAt = undefined;

@@ -45,7 +45,7 @@ export function groupBy(nodes: readonly string[], keyOf: (node: string) => strin
   return groups;
 }
 
-/** Whether the frame is a position query. It is queued in order with data frames and covers no records. */
+/** Whether the frame only asks the destination for its stream position. Such a query is queued in order with data frames. */
 export function isPositionQuery({ isVolatile, until }: DataFrame): boolean {
   return !isVolatile && until === 0;
 }

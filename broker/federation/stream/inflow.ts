@@ -23,7 +23,7 @@ interface Stream {
   isRefused: boolean;
   /** A frame was discarded because of a gap before it. */
   hasMissed: boolean;
-  /** The position of the last rewind request, to avoid repeating it. */
+  /** The position from which a resend was last requested, to avoid repeating the request. */
   rewoundAt: number;
 }
 
@@ -55,7 +55,7 @@ export class Inflow {
       port.acceptVolatile(messages, frame.origin);
       return undefined;
     }
-    // Ignore a late frame from the origin's earlier incarnation, which would overwrite the current one's position.
+    // Ignore a late frame from the origin's previous incarnation (journal id), which would overwrite the current stream position.
     if (frame.incarnation !== incarnationOf(frame.origin)) return undefined;
     const taken = this.#take(frame, frame.destinations[index]?.from ?? 0, messages, counters);
     // Discard the result of all(), or it would retain every earlier result.

@@ -8,8 +8,8 @@ import type { OutflowOptions } from './outflow-options.ts';
 import { Pump } from './pump.ts';
 
 /**
- * After a rewind, further rewind requests are ignored for this long. The pause doubles while there is no progress, so that a peer
- * with a full disk does not saturate the link with resends.
+ * After a resend, further resend requests are ignored for this long. The pause doubles while there is no progress, so that a peer
+ * with a full disk does not saturate the link.
  */
 const REWIND_PAUSE_MS = 50;
 const REWIND_PAUSE_MS_MAX = 30_000;
@@ -95,8 +95,8 @@ export class Outflow {
     const destination = this.#destinations.get(node);
     if (destination === undefined || destination.path === '') return;
     if (acceptedUntil > Math.max(this.#foundUntil, this.#forgottenUntil, destination.furthest)) {
-      // The journal was rolled back: trusting this position would skip new records. The destination already has those found at
-      // startup.
+      // The peer is ahead of this journal, which must have been rolled back. Ignore its position, which would skip new records,
+      // and skip only the records that existed at startup, which it already has.
       destination.dropBelow(this.#foundUntil);
       this.#options.onRollback(node);
       return;

@@ -5,7 +5,10 @@ export const NEIGHBOURS_MAX = 256;
 const name = z.string().min(1).max(64);
 const token = z.string().min(1).max(128);
 
-/** A larger gap between two sequences means that one is corrupt: it would take an advertisement every millisecond for 49 days. */
+/**
+ * The largest plausible gap between two sequence numbers; beyond it, one is corrupt. It equals an advertisement every millisecond
+ * for 49 days.
+ */
 const SEQUENCE_JUMP_MAX = 2 ** 32;
 
 /**
@@ -24,7 +27,7 @@ export const advertisementSchema = z.object({
   neighbours: z.array(name).max(NEIGHBOURS_MAX),
   /** A leaf forwards no transit traffic. */
   isLeaf: z.boolean(),
-  /** Lets receivers detect outdated filters and request a snapshot. 0 before the first version. */
+  /** The version of the broker's subscription filters, so that receivers can detect an outdated copy. 0 before the first version. */
   interestVersion: z.int().min(0),
   interestHash: z.string().max(32),
 });
@@ -36,8 +39,8 @@ export type AdvertisementChange = Partial<
 >;
 
 /**
- * Positive if `one` is newer. If the two are implausibly far apart the lower wins: sequences start at 1, so the high one is
- * corrupt, and exceeding it could hit the limit.
+ * Positive if sequence number `one` is newer. If the two are implausibly far apart, the lower wins: the higher is corrupt, and
+ * counting on from it could overflow.
  */
 export function compareSequences(one: number, other: number): number {
   const ahead = one - other;

@@ -6,7 +6,7 @@ import { linkError } from './link-error.ts';
 
 /** Time for the peer to read a refusal before the socket is destroyed. */
 const LINGER_MS = 1_000;
-/** Each WebSocket write is one message that the receiver buffers whole, so this limits its memory use before authentication. */
+/** Limit on one socket write. Each is one WebSocket message, which the receiver buffers whole, even before authentication. */
 export const WRITE_BYTES_MAX = 64 * 1024;
 
 /**
@@ -18,7 +18,7 @@ export class Connection {
   readonly #clock: Clock;
   readonly #reader = new FrameReader();
   readonly remoteAddress: string;
-  /** The pin of the dialer's verified certificate, on an accepted connection. */
+  /** On an accepted connection: the public key hash (pin) of the peer's verified certificate. */
   readonly keyPin: string | undefined;
   #isOver = false;
   #isCorked = false;

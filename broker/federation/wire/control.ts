@@ -15,7 +15,7 @@ const abilities = {
   accepts: z.array(z.string().min(1).max(32)).max(16).default([]),
 };
 
-/** The version is parsed first, because other versions may have different fields. */
+/** Validates only HELLO's protocol versions, because other versions may have different fields. */
 const helloSchema = z.looseObject({ type: z.literal('hello'), protocol: z.int(), protocolMax: z.int().optional() });
 export const helloDetailsSchema = z.object({ node: name, incarnation: token, nonce: token, ...abilities });
 
@@ -23,7 +23,7 @@ const controlSchema = z.discriminatedUnion('type', [
   helloSchema,
   z.object({
     type: z.literal('challenge'),
-    /** Chosen from HELLO's `protocol` to `protocolMax`; absent means the lowest. */
+    /** The protocol version that the listener chose from the range offered in HELLO; absent means the lowest. */
     protocol: z.int().optional(),
     node: name,
     incarnation: token,

@@ -41,7 +41,7 @@ export class DataEncoder {
   readonly #names: DictionaryWriter;
   readonly #head = new ByteWriter();
   readonly #section = new ByteWriter();
-  /** Whether the next frame resets the dictionaries. The first reset is redundant, but avoids a special case. */
+  /** Whether the next frame resets the topic and name dictionaries. Initially true, which is redundant but avoids a special case. */
   #isResetDue = true;
 
   constructor({ compresses, accepts = [], aliasesMax = ALIASES_MAX }: DataEncoderOptions) {
@@ -60,7 +60,7 @@ export class DataEncoder {
       this.#names.reset();
       flags |= FLAG_DICTIONARY_RESET;
     }
-    // If encoding fails, the next frame must discard the aliases defined here.
+    // Stays set if encoding throws, so that the next frame discards the dictionary aliases that the peer never received.
     this.#isResetDue = true;
     this.#writeHead(frame);
     this.#writeSection(frame);

@@ -7,7 +7,7 @@ export interface DataMessage {
   properties?: MessageProperties | undefined;
   qos: 0 | 1 | 2;
   retain: boolean;
-  /** Unsigned mask: bit i means that `destinations[i]` has an ordinary subscriber. 0 if only shares receive it. */
+  /** Unsigned bitmask: bit i means that `destinations[i]` has an ordinary subscriber. 0 if only shared subscriptions receive it. */
   to: number;
   /** For a retained message: its last-writer-wins timestamp. */
   stamp?: { ms: number; broker: string };
@@ -32,7 +32,7 @@ export interface DataFrame {
   incarnation: string;
   /** 0 to 255. */
   hopsLeft: number;
-  /** Unjournalled and never resent; `start`, `until` and every `from` are 0. */
+  /** True for QoS 0 messages that are not journalled and never resent; `start`, `until` and every `from` are then 0. */
   isVolatile: boolean;
   start: number;
   until: number;

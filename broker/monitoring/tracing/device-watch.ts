@@ -39,7 +39,7 @@ export class DeviceWatch implements DeviceObserver {
   readonly #logins = new Map<string, { address: string; atMs: number }>();
   /** Rejections of known accounts are logged separately, so that made-up usernames cannot evict them. */
   readonly #ofAccounts = new RejectionLog();
-  /** Keyed by a MAC of the unknown username, which may be a mistyped password. */
+  /** Failed logins with unknown usernames, keyed by an HMAC of the name, because it may be a password typed in the wrong field. */
   readonly #ofUnknownUsers = new RejectionLog();
   readonly #unattributed = new RejectionLog();
   readonly #macKey = randomBytes(32);
@@ -114,7 +114,7 @@ export class DeviceWatch implements DeviceObserver {
     const permissions = permissionsOf({ ...config, directory }, inquiry.user);
     if (!permissions.mayRead(meshTopic(inquiry.site, inquiry.device, 'state')))
       return { ...NOTHING, isForbidden: true, account: 'none' };
-    // Show any rejected `$` topic: no ACL would grant access to one that a device made up.
+    // Let every user see rejections on `$` topics: no ACL grants those, so a device's mistake there would otherwise stay hidden.
     const mayRead = (topic: string): boolean => topic.startsWith('$') || permissions.mayRead(topic);
     // Only operators see logins of users and unknown names. Others could guess at a password typed as a username, or watch people
     // log in.

@@ -52,7 +52,7 @@ class Entry {
     this.#isExcluded = isExcluded;
   }
 
-  /** Narrower than the filter where reserved or control topics are excluded. */
+  /** Whether the topic matches the filter and is not excluded, as reserved and control topics can be. */
   matches(topic: string): boolean {
     return this.#covers(topic) && this.#isExcluded?.(topic) !== true;
   }
@@ -94,7 +94,10 @@ export interface AccessList {
 export interface Acl {
   publish: AccessList;
   subscribe: AccessList;
-  /** Filters allowed in shared subscriptions. A member takes messages away from the others, so read-only roles need a grant. */
+  /**
+   * Filters allowed in shared subscriptions. A group member takes messages from the others, so read-only roles need an explicit
+   * grant.
+   */
   share: readonly Entry[];
 }
 

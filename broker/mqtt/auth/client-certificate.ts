@@ -8,7 +8,7 @@ import { fingerprintOf, readCas, type TlsConfig } from '../../../core/tls/index.
 
 export interface ClientCertificate {
   subject: string;
-  /** Undefined unless the subject is that of a device certificate. */
+  /** The device's name and credential generation (`issue`); undefined unless the subject is that of a device certificate. */
   device: { name: string; issue: number } | undefined;
   fingerprint: string;
   expiresMs: number;

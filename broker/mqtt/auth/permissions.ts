@@ -14,8 +14,8 @@ import { type AccessList, type Acl, buildAcl, isReserved, MESH_FILTERS } from '.
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
 /**
- * The ACL is cached only after this many builds. That costs 700 bytes per connection, and a sensor rarely needs its ACL, because
- * the fast path caches decisions.
+ * The ACL is cached only after being built this many times. Caching costs 700 bytes per connection, and a sensor rarely needs its
+ * ACL, because the fast path caches decisions.
  */
 const UNCACHED_BUILDS = 3;
 

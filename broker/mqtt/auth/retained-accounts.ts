@@ -12,8 +12,9 @@ import type { BrokerRecord, RetainedStore } from '../../persistence/state/index.
 type Scope = AccountScope & { siteKey: string };
 
 /**
- * Keeps the directory in sync with this broker's own retained messages, so that logins need no other process. Call it before
- * the journal is replayed. Until `upgrade` is called, outdated records count too; it returns their replacements, to be committed.
+ * Keeps the account directory in sync with the retained account records, so that logins need no other process. Call it before the
+ * journal is replayed. Records in an old format or under an old site key are accepted until `upgrade`, which returns re-encoded
+ * ones to commit.
  */
 export function followRetainedAccounts(
   retained: Pick<RetainedStore, 'matching' | 'onChange'>,

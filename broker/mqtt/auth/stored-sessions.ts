@@ -24,8 +24,8 @@ function identityOf({ users, records }: AccountDirectory, username: string): Ide
 export function restrictStoredSessions(state: BrokerState, policy: Policy): void {
   state.permissionsOf = ({ clientId, username }) => {
     if (username?.startsWith(BRIDGE_SESSION_PREFIX)) return BRIDGE;
-    // Check the key's account against the owner: in storage format 1 the key is a bare client id, which may look like another
-    // account.
+    // Require the session key to name the owning account: in the legacy format 1 it is a bare client id, which may look like
+    // another account's.
     return accountOf(clientId) === username ? storedPermissions(policy, clientId) : undefined;
   };
   for (const session of state.sessions.values()) session.permissions = state.permissionsOf(session);

@@ -27,9 +27,9 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   /** The number of this client's packets that Aedes (the slow path) is still handling. Starts at 1, for CONNECT. */
   #slow = 1;
   #lastRoute: Route | undefined;
-  /** Identifies this connection and ACL version, so that a route can cache an ACL decision as one number. */
+  /** A process-wide unique number for this connection and ACL version. A route stores it to cache that the publish was authorized. */
   #grant = grants++;
-  /** ACL version plus route table generation. Both only grow, so the sum changes with either. */
+  /** The ACL version plus the route table's generation, to detect stale caches. Both only grow, so the sum changes with either. */
   #version: number | undefined;
   #isDevice = false;
   #announcerShard = NO_SHARD;
@@ -180,8 +180,8 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   }
 
   /**
-   * The route with this account's Home Assistant discovery shard. A copy, because connections share routes and a batch reads
-   * their shards later.
+   * Returns the route with the shard of this account's Home Assistant discovery topics, if it applies. The route is copied,
+   * because other connections share it.
    */
   #announced(route: Route): Route {
     const shard = this.#announcerShard;

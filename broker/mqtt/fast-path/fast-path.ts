@@ -37,7 +37,7 @@ export interface FastPathOptions {
   /** Called for each QoS 0 message that another broker may want. */
   onVolatile: (message: VolatileMessage) => void;
   isWantedElsewhere: (topic: string) => boolean;
-  /** Whether a QoS 0 message must be journalled for ordering, which needs the slow path. */
+  /** Whether a QoS 0 message must go through the journal, and so the slow path, to stay behind an earlier one on its topic. */
   mustFollow: (topic: string) => boolean;
   /** Called with the position of each batch that another broker may want. */
   onWanted: (position: number) => void;
@@ -160,7 +160,7 @@ export class FastPath {
     return true;
   }
 
-  /** Call before the read buffer is reused. */
+  /** Finishes copying packets out of the socket's read buffer. Call before that buffer is reused. */
   chunkDone(): void {
     this.#batch.detach();
     this.recorder.detach();

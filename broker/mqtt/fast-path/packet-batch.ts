@@ -56,7 +56,7 @@ export class PacketBatch {
     this.count = count + 1;
   }
 
-  /** Call before the bytes given to `add` change. */
+  /** Finishes copying the packets given to `add`. Call before their buffer is reused. */
   detach(): void {
     this.#writer.detach();
   }

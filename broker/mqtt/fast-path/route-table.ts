@@ -10,13 +10,13 @@ export interface Route extends ByteEntry<Route> {
   version: number;
   clean: readonly CleanReceiver[];
   hasPersistent: boolean;
-  /** Whether it has a local subscriber other than the console, which tolerates delay. */
+  /** Whether the topic has a local subscriber that should not be kept waiting: any but the console. */
   isAwaited: boolean;
-  /** The connection and ACL version that were last allowed to publish to it. */
+  /** Cached authorization: the `#grant` number of the last connection that passed the ACL check for this topic; -1 if none. */
   grant: number;
-  /** Whether the topic is listed among those that no input rule reads; undefined until a device publishes to it. */
+  /** Whether no input rule reads the topic, so that it is reported as unread; undefined until a device publishes to it. */
   isUnread: boolean | undefined;
-  /** A cached copy of this route with the shard of a Home Assistant discovery account; see FeedRecorder.announcerShardOf. */
+  /** A cached copy of this route with the shard of an account that uses Home Assistant discovery; see FeedRecorder.announcerShardOf. */
   announced: Route | undefined;
 }
 

@@ -61,7 +61,8 @@ export class SyncPacer {
   #waitMs({ ackedMs }: PublisherPace, hasSubscriber: boolean): number {
     const { reading, readingInterval } = this.#delaysMs;
     if (reading > 0) return reading;
-    // Do not delay a reading that has a subscriber, or a connection's first: a battery device stays awake until its PUBACK.
+    // Do not delay a reading that has a subscriber, nor a connection's first reading: a battery device stays awake until its
+    // PUBACK.
     if (hasSubscriber || ackedMs === undefined) return 0;
     const nowMs = this.#clock.monotonicMs();
     return nowMs - ackedMs < RESPONSE_MS_MAX ? 0 : this.#sealedMs + readingInterval - nowMs;

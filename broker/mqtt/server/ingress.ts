@@ -53,7 +53,10 @@ export interface BridgedMessage {
   /** The brokers that it has passed, if known. */
   path: readonly string[];
   properties?: MessageProperties | undefined;
-  /** For a retained message on an ingested topic: whether the remote broker is only replaying it. */
+  /**
+   * Whether this is an old retained message that the remote broker resent on SUBSCRIBE, and so must not be ingested again.
+   * `isRepeat`: its payload equals the topic's last known one.
+   */
   isReplay?: (isRepeat: boolean) => boolean;
 }
 
@@ -80,7 +83,7 @@ export interface IngressOptions {
   /** Called for each local, non-retained QoS 0 message that another broker may want. */
   onVolatile: (message: VolatileMessage, shares?: readonly ShareTarget[]) => void;
   isWantedElsewhere: (topic: string) => boolean;
-  /** Whether a QoS 0 message must be journalled to keep its order. */
+  /** Whether a QoS 0 message must go through the journal to stay behind an earlier journalled one on its topic. */
   mustFollow: (topic: string) => boolean;
   /** Called for each authorized publish to this broker's command topic. */
   onCommand: (identity: Identity, payload: Buffer) => void;
@@ -119,7 +122,7 @@ export class Ingress {
       return;
     }
     const payload = Buffer.from(packet.payload);
-    // Handled before routing, because the publisher's identity does not cross links.
+    // Handle a broker command before routing it, because the publisher's identity does not travel with a routed message.
     if (packet.topic === this.#commandTopic) this.#options.onCommand(connection.identity as Identity, payload);
     this.#admit(connection, { ...packet, payload }, false, done);
   }
@@ -176,7 +179,7 @@ export class Ingress {
       () => {},
       (error) => {
         this.noteRefusal(error);
-        // Current subscribers still get the broker's status when the disk is full.
+        // Deliver a QoS 0 message without the journal, so that subscribers still get the broker's status when the disk is full.
         if (qos === 0) this.#routeVolatile(volatileMessage(topic, payload));
         onRefused?.();
       },

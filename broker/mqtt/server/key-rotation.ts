@@ -74,7 +74,10 @@ export class KeyRotation {
     if (packet.length <= (mqtt5?.maximumPacketSize ?? packet.length)) stream.write(packet);
   }
 
-  /** The device's password under the new key. It keeps the issue number, so that revoking the old password also revokes it. */
+  /**
+   * The device's password under the new site key. It keeps the credential generation (`issue`), so one revocation covers both
+   * passwords.
+   */
   #passwordOf({ username, issue }: Identity): string {
     const { siteKey } = this.#options.config;
     return issue === undefined

@@ -15,7 +15,7 @@ interface Batch {
   start: () => void;
 }
 
-/** A subscriber's progress since its queue first held up a stream. */
+/** How fast a subscriber has consumed messages since its full queue first delayed another broker's stream. */
 interface Pace {
   sinceMs: number;
   periodStartMs: number;

@@ -27,14 +27,14 @@ export class LivePersistence extends DurablePersistence {
     this.#options = options;
   }
 
-  /** Empty, or Aedes would mistake connected clients' wills for those of a dead broker and publish them. */
+  /** Returns no wills, or Aedes would mistake connected clients' wills for those of a dead broker and publish them. */
   override streamWill(): Readable {
     return Readable.from([]);
   }
 
   override async outgoingUpdate(client: ClientRef, packet: { cmd?: string; messageId?: number }): Promise<void> {
     const session = this.#options.connections.of(client)?.sender?.session;
-    // A PUBREC for a completed message must still get its PUBREL, or the client would wait forever.
+    // Journal a PUBREC only for a message in flight, and never throw: the client must get its PUBREL even for a completed one.
     if (packet.messageId !== undefined && session?.queue.isInflight(packet.messageId))
       await this.store.commit({ kind: 'received', clientId: client.id, messageId: packet.messageId });
   }
@@ -84,7 +84,7 @@ export class LivePersistence extends DurablePersistence {
       const connection = this.#options.connections.of(client);
       if (connection !== undefined) connection.hasStoredWill = true;
     } catch (error) {
-      // The will still fires while this process runs, so a full disk need not block the login.
+      // Only warn: the will still fires while this process runs, so a full disk need not block the login.
       this.#warn(error, client, 'failed to persist the will');
     }
   }

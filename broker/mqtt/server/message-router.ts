@@ -25,7 +25,10 @@ export interface SessionConsumer {
   readonly isPersistent: boolean;
   /** Call when there may be messages to send. */
   wake(): void;
-  /** Takes a message that the journal did not queue. Returns the number dropped at the queue limit. */
+  /**
+   * Sends or queues a message that was not already queued by applying its journal record. Returns the number dropped at the queue
+   * limit.
+   */
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number;
   /** Like offer(), for a shared subscription. Bridges have none. */
   offerShared?(message: Message, share: string, qos: Qos): number;
@@ -66,7 +69,7 @@ export class MessageRouter {
   /** Connected sessions whose queue may be backed up. `LinkPacer` removes those that are empty. */
   readonly backedUp = new Set<Session>();
   readonly advertised: AdvertisedShares<Session>;
-  /** Called when a message's chosen share member is not connected. */
+  /** Called when the shared-subscription member chosen for a message is not connected. */
   onOrphaned: (message: Message, filter: string) => void = () => {};
   onDetached: (session: Session, isPersistent: boolean) => void = () => {};
   onDropped: (session: Session, count: number) => void = () => {};
@@ -156,7 +159,7 @@ export class MessageRouter {
     if (sharded !== undefined) this.#send(message, index.matchShard(sharded.shard, topic), sharded.topic, true);
   }
 
-  /** Sends a QoS 0 message to the chosen, connected share member. */
+  /** Sends a QoS 0 message to the chosen member of a shared subscription, if it is connected. */
   shareVolatile(message: Message, target: ShareTarget): void {
     this.#sendShared(message, target);
   }

@@ -124,7 +124,7 @@ export class MovedSessions implements MoveStore {
     };
   }
 
-  /** Ids of the messages that a migrating session has received here and no longer holds. */
+  /** Deduplication ids of the messages that a still-migrating session has already delivered here. */
   #hadHere({ move, queue }: Session): string[] {
     if (move === undefined) return [];
     const held = new Set([...queue.deliveries()].map(identityOf));

@@ -96,7 +96,7 @@ export class MqttServer {
     }) as unknown as AedesInternals;
     // A client id such as `constructor` must not find an inherited property (GHSA-52qw-whmv-87c5).
     this.#aedes.clients = Object.create(null);
-    // Aedes caps the option at 100 for its own matcher, which is unused. Topics are limited in bytes instead.
+    // Disable Aedes's limit on topic levels, which its option caps at 100. The broker limits topics in bytes instead.
     this.#aedes.maxTopicLevels = Number.POSITIVE_INFINITY;
     this.#presence = new Presence({
       ...options,
@@ -132,7 +132,7 @@ export class MqttServer {
       if (!isRemoved) return;
       this.#discardSessionsOf(username).catch((error: unknown) => options.ingress.noteRefusal(error));
     });
-    // The password may have been revoked between its check and the client's registration.
+    // Check the credentials again, because they may have been revoked between the login and the client's registration.
     this.#aedes.on('client', (client) => this.#closeIfRevoked(client as unknown as AedesClient));
     this.#aedes.on('client', (client) => this.#keyRotation.noteLogin(this.#connections.of(client)?.identity));
   }

@@ -135,7 +135,7 @@ export class OfflineSessions {
     const { clientId } = session;
     const expire = (): void => {
       this.#expiries.delete(clientId);
-      // The session may have migrated to another broker.
+      // Do nothing if the session is no longer here: it may have migrated to another broker.
       if (store.state.sessions.get(clientId) !== session) return;
       this.#expire(session).catch((error: unknown) => ingress.noteRefusal(error));
     };

@@ -7,7 +7,7 @@ import { disconnectFor } from './replies.ts';
 /** Handles a packet instead of Aedes, or returns undefined. Later packets wait for the promise. */
 export type Intercept = (connection: Connection, packet: Packet, bytes: Buffer) => Promise<void> | undefined;
 
-/** Notified when a packet that it left to the slow path is finished. */
+/** The fast path's callback for when Aedes (the slow path) has finished one of the client's packets. */
 export interface FastPathHandler {
   slowDone(): void;
 }
@@ -80,7 +80,7 @@ export class PacketPump {
       const chunk = stream.read() as Buffer | null;
       if (chunk === null) break;
       const at = this.#feed(chunk);
-      // Unshifting the remainder applies backpressure and delays the stream's end.
+      // Put the unread bytes back into the stream, which applies backpressure and delays its `end` event.
       if (at < chunk.length && !stream.destroyed) stream.unshift(chunk.subarray(at));
     }
     this.#isPumping = false;
@@ -145,7 +145,7 @@ function parse(packet: Buffer, settings: ParserSettings): Packet | Error {
   lastParsed = undefined;
   const leftBytes = sharedParser.parse(packet);
   if (lastParsed !== undefined && leftBytes === 0) return lastParsed;
-  // Leftovers must not become the start of another client's packet. With an error set, the parser resets itself.
+  // Set an error, which makes the shared parser reset itself, so that leftover bytes cannot start another client's packet.
   sharedParser.error ??= new Error('The packet is incomplete.');
   return sharedParser.error;
 }

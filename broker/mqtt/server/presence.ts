@@ -114,13 +114,13 @@ export class Presence {
     if (kept !== undefined && connection.holders.length > 0) {
       connection.transfer = this.#options.roaming.take(client.id, connection.holders);
     }
-    // A source broker's end-of-migration message may have been lost. Ask again, because deduplication ids accumulate until it
-    // arrives.
+    // Ask again each broker from which the session is still migrating: its final message may have been lost, and deduplication
+    // ids accumulate until it arrives.
     for (const from of kept?.move?.from ?? []) {
       if (!connection.holders.includes(from)) this.#options.roaming.fetch(client.id, from);
     }
     messageRouter.attach(sender);
-    // The client may have disconnected while its will was being stored, and Aedes would keep it registered forever.
+    // Unregister a client that disconnected while its will was being stored, or Aedes would keep it forever.
     if (client.closed) unregister(client);
   }
 

@@ -60,7 +60,7 @@ export class Roaming {
       timeoutMs: claimTimeoutMs,
       sessionOf: (clientId) => {
         const session = store.state.sessions.get(clientId);
-        // With an expiry of 0, the session ends with its connection.
+        // Report no session if its expiry interval is 0, because it ends with its connection.
         return session?.expiry?.intervalS === 0 ? undefined : session;
       },
       close: (clientId, connection, error) => {

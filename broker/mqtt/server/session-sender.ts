@@ -92,7 +92,10 @@ export class SessionSender {
     this.session.queue.dropVolatile();
   }
 
-  /** Sends or queues a message that the journal did not queue. Returns the number dropped at the queue limit. */
+  /**
+   * Sends or queues a message that was not already queued by applying its journal record. Returns the number dropped at the queue
+   * limit.
+   */
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number {
     if (this.#isExpired(message)) return 0;
     if (qos < 2 && this.#maySendAtOnce(qos)) {
@@ -127,7 +130,7 @@ export class SessionSender {
     const at = outbox.reserve(end - start);
     const into = outbox.buffer;
     bytes.copy(into, at, start, end);
-    // Clears MQTT5_MARK, and the publisher's DUP [MQTT-3.3.1-3].
+    // Rewrite the first byte, to clear the broker's internal MQTT5_MARK bit and the publisher's DUP flag [MQTT-3.3.1-3].
     into[at] = idAt > 0 ? PUBLISH_QOS_1 : PUBLISH_QOS_0;
     if (idAt > 0) {
       const packetId = this.#takeBarePacketId();
@@ -233,7 +236,7 @@ export class SessionSender {
       { kind: 'sent', clientId, id: delivery.id, messageId },
       () => {
         if (this.#isRunning && delivery.messageId === messageId) this.#send(delivery, messageId, false);
-        // A dropped message frees its slot in the window.
+        // If the message was discarded instead of sent, its in-flight slot is free, so send the next one.
         if (!this.session.queue.isInflight(messageId)) this.wake();
       },
       // The journal write failed. Close the socket, so that the client reconnects and gets the message then.
@@ -263,7 +266,7 @@ export class SessionSender {
   }
 
   #send(delivery: Delivery, packetId: number | undefined, dup: boolean): void {
-    // The ACL may have changed since the message was queued.
+    // Check the ACL again, because it may have changed since the message was queued.
     const isSent = this.session.mayRead(delivery.message.topic) && this.#write(delivery, packetId, dup);
     // Discard an unsendable message, so that it does not block the rest.
     if (!isSent && packetId !== undefined) this.#complete(packetId);

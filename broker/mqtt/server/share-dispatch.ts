@@ -29,7 +29,7 @@ export class ShareDispatch {
     this.#options = options;
   }
 
-  /** Handles a message whose member had left before it arrived. */
+  /** Reassigns a shared-subscription message whose chosen member left before it arrived. A QoS 0 message is dropped. */
   orphaned(message: Message, filter: string): void {
     if (message.qos === 0) {
       this.#options.counters.dropped += 1;

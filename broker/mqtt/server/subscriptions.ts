@@ -76,7 +76,8 @@ export class Subscriptions {
       return requested.qos;
     });
     this.#report(connection, refusals);
-    // Pause, because the journal queues a persistent session's retained messages and clients expect SUBACK first.
+    // Pause delivery until SUBACK is sent: subscribing queues a persistent session's retained messages, which clients expect
+    // after it.
     const resume = sender.isPersistent ? sender.pause() : undefined;
     // The topics already retained when the subscription took effect. Only these are sent as retained after SUBACK; a topic first
     // retained later is delivered live.

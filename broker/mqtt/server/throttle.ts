@@ -4,7 +4,7 @@ import { clientIdOf } from '../../session-migration/index.ts';
 import type { Connection } from './connection.ts';
 
 const PINGRESP = Uint8Array.of(0xd0, 0);
-/** Send a PINGRESP after this fraction of the keep-alive timeout without output, which is half the client's keep-alive. */
+/** A paused client gets a PINGRESP after this fraction of the keep-alive timeout without output (half its keep-alive interval). */
 const SILENCE_PART = 1 / 3;
 
 /** Applies backpressure: reads a connection only within its fair share of gateway capacity. The caller closes `connection.share`. */

@@ -52,7 +52,7 @@ const REFUSAL_LINGER_MS = 1_000;
 const DISCONNECT_LINGER_MS = 30_000;
 /** After this many packets, a connection waits for the next turn of the event loop. Node would read up to 2 MiB in one. */
 const PACKETS_PER_TURN = 1_000;
-/** A shorter TCP read needs no explicit yield: it did not fill Node's buffer, so Node moves on to the next socket anyway. */
+/** After a TCP read shorter than this, there is no need to yield to the event loop: Node moves on to the next socket anyway. */
 const SHORT_READ_BYTES = 32 * 1_024;
 
 /**
@@ -145,7 +145,7 @@ class StrictDuplex extends Duplex implements StrictStream {
   }
 
   unthrottle(): void {
-    // Deferred, because the caller may be resuming many connections or handling this one's messages.
+    // Resume in the next event loop turn, because the caller may be resuming many connections or handling this one's messages.
     setImmediate(() => this.#takeHeld());
   }
 

@@ -104,7 +104,7 @@ function* encodeChunks(state: BrokerState): Generator<Buffer> {
   yield Buffer.concat(chunk);
 }
 
-/** After `damaged`, the state is partly filled and must be discarded. */
+/** The outcome of loading a checkpoint. After `damaged`, the state is partly filled and must be discarded. */
 export type CheckpointResult = 'loaded' | 'none' | 'damaged';
 
 /** Fills an empty state from the folder's checkpoint. Rejects with FORMAT_UNSUPPORTED. */

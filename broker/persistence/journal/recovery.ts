@@ -15,8 +15,8 @@ interface RecoveryOptions {
 }
 
 /**
- * Loads the checkpoint or its mirror and repairs the other. If neither loads, `isLost` says whether the journal cannot rebuild
- * the state.
+ * Loads the checkpoint or its mirror and repairs the other. If neither loads, `isLost` is true unless the journal can rebuild the
+ * state.
  */
 export async function loadCheckpoint(
   options: RecoveryOptions,

@@ -26,7 +26,7 @@ import { checkpointLoss, journalLoss, loadCheckpoint } from './recovery.ts';
 export interface StoreOptions {
   /** Called with the checkpoint's state. */
   beforeReplay?: (state: BrokerState) => void;
-  /** Called after journal replay, before the recovered state is saved. If it rejects, the evidence of a loss stays on disk. */
+  /** Called after journal replay, before the recovered state is saved. If it rejects, the damaged files are not overwritten. */
   afterReplay?: (state: BrokerState, hasLostState: boolean) => Promise<void>;
   /** Called once the last change is applied. */
   onClose?: () => Promise<void>;
@@ -320,8 +320,8 @@ export class BrokerStore {
   }
 
   /**
-   * Restores the hybrid clock above the timestamps on disk. Implausibly high ones came from a wrong wall clock, and are moved
-   * back before any new timestamp is issued.
+   * Restores the hybrid logical clock above the timestamps on disk. Implausibly high ones came from a wrong wall clock, and are
+   * shifted back before any new timestamp is issued.
    */
   async #restoreHlc(): Promise<void> {
     let moved: Promise<unknown> = Promise.resolve();
@@ -335,7 +335,10 @@ export class BrokerStore {
     this.hlc.onPutBack((putBack) => void this.#moveStamps(putBack));
   }
 
-  /** Shifts retained timestamps after a backward clock step, by a `putBack` record that separates old ones from new in the journal. */
+  /**
+   * Shifts retained messages' timestamps after the clock stepped back. The `putBack` journal record marks where corrected ones
+   * begin.
+   */
   async #moveStamps(putBack: HlcPutBack): Promise<void> {
     const { logger } = this.#options;
     const byMs = Math.round(putBack.fromMs - putBack.toMs);
@@ -424,7 +427,7 @@ function* ackParts(acks: ReadonlyMap<string, readonly DeliveryId[]>): Generator<
   if (part.length > 0) yield part;
 }
 
-/** Handles a journal that is older than the checkpoint. Sessions keep their messages, but their journal positions are void. */
+/** Handles a journal that is older than the checkpoint. Sessions keep their messages, but all stored journal positions are reset. */
 function restartPositions(state: BrokerState, { log, logger }: StoreOptions): void {
   logger.error(
     { code: 'JOURNAL_DAMAGED', checkpoint: state.position, journal: log.nextPosition },

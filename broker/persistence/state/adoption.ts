@@ -81,7 +81,7 @@ function leastArrived(queue: Deque<Delivery>, from: number, incoming: readonly D
   return least;
 }
 
-/** The first index below `end` that may hold a later delivery than those in `incoming`. Usually near the end. */
+/** The index, at most `end`, from which queued deliveries may be newer than those in `incoming`. It is usually near `end`. */
 function startOfGreater(queue: Deque<Delivery>, end: number, incoming: readonly Delivery[]): number {
   const firsts = new Map<string, number>();
   for (const delivery of incoming) {
@@ -102,6 +102,6 @@ function startOfGreater(queue: Deque<Delivery>, end: number, incoming: readonly 
 function placeOf(delivery: Delivery): Place | undefined {
   const [, source = '', digits, isShared] = IDENTITY.exec(identityOf(delivery)) ?? [];
   if (digits === undefined) return undefined;
-  // An unshared delivery's number is twice its message's sequence; see deliveryIdOf.
+  // Double a shared delivery's sequence to make it comparable: ordinary delivery ids are twice the sequence (see deliveryIdOf).
   return { source, sequence: isShared === undefined ? Number(digits) : Number(digits) * 2 };
 }

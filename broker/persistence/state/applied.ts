@@ -14,7 +14,7 @@ export interface Applied {
   shared: { message: Message; target: ShareTarget }[];
   /** Migrated deliveries that were in flight at the previous broker. */
   resumed: { session: Session; deliveries: Delivery[] } | undefined;
-  /** False for an out-of-order link record or a stale retained message. */
+  /** Whether the record took effect; false for another broker's batch that is out of order, or a stale retained message. */
   taken: boolean;
   dropped: number;
 }
@@ -23,7 +23,10 @@ export function nothingApplied(): Applied {
   return { woken: [], volatile: [], messages: [], shared: [], resumed: undefined, taken: true, dropped: 0 };
 }
 
-/** Whether `part` already includes the record at `position`. Parts of a fuzzy snapshot can be ahead of the replay. */
+/**
+ * Whether `part` (a session or will) already includes the record at `position`. A checkpoint is written while the state changes,
+ * so its parts can be ahead of the replay.
+ */
 export function isApplied(position: number, part: { appliedPosition: number } | undefined): boolean {
   return part !== undefined && position <= part.appliedPosition;
 }

@@ -35,7 +35,7 @@ export interface BatchMessage {
   stampBroker?: string;
   /** The chosen member of each shared subscription. */
   shares?: ShareTarget[];
-  /** Deliver only to `shares`. */
+  /** Deliver only to the shared-subscription members in `shares`, not to ordinary subscribers. */
   isForShareOnly?: true;
   /** Set if gateways fetch the message from the origin broker's journal (its feed). */
   isFed?: true;

@@ -88,7 +88,7 @@ export class FeedState {
     this.marks = this.marks.filter((mark) => mark.position >= position);
   }
 
-  /** Returns whether the payload equals the previous one of the topic. */
+  /** Remembers a bridged message's payload, and returns whether it equals the previous one on the topic. */
   noteBridged(topic: string, payload: Uint8Array): boolean {
     const checksum = crc32(payload);
     const isRepeat = this.#bridged.get(topic) === checksum;

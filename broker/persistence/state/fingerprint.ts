@@ -9,8 +9,8 @@ export function fingerprintOf(position: number, { topic, payload }: Content): Me
 }
 
 /**
- * Whether a message repeats the one with its packet id; a client that lost its state reuses ids. A migrated session has only the
- * id, and a format 1 checkpoint has the full payload.
+ * Whether a QoS 2 message is a retransmission of the one stored under its packet id; a client that lost its state reuses ids.
+ * `known` holds a payload digest, only the id (migrated session), or the full payload (legacy checkpoint).
  */
 export function isRetransmission(known: Message, { topic, payload }: Content): boolean {
   const kept = Buffer.from(known.payload as string);

@@ -79,7 +79,7 @@ export class Intake {
         const { retained } = this.#options;
         const entry = { topic, payload: ownBytes(payload), qos, stampMs, stampBroker, properties };
         isLatest = retained.wins(entry);
-        // At the retained limit the message is still delivered, like a local one.
+        // Ignore the result: a message that the full retained store refuses is still delivered, like a local one.
         retained.merge(entry);
         marks = { ...plain, retained: true };
       }

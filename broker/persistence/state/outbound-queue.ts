@@ -204,7 +204,7 @@ export class OutboundQueue {
     if (queued !== undefined) this.#bytes -= queued.bytes;
   }
 
-  /** QoS 0 is not kept for an offline client. */
+  /** Discards the queued QoS 0 messages, which are not kept for an offline client. */
   dropVolatile(): void {
     for (let gone = this.#volatile.shift(); gone !== undefined; gone = this.#volatile.shift())
       this.#bytes -= gone.bytes;

@@ -67,7 +67,7 @@ export class ReceiptsWriter {
     return this.#packets.at + this.#to - this.#from;
   }
 
-  /** Consecutive packets that pass the same context object share its bytes. Call `detach` before `packet` changes. */
+  /** Appends a packet. Consecutive packets with the same `context` object store it once. Call `detach` before `packet` is reused. */
   add(packet: Buffer, start: number, end: number, shard: number, context: ReceiptContext): void {
     if (shard !== NO_SHARD && context !== this.#context) this.#addContext(context);
     this.#shards.byte(shard);

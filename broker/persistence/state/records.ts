@@ -147,7 +147,7 @@ export type BrokerRecord =
       /** Ids of the messages already delivered at the source broker. */
       known: string[];
     }
-  /** Deliveries that another broker has taken over. */
+  /** Removes the deliveries that have migrated to another broker. */
   | { kind: 'given'; clientId: string; ids: DeliveryId[] }
   /** Migrated deliveries, encoded by moved.ts. */
   | { kind: 'moved'; clientId: string; from: string; payload: Buffer }

@@ -54,7 +54,7 @@ const MESSAGE_BYTES_MIN = 1_024;
  */
 const LEVEL_BYTES = 256;
 const LEVELS_FREE = 8;
-/** Extra room for health reports and lock-outs, which an operator needs most when a device has filled the store. */
+/** Bytes allowed beyond the limit for health reports and device lock-outs, which an operator needs most when the store is full. */
 const RESERVE_BYTES = 4 * 1_024 * 1_024;
 
 /** A message's cost against the byte limit; 0 for a tombstone. */
@@ -256,7 +256,7 @@ export class RetainedStore {
 
   #addTombstone(tombstone: Retained): void {
     this.#tombstones.push(tombstone);
-    // The queue also holds superseded tombstones, so limit its own size.
+    // Limit the tombstone queue by its own length, because it also holds tombstones that have since been overwritten.
     while (this.#tombstones.size > this.#bounds.tombstonesMax) {
       const oldest = this.#tombstones.shift();
       if (oldest !== undefined && this.#entries.get(oldest.topic) === oldest) this.#forget(oldest);

@@ -23,7 +23,10 @@ export class Session {
   readonly subscriptions = new SessionSubscriptions();
   /** The owning account; undefined until a client has connected. */
   username: string | undefined;
-  /** Whether this is a gateway's main session, named after its account. Undefined in storage format 1, which did not record it. */
+  /**
+   * Whether this is a gateway's main session, named after its account. Undefined if stored in the legacy format 1, which lacks
+   * the flag.
+   */
   isGateway: boolean | undefined;
   /**
    * Monotonic time when the client went offline; undefined while connected or connecting. Not persisted, because without an RTC

@@ -68,7 +68,7 @@ const NOBODY: readonly never[] = [];
 
 export class ShareGroups<S> {
   readonly #byFilter = new Map<string, ShareGroup<S>>();
-  /** Keyed by the inner filter, because its groups all match the same topics. */
+  /** The groups, keyed by the filter after `$share/{group}/`, because all groups with that filter match the same topics. */
   readonly #tree = new FilterTree<Set<ShareGroup<S>>>();
   readonly #cache = new Map<string, readonly ShareGroup<S>[]>();
   /** Called after the members of a group have changed. */

@@ -39,12 +39,12 @@ export class BrokerState {
   readonly index = new SubscriptionIndex<Session>(this.shares);
   readonly retained: RetainedStore;
   readonly wills = new Wills();
-  /** Updated by the store, because most messages bypass `apply`. */
+  /** The store updates the feed's offsets directly, because most messages bypass `apply`. */
   readonly feed = new FeedState();
   readonly accepted = new Map<string, AcceptedPosition>();
   /** The last applied journal position; -1 at first. */
   position = -1;
-  /** The ACL of a session until its client connects. */
+  /** Looks up the ACL that applies to a stored session until its client connects. */
   permissionsOf: (session: Session) => Session['permissions'] = () => undefined;
 
   constructor(brokerId: string, bounds: StateLimits) {
@@ -205,7 +205,7 @@ export class BrokerState {
     this.restoreSession(session);
   }
 
-  /** Marks gateways' sessions from storage format 1, recognized by name and subscriptions. Returns whether it found any. */
+  /** Flags gateways' sessions stored in the legacy format 1, recognized by name and subscriptions. Returns whether it found any. */
   classifySessions(): boolean {
     let isChanged = false;
     for (const session of this.sessions.values()) {
