@@ -7,13 +7,16 @@ import type { Field } from './fields.ts';
  * source name. A field with an `id` is named only once: the result is saved for the device, and no other field gets that name.
  */
 
-/** The stored name of a field id. `sinceMs` is set if the id had another name before that time. */
+/** Maps a field's id to the name that it is stored under. `sinceMs` is set if the id had another name before that time. */
 type Assignment = [id: string, name: string, sinceMs?: number];
 
-/** The declaration, in a device's scope, that holds its name assignments. */
+/** The key in a device's decoder state that holds its map from field ids to stored names. */
 const NAMES = 'names';
 const ASSIGNMENTS_MAX = 2 * PAYLOAD_LIMITS.fieldsMax;
-/** 0.2.0 could store a sensor under its short or its source name. The one idle for this much longer than the other is not continued. */
+/**
+ * The idle time after which a field counts as abandoned. Release 0.2.0 could store one sensor under both its short and its source
+ * name; the source name stays in use unless it has been idle this much longer.
+ */
 const ABANDONED_MS = 86_400_000;
 /** Caches parsed assignments by their JSON, which devices of one model share. Cleared when full. */
 const parsed = new Map<unknown, readonly Assignment[]>();
@@ -45,12 +48,13 @@ export function assignNames(
     const explicit = fields.map((field) => (isNew(field) ? { value: field.value, source: field.id as string } : field));
     return nameFields(explicit, before, access.receivedMs, isStoredAs).names;
   }
-  // Only a sensor with a serial number can change its name, so only then must a cached plan depend on the assignments.
+  // A probe with a serial number can be replaced, which changes its stored name. For such messages only, record a read of the
+  // saved id-to-name map, so that a change to it invalidates the cached decoding plan.
   const probe = fields.find(({ replaces, id, source }) => replaces !== undefined && (id ?? source) !== source);
   if (probe?.id !== undefined) {
     access.read(scope, NAMES);
-    // Report missing probes, which a `silent` alert misses while the others report. After a day, a missing probe counts as
-    // removed.
+    // Report each probe missing from the message, since a `silent` alert does not fire while the device's others report. After a
+    // day, a missing probe counts as removed.
     for (const [id, field] of before) {
       const isMissing = lastLevel(id) === lastLevel(probe.id) && !result.names.includes(field);
       if (isMissing && changedMs(field) > access.receivedMs - ABANDONED_MS)

@@ -51,6 +51,6 @@ export function refine(rule: InputRule, observation: Observation, access: Access
   }
   const names = leaves.map(({ source }) => source);
   issues.push(...unmatchedOptions(rule, names, Object.keys(result.values).length > 0, access));
-  // Mark the result as a rule's, so that it is not cached as a plan that devices without this rule would share.
+  // Mark the result as coming from a rule, so that it is not cached as a decoding plan shared with devices that lack this rule.
   return { ...observation, ...result, textNames: texts, issues, input: 'rule' };
 }

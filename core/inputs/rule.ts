@@ -132,8 +132,8 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   for (const { source } of fields) names.add(source || 'value').add(prefixed(prefix, source));
   const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
-  // Wildcard levels distinguish fields, except in line protocol, which names its own series, and for `+` if the rule sets
-  // `metric`.
+  // Use the topic's wildcard levels to tell fields apart, except for line protocol (which names its own series), and except for
+  // `+` levels if the rule sets `metric`.
   const hasLevels = rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);
   const levels = hasLevels ? wildcardLevels(rule.topic, topic).filter((level) => level !== device) : undefined;
   const identified = stored.map((field) => identify(rule, field, levels?.join('.')));

@@ -3,10 +3,9 @@ import type { InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
 
 /**
- * Returns an issue for each name in a rule's options that has never matched a field, and so may be mistyped. `names` are the
- * fields of one message. Matches are remembered, since a rule may also cover messages and devices that lack the field. If the
- * rule stores nothing from a message, issues would make it a dead letter, so they are returned only while no `pick` name has ever
- * matched.
+ * Returns an issue for each field name in a rule's options that has never matched, and so may be mistyped. `names` are one
+ * message's fields. Matches are remembered, since a rule may also cover messages that lack the field. Issues would turn a message
+ * that stores nothing into a dead letter, so such a message gets them only if no `pick` name has ever matched.
  */
 export function unmatchedOptions(rule: InputRule, names: string[], isStored: boolean, access: Access): FieldIssue[] {
   const { topic, pick = [], rename, scale, offset, units } = rule;
@@ -17,7 +16,7 @@ export function unmatchedOptions(rule: InputRule, names: string[], isStored: boo
     try {
       access.write(`options/${topic}`, option, true);
     } catch {
-      // The declaration store is full; keep the reading anyway.
+      // Ignore a full decoder state store, so that the reading is still stored.
     }
     return false;
   };

@@ -8,7 +8,7 @@ import { createInputRouter } from './router.ts';
 export const UNREAD_LIMITS = {
   topicsPerAccountMax: 32,
   topicsMax: 512,
-  /** Enough of a payload to preview a rule. */
+  /** The most payload bytes kept as a sample; enough to preview a rule. */
   sampleBytesMax: 4_096,
   /** The length to which a sample is cut in a listing. */
   sampleCharsMax: 120,
@@ -114,7 +114,7 @@ export class UnreadTopics {
     return { topics, omitted };
   }
 
-  /** Call when the rules have changed. */
+  /** Resets the count of messages on topics beyond the limits. Call when the rules have changed. */
   resetOmitted(): void {
     this.#omitted.count = 0;
     this.#sweptMs = Number.NEGATIVE_INFINITY;

@@ -60,7 +60,7 @@ export function newLine(): ParsedLine {
 /** Parses one line into `line`, and returns the offset of the next. */
 export function parseLineAt(bytes: Buffer, start: number, line: ParsedLine, sink: LineSink): number {
   const from = skipBlanks(bytes, start, bytes.length);
-  // Quotes in a comment mean nothing, and must not swallow the next line.
+  // End a comment line at the next line break, ignoring quotes, so that it cannot swallow the following line.
   const end = bytes[from] === HASH ? plainLineEnd(bytes, from) : lineEnd(bytes, from);
   let to = end;
   if (to > from && bytes[to - 1] === CARRIAGE_RETURN) to--;

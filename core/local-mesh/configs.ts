@@ -107,7 +107,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
           url: storeUrl,
           database,
           username: id,
-          // Stores see this password, so it differs from the gateway's broker password.
+          // Use a separate password for the store, so that stores never see the gateway's broker password.
           password: derivedPassword(siteKey, 'store', id),
           ...(group === undefined ? {} : { group }),
         },

@@ -80,7 +80,7 @@ export function commandBrokerUrl({
   return `${usesTls ? 'mqtts' : 'mqtt'}://${hostPort(host, port)}`;
 }
 
-/** Trusts the site's CA if commands reach any of its parts with TLS. */
+/** Adds the site's CA to the trust store if any broker, gateway or store is reached over TLS. */
 export function trustEndpoints({ ca, brokers, gateways, store, stores = [] }: Endpoints): void {
   const urls = [...gateways.map(({ http }) => http), ...[store, ...stores].map(({ url }) => url)];
   if (brokers.some(({ usesTls }) => usesTls) || urls.some((url) => url.startsWith('https:'))) trustCa(ca ?? '');

@@ -14,7 +14,7 @@ export function meshKeysOf({ siteKey, previousSiteKeys = [], keyGeneration = 0 }
   return { siteKey, previousSiteKeys, keyGeneration };
 }
 
-/** Equal for processes that run with the same keys and grace periods. It is not secret. */
+/** A fingerprint of the site keys and grace periods, to check that processes agree on them. It is not secret. */
 export function keyStateOf({ siteKey, previousSiteKeys = [] }: SiteKeyRing): string {
   const previous = previousSiteKeys.map((each) => [keyIdOf(each.siteKey), each.replacedMs, each.graceUntilMs]);
   return `${keyIdOf(siteKey)}-${createHash('sha256').update(JSON.stringify(previous)).digest('hex').slice(0, 8)}`;

@@ -123,7 +123,7 @@ export function usesTls({ tls }: MeshLayout, { remoteHost }: Omit<MeshPart, 'id'
   return tls !== undefined && (tls.required || (remoteHost !== undefined && !isLoopback(remoteHost)));
 }
 
-/** The URL at which this machine reaches a part's HTTP API. */
+/** The URL at which this machine reaches the HTTP API of a gateway, store or console. */
 export function httpUrlOf(layout: MeshLayout, part: Omit<MeshPart, 'id'>): string {
   return `${usesTls(layout, part) ? 'https' : 'http'}://${addressOf(layout, part)}`;
 }

@@ -87,7 +87,7 @@ async function bindAddressOf(host: string, machine: Machine): Promise<string> {
 
 function nameFault(addresses: readonly string[]): string {
   if (addresses.length === 0) return 'does not resolve to an address';
-  // A name can resolve to loopback only: Debian maps the machine's own name to 127.0.1.1.
+  // Explain a name that resolves only to loopback, which is common: Debian maps the machine's own name to 127.0.1.1.
   const which = addresses.every(isLoopback) ? 'no device can reach' : 'is not an address of this machine';
   return `resolves to ${addresses.join(', ')}, which ${which}`;
 }

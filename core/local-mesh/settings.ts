@@ -63,7 +63,7 @@ export function withSettings(
   });
 }
 
-/** A process whose folder the settings move out of an encrypted mesh keeps the mesh's key. */
+/** Gives the mesh's encryption key to a process whose data folder is configured outside the mesh's, so that it stays encrypted. */
 function withMeshKey(meshDir: string, config: Settings): Settings {
   const { dataDir } = config;
   if (typeof dataDir !== 'string' || resolve(dataDir).startsWith(resolve(meshDir) + sep)) return config;

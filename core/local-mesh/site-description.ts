@@ -28,7 +28,8 @@ export function remoteEndpoints(
 ): Endpoints {
   const peer = hostOf(url);
   const hostFor = (host: string): string => (isLoopback(host) || isWildcard(host) ? peer : host);
-  // All ports of an `up` or `serve` site accept TLS. A hand-written site lists no `tlsPort`; its URLs are used as they are.
+  // Use TLS on every port of a site run by `lattice up` or `serve`. A manually configured site lists no `tlsPort`, and its URLs
+  // are used unchanged.
   const isTls = url.startsWith('https:') && description.brokers.some(({ tlsPort }) => tlsPort !== undefined);
   const urlFor = (text: string, isOwn = true): string => {
     const { href } = Object.assign(new URL(text), { hostname: bracketed(hostFor(hostOf(text))) });

@@ -1,7 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 
 const LABEL = /^\w([\w-]{0,61}\w)?$/;
-/** Resolvers read a name that ends in a number as an abbreviated address: "0" is 0.0.0.0, "192.168.1" is 192.168.0.1. */
+/** Matches a numeric last label, which is rejected because resolvers read such names as addresses: "192.168.1" is 192.168.0.1. */
 const NUMBER = /^(\d+|0x[\da-f]*)$/;
 
 /** The canonical form of an IP address (IPv6 without brackets) or a host name; undefined if the text is neither. */

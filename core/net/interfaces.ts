@@ -20,7 +20,7 @@ const IPV6_LINK_LOCAL = /^fe[89ab][\da-f]:/;
 
 /** The addresses of this machine's active interfaces, except loopback and IPv6 link-local ones. */
 export function interfaceAddresses(): InterfaceAddress[] {
-  // Only Linux has this file, and a sandbox may forbid listing the interfaces.
+  // Fall back to empty results, because only Linux has /proc/net/route, and a sandbox may forbid listing the interfaces.
   const routes = orElse(() => readFileSync('/proc/net/route', 'utf8'), '');
   const defaultRoute = /^(\S+)\t0{8}(?:\t\S+){5}\t0{8}\t/m.exec(routes)?.[1];
   return Object.entries(orElse(networkInterfaces, {})).flatMap(([name, addresses = []]) =>

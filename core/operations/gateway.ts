@@ -8,7 +8,7 @@ import {
   timeTargetSchema,
 } from '../protocol/index.ts';
 
-/** A read that the console may forward. Commands send it to every gateway, so they wait only briefly for each. */
+/** Options for a read that the console may forward. The timeout is short, because commands send such reads to every gateway. */
 export const QUICK_READ = { console: true, timeoutMs: 3_000 } as const;
 const weight = z.strictObject({ weight: z.number().min(0).max(SHARD_WEIGHT_MAX) });
 

@@ -30,7 +30,10 @@ interface SupervisedEvents {
 
 const SEMI_SPACE_MIB = 4;
 export const BROKER_SEMI_SPACE_MIB = 32;
-/** Readings stay in memory until synced; with 4 MiB a busy gateway spends a third of its time in GC. */
+/**
+ * A gateway's V8 semi-space size. Readings stay in memory until synced, so with 4 MiB a busy gateway spends a third of its time
+ * in GC.
+ */
 export const GATEWAY_SEMI_SPACE_MIB = 16;
 
 /**

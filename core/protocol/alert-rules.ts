@@ -30,7 +30,7 @@ const patternSchema = z.string().regex(/^[\w.*-]{1,64}$/, 'must be a device name
 const urlSchema = (protocol: RegExp, example: string): z.ZodURL =>
   z.url({ protocol, hostname: /./, error: `must be a URL such as ${example}` }).max(2_000);
 
-/** Every rule also publishes to MQTT, which needs no destination. */
+/** An additional destination for an alert rule's notifications, which are always published to MQTT too. */
 const alertDestinationSchema = z.discriminatedUnion('channel', [
   z.strictObject({
     channel: z.literal('webhook'),
@@ -149,7 +149,7 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true 
 });
 export type AlertNotification = z.infer<typeof alertNotificationSchema>;
 
-/** Counted for the whole site, once for each notification and destination. */
+/** Site-wide delivery counters. Each notification counts once for each destination. */
 const alertDeliveriesSchema = z.object({
   queued: z.number(),
   delivered: z.number(),

@@ -2,7 +2,7 @@ import { z } from 'zod';
 
 const SCHEME = /^(mqtts?|wss?):\/\/[^/\s]+/;
 
-/** Credentials are forbidden because the URL is logged. */
+/** A broker's URL. It may not contain credentials, because it is logged. */
 export const brokerUrlSchema = z
   .string()
   .regex(SCHEME, 'a broker URL must be mqtt://host:port, mqtts://, ws:// or wss://')

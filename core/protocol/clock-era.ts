@@ -17,12 +17,15 @@ export const clockEraSchema = z.object({
   stepMs: z.int().optional(),
   /** The correction for this era's receive times after each later clock step; the last one is current. */
   offsetsMs: z.array(z.int()),
-  /** Whether a further step would add to `offsetsMs`. False once NTP has confirmed the clock, or the broker has restarted. */
+  /**
+   * Whether a later clock step would still correct this period's receive times. False once NTP has confirmed the clock, or the
+   * broker has restarted.
+   */
   isOpen: z.boolean(),
 });
 export type ClockEra = z.infer<typeof clockEraSchema>;
 
-/** A tag takes six bits, and 0 is for a message without one. */
+/** The number of clock era tags: a tag takes six bits, and 0 means that a message has none. */
 const ERA_TAGS = 63;
 
 export const nextEraTag = (tag: number): number => (tag % ERA_TAGS) + 1;

@@ -23,7 +23,10 @@ export type DeliveryCounts = z.infer<typeof deliveryCountsSchema>;
 const shardSchema = z.object({
   shard: z.int(),
   counts: deliveryCountsSchema,
-  /** Message offsets, which only grow. The counts may shrink: an unread message counts as one reading, but may hold none or many. */
+  /**
+   * Message offsets: fully processed (`settled`) and received (`end`). They only grow, whereas `counts` may shrink: an unread
+   * message counts as one reading, but may hold none or many.
+   */
   offsets: z.object({ settled: count, end: count }),
   /** The stored readings that have a sequence number, and how many of those may be retries. */
   numbered: z.object({ stored: count, uncertain: count }).optional(),
@@ -35,7 +38,7 @@ const originSchema = z.object({
   incarnation: z.string(),
   state: z.enum(['up', 'unreachable', 'lost']),
   counts: deliveryCountsSchema,
-  /** The counts by shard, so that views can be merged per shard: a shard's owner is ahead of its committed cursor. */
+  /** The counts by shard. Gateways' reports are merged per shard, because a shard's owner has newer counts than those committed. */
   shards: z.array(shardSchema).optional(),
 });
 export type OriginDelivery = z.infer<typeof originSchema>;
@@ -70,7 +73,7 @@ export const deliveryGapSchema = z.object({
 });
 export type DeliveryGap = z.infer<typeof deliveryGapSchema>;
 
-/** A gateway's view. `origins` covers all shards; `devices` and `replayed` cover this gateway's own work. */
+/** One gateway's delivery accounting. `origins` (broker journals) covers all shards; `devices` and `replayed` only its own work. */
 export const deliveryStatusSchema = z.object({
   origins: z.array(originSchema),
   devices: z.array(deviceOutcomeSchema),
@@ -86,7 +89,10 @@ export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'distinc
   counts: DeliveryCounts;
   /** Whether a journal is lost or unreachable, so that more may have been received than `counts` says. */
   unknown: boolean;
-  /** Retries that `counts` has as stored instead of duplicates. An upper bound if the gateways have lost sequence numbers. */
+  /**
+   * Device retries that `counts` includes under `stored` instead of `duplicates`. An upper bound if gateways have lost their
+   * record of seen sequence numbers.
+   */
   storedRetries: number;
 }
 
@@ -121,8 +127,8 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
 }
 
 /**
- * Counts stored readings in excess of the distinct sequence numbers. The store is not consulted, so its losses cannot pass as
- * retries.
+ * Estimates the device retries that were counted as stored: stored readings minus distinct sequence numbers. The store is not
+ * queried, so that its losses are not mistaken for retries.
  */
 function storedRetries(journals: readonly OriginDelivery[], views: readonly DeliveryStatus[]): number {
   const partitions = journals.flatMap(({ shards = [] }) => shards);
@@ -149,8 +155,8 @@ function merged<T>(items: readonly T[], keyOf: (item: T) => string, merge: (one:
 
 function mergeOrigins(one: OriginDelivery, other: OriginDelivery): OriginDelivery {
   const state = (['lost', 'up'] as const).find((each) => each === one.state || each === other.state) ?? 'unreachable';
-  // Ranks the views by progress. For a lost journal, fewer drops rank higher: a gateway counts all that it has not seen consumed
-  // as dropped.
+  // Ranks two gateways' counts by how far along they are. For a lost journal, fewer drops rank higher, because a gateway counts
+  // every message that it has not seen consumed as dropped.
   const progress = ({ received, stored, duplicates, rejected, dropped }: DeliveryCounts): number =>
     received + stored + duplicates + rejected + (state === 'lost' ? -dropped / 2 : dropped / 2);
   const furthest = <T extends { counts: DeliveryCounts }>(a: T, b: T): T =>

@@ -36,7 +36,7 @@ export type FeedCursor = z.infer<typeof feedCursorSchema>;
 
 const inputsQuerySchema = z.object({
   user: inquirySchema.shape.user,
-  /** Only the topics that match this filter get their whole samples. */
+  /** An MQTT filter. Topics that match it are listed with full payload samples, and others with truncated ones. */
   sampled: z.string().optional(),
   /** Adds or replaces the input rule for the filter, or removes it if `added` is absent. */
   change: z.object({ filter: z.string(), added: z.unknown().optional() }).optional(),
@@ -68,7 +68,7 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     origin: name,
     epoch: name,
     cursors: z.array(feedCursorSchema).max(SHARD_COUNT),
-    /** The consumer does not wait for the response, so the cursors may wait for another write to share its sync. */
+    /** If set, the broker may delay saving the cursors to share another write's fsync, because the consumer is not waiting. */
     mayDefer: z.boolean().optional(),
   }),
   /** Asks a broker for a device's rejections and traces; it is a feed request to reuse the feed's route to the brokers. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** A longer gap indicates a bug in the sender. */
+/** The most readings that one gap report may cover; more indicates a bug in the sender. */
 const GAP_LENGTH_MAX = 1_000_000_000;
 
 /** Readings that were dropped at a limit, published on their device's `gap` topic. The range is inclusive. */

@@ -41,7 +41,7 @@ export function sumAccounts(accounts: readonly ReadingAccount[]): ReadingAccount
   return Object.fromEntries(sums) as ReadingAccount;
 }
 
-/** The owner's accounting of one shard's numbered readings. */
+/** The delivery counts of one shard's readings with sequence numbers, as kept by the gateway that owns it. */
 const shardAccountSchema = z.object({ shard: z.int().min(0).max(63), devices: count, account: accountSchema });
 export type ShardAccount = z.infer<typeof shardAccountSchema>;
 
@@ -59,8 +59,8 @@ export const shardsStatusSchema = z.object({
   /** Always zero; kept for compatibility. */
   standByLog: z.object({ bytes: count, records: count, dropped: count }),
   /**
-   * Since startup: shards taken over from failed owners, uncommitted messages in all shards taken over, and the time from the last
-   * such map to the first fetch. `healed` is always zero.
+   * Since startup: the shards taken over from failed owners, the uncommitted messages in shards taken over, and the time from the
+   * last takeover's shard map to the first fetch. `healed` is always zero.
    */
   takeovers: z.object({ shards: count, readings: count, lastMs: count, healed: count }),
   /** Invalid progress reports from other gateways. */
@@ -114,7 +114,7 @@ export const gatewayStatusSchema = z.object({
         rewrites: z.enum(['overwrites', 'keeps-both', 'unknown']).optional(),
         /** Why the store is down. */
         fault: z.object({ code: z.string(), reason: z.string() }).optional(),
-        /** Records that it has acknowledged but not flushed, their limit, and those resent after its restarts. */
+        /** Records that the store has acknowledged but not flushed, the limit on them, and records resent after the store restarted. */
         replay: z.object({ records: count, recordsMax: count.optional(), resent: count }).optional(),
         textsOmitted: count.optional(),
         warnings: z.array(z.string()).optional(),

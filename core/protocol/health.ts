@@ -112,7 +112,7 @@ export const brokerHealthSchema = z.object({
   sessions: count,
   subscriptions: count,
   retained: count,
-  /** Older brokers omit these three. The last counts messages that a retained limit refused, since the start of this process. */
+  /** Retained-message storage; older brokers omit these fields. `retainedRefusedTotal` counts rejections at a limit since startup. */
   retainedBytes: count.optional(),
   retainedBytesMax: count.optional(),
   retainedRefusedTotal: count.optional(),

@@ -10,7 +10,7 @@ export const keyOfferSchema = z.object({
   password: z.string().min(1).max(256).optional(),
   /** The public key that signs releases now. */
   releaseKey: publicKey,
-  /** Each previous release key's signature of releaseKeyStatement, since the connection may lack TLS. */
+  /** Signatures of the new release key (see releaseKeyStatement) by each previous one. They authenticate it even without TLS. */
   endorsements: z.record(publicKey, z.string()),
 });
 export type KeyOffer = z.infer<typeof keyOfferSchema>;

@@ -42,9 +42,12 @@ export interface StampedReading {
   seq: number | undefined;
   tsMs: number;
   timeQuality: TimeQuality;
-  /** The sub-millisecond digits of a reading without its own timestamp, 0 to 999,999, from the message's identity. */
+  /**
+   * For a reading without its own timestamp: a sub-millisecond offset in ns (0 to 999,999) from the message's id, to keep points
+   * distinct.
+   */
   tieBreak?: number | undefined;
-  /** The reading has no usable sequence number, so only the feed's cursors account for it. */
+  /** Set if the reading has no usable sequence number, so that it is counted only by its position in the broker's journal. */
   isPlain?: true | undefined;
   /** The message's shard, if it differs from the device's. */
   shard?: number | undefined;

@@ -7,7 +7,7 @@ export interface ShardEntry {
   owner: string;
   /** Takes over if the owner dies. Absent if there is no other gateway. */
   standBy?: string;
-  /** Becomes owner or standby once it confirms that it receives the readings. */
+  /** The gateway that is being handed the shard. It becomes owner or standby once it confirms that it receives the readings. */
   next?: string;
   /** The epoch of the map that assigned `next`. */
   nextSince?: number;

@@ -10,7 +10,7 @@ export function negotiateVersion(own: VersionRange, peer: VersionRange): number 
   return version >= Math.max(own.min, peer.min) ? version : undefined;
 }
 
-/** Completes "This broker supports protocol …". */
+/** Describes a protocol version mismatch, as the end of the sentence "This broker supports protocol …". */
 export function versionMismatch(own: VersionRange, peer: VersionRange): string {
   const text = ({ min, max }: VersionRange): string => (min === max ? `${min}` : `${min} to ${max}`);
   return `version ${text(own)}, not ${text(peer)}; upgrade the older node.`;

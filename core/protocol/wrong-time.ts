@@ -1,6 +1,9 @@
 import type { ClockStatus } from './clock-status.ts';
 
-/** As in core/time/trust.ts, which this layer cannot import. */
+/**
+ * The largest tolerated difference between mesh time and the system clock. Copied from core/time/trust.ts, which this layer
+ * cannot import.
+ */
 const DISAGREEMENT_MS = 5_000;
 const UTC = { dateStyle: 'medium', timeStyle: 'short', timeZone: 'UTC' } as const;
 const UNITS = [
@@ -11,7 +14,7 @@ const UNITS = [
 
 /** Describes a wrong mesh time or system clock and its remedy, without a final full stop; undefined if none is detected. */
 export function wrongTimeText(id: string, { ms, aheadOfWallMs, doubt, isPinned }: ClockStatus): string | undefined {
-  // A 0.2.0 gateway does not report isPinned.
+  // Report nothing if an operator set mesh time, or if that is unknown: a gateway of release 0.2.0 omits isPinned.
   if (isPinned !== false) return undefined;
   const shows = (): string => `${id}'s clock shows ${new Intl.DateTimeFormat('en-GB', UTC).format(ms)} UTC`;
   const wrongTimes = 'so readings get wrong timestamps; set the system clock';

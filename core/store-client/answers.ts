@@ -3,7 +3,7 @@ import { z } from 'zod';
 export const storeCountSchema = z.object({
   points: z.number(),
   numbered: z.number(),
-  /** The store's retention may have deleted some, so a shortfall proves no loss. */
+  /** Whether the store's retention may have deleted some readings, in which case a low count does not prove a loss. */
   mayHaveExpired: z.boolean(),
   mayCountTwice: z.literal(true).optional(),
 });

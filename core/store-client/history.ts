@@ -32,7 +32,7 @@ export async function readHistory(
     const stepMs = Math.max(bucketMs, ROLLUP_BUCKET_MS[level]);
     const toMs = first === undefined ? range.toMs : Math.min(range.toMs, first.startMs + bucketMs - 1);
     const older = await reader.buckets({ ...range, toMs }, stepMs, level);
-    // Retention may have trimmed the oldest raw bucket; its rollup is still complete.
+    // Prefer the rollup for the oldest raw bucket if it has more readings, because retention may have trimmed the raw data.
     const whole = older.find(
       ({ startMs, count }) => stepMs === bucketMs && startMs === first?.startMs && count > first.count,
     );

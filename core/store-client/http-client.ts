@@ -65,7 +65,7 @@ export class HttpClient {
     try {
       return await once();
     } catch (error) {
-      // The store may close an idle connection just as a request goes out on it; all requests are safe to repeat.
+      // Retry once if the store closed the idle connection just as the request went out; all requests are safe to repeat.
       if (error instanceof StaleConnectionError) return once();
       throw error;
     }

@@ -14,8 +14,8 @@ export interface ImportedDevice {
 const DEVICES_PER_QUERY = 50;
 
 /**
- * Finds imported devices in the store, their only record: alerts and live state never see them. `query` runs InfluxQL with times
- * in epoch ms. Only the devices that `isWanted` accepts cost more than an index lookup.
+ * Finds imported devices by querying the store, since alerts and live state never see them. `query` runs InfluxQL with times in
+ * epoch ms. Devices that `isWanted` rejects cost only an index lookup.
  */
 export async function importedDevices(
   query: (statement: string) => Promise<Series[]>,
@@ -33,7 +33,7 @@ export async function importedDevices(
     const where = `WHERE "site" = '${site}' AND (${devices.join(' OR ')}) GROUP BY "device"`;
     for (const source of [hourly, raw]) {
       const [fields, column] = source === raw ? ['*', /^last_(.+)$/] : ['/_last$/', /^last_(.+)_last$/];
-      // The hourly policy does not exist while rollups are off.
+      // Ignore errors from the hourly rollups, whose retention policy does not exist while rollups are off.
       const read = (statement: string) => (source === raw ? query(statement) : query(statement).catch(() => []));
       for (const { tags, values } of await read(
         `SELECT ${fields} FROM ${source} ${where} ORDER BY time DESC LIMIT 1`,

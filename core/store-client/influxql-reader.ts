@@ -47,7 +47,7 @@ export class InfluxQlReader implements EngineReader {
     const sums = (['sum', 'count'] as const).map((part) => `sum(${quoteIdentifier(rollupField(range.metric, part))})`);
     const source = hasPolicies(this.#target) ? `"${level}".${measurement}` : `"${rollupMeasurement(level)}"`;
     const rows = await this.#numbers(`SELECT ${sums.join(', ')} FROM ${source} ${rest}`).catch((error: unknown) => {
-      // Rollups are off, or have not run yet.
+      // Return no rows if the rollup's retention policy is missing: rollups are off, or have not run yet.
       if (error instanceof LatticeError && /retention policy not found/.test(error.message)) return [];
       throw error;
     });

@@ -92,7 +92,8 @@ export class MetricsQlReader implements EngineReader {
   }
 
   async countReadings(): Promise<ReadingCount> {
-    // VictoriaMetrics accepts timestamps up to two days ahead. A window that starts before 1970 matches nothing.
+    // End the query two days ahead, the latest timestamp that VictoriaMetrics accepts. Its window must not start before 1970, or
+    // it matches nothing.
     const endMs = Math.round(this.#clock.wallMs()) + 2 * DAY_MS;
     const [all, seq] = ['tq', 'seq'].map((field) => this.#selector([`${MEASUREMENTS.reading}_${field}`]));
     const overAll = async (aggregate: string, rollup: string, selector = ''): Promise<number | undefined> => {
@@ -168,7 +169,7 @@ export class MetricsQlReader implements EngineReader {
   }
 
   async #export(selector: string, fromMs: number, toMs: number): Promise<z.output<typeof exportedSchema>[]> {
-    // Whole seconds, since a fraction may be rounded inwards.
+    // Widen the range to whole seconds, because VictoriaMetrics may round a fraction in a way that narrows it.
     const span = { start: String(Math.floor(fromMs / 1_000)), end: String(Math.ceil(toMs / 1_000)) };
     const lines = (await this.#post('/api/v1/export', { 'match[]': selector, ...span })).split('\n').filter(Boolean);
     const series = lines.map((line) => tryParseJson(line, exportedSchema));

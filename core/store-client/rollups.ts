@@ -19,7 +19,7 @@ const rollupOutcomeSchema = z.object({
   hours: z.number(),
   /** Existing rollups that were kept because their bucket's raw readings are incomplete. */
   kept: z.number(),
-  /** False while retention uses elapsed time, because the reported time is doubtful or has jumped. */
+  /** False if the store distrusts the reported time (it is doubtful or has jumped), and applies retention by elapsed time instead. */
   isTimeTrusted: z.boolean(),
 });
 export type RollupOutcome = z.output<typeof rollupOutcomeSchema>;

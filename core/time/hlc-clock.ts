@@ -26,7 +26,10 @@ export interface HlcPutBack {
 const PEERS_MAX = 256;
 const OTHERS = 'others';
 const REPORT_INTERVAL_MS = 60_000;
-/** How far past its limit the clock may be before a reset. Peers can push it up to the limit, and local events slightly beyond. */
+/**
+ * How far the HLC may exceed its maximum lead over wall time before it is reset. Peers can push it to that maximum, and local
+ * events slightly beyond.
+ */
 const RESET_MARGIN_MS = 1_000;
 
 /**

@@ -25,7 +25,10 @@ export interface CertificateRequest {
 const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
 const USAGES = { nodes: [serverAuth, clientAuth], servers: [serverAuth], devices: [clientAuth] };
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
-/** Valid from 1970, since a machine without a real-time clock may boot with any date, until "no expiration" (RFC 5280, 4.1.2.5). */
+/**
+ * Certificates are valid from 1970, since a machine without a real-time clock may boot with any date, and never expire (RFC 5280,
+ * 4.1.2.5).
+ */
 const VALIDITY = { notBefore: new Date(0), notAfter: new Date('9999-12-31T23:59:59Z') };
 /** The OID of the subject attribute `serialNumber`. */
 const SERIAL_NUMBER = '2.5.4.5';

@@ -55,7 +55,7 @@ export async function renewServerCertificate(
   });
   if (saved === undefined) {
     await makePrivateDirectory(siteDir);
-    // The certificate comes last, because it marks the CA as complete.
+    // Write the key first and the certificate last, because the certificate's presence marks the CA as complete.
     await writeMirrored(siteCaKeyFile(siteDir), authority.caKey);
     await writeMirrored(siteCaFile(siteDir), ca, { isPlain: true });
   }

@@ -17,7 +17,7 @@ export class DeviceMatcher {
     this.#routeOf = routeOf;
   }
 
-  /** A hub's messages match both the hub and the node that the topic names, as `lamp` or as `hub.lamp`. */
+  /** Whether the message is the device's. A hub's message matches both the hub and the device in its topic, as `lamp` or `hub.lamp`. */
   matches({ site, device }: Subject, topic: string, account: string): boolean {
     if (site === this.#site && account === device) return true;
     if (topic.startsWith(`${MESH_ROOT}/`)) {
@@ -40,7 +40,7 @@ export class DeviceMatcher {
     const route = this.#routeOf(topic);
     if (route === undefined) return topic.split('/');
     const { name, path = '', device } = route.captures;
-    // A friendly name may have slashes, and may be followed by an attribute.
+    // Try the path with and without its last level, because a zigbee2mqtt name may have slashes and be followed by an attribute.
     if (route.input === 'zigbee2mqtt') return [path, path.replace(/\/[^/]*$/, '')];
     return [name ?? route.key, device ?? route.key];
   }

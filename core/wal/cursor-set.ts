@@ -50,7 +50,7 @@ export class CursorSet implements Readers {
     const existing = this.#cursors.get(name) ?? this.#opening.get(name);
     if (existing !== undefined) return existing;
     const cursor = await this.#open(name, startPosition, 'strict');
-    // Segments may have been dropped while the cursor's file was created.
+    // Move the cursor up to the log's first position, because segments may have been deleted while its file was created.
     cursor.advance(firstPosition());
     return cursor;
   }
@@ -94,7 +94,7 @@ export class CursorSet implements Readers {
     const unread = Math.max(fromPosition, this.lowestPosition() ?? fromPosition);
     for (const cursor of this.#cursors.values()) {
       cursor.advance(toPosition);
-      // Keep saved cursors at or above the first position, so that a lower one at opening proves a loss.
+      // Save the cursor before the segment is deleted, so that a saved cursor below the log's start always indicates data loss.
       await cursor.flush();
     }
     if (isAtBound) this.#gaps.add({ fromPosition: unread, toPosition: toPosition - 1, cause: 'dropped-at-bound' });

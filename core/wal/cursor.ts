@@ -96,7 +96,7 @@ export class Cursor implements LogCursor {
     this.#position = position;
     this.#timer ??= this.#clock.setTimer(FLUSH_INTERVAL_MS, () => {
       this.#timer = undefined;
-      // A failed flush is retried at the next advance and at close; the saved position only lags.
+      // Ignore a failed flush: it is retried at the next advance and at close, and a lagging saved position is safe.
       this.flush().catch(() => {});
     });
   }

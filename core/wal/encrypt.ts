@@ -43,7 +43,7 @@ export async function encryptSegments(fs: LogFs, directory: string, key: Encrypt
     marker ??= own;
     if (own === undefined) continue;
     const { pieces, records } = encryptFrames(plain, base, own, key);
-    // Do not rewrite a segment without a header or a plain frame: it may be an encrypted one that is damaged.
+    // Leave a segment alone if it has neither a valid header nor any plaintext frame: it may be encrypted already, and damaged.
     if (header === undefined && records.plain === 0) {
       const isKeyKnown = records.authentic > 0 || found.some((segment) => segment.header?.keyId !== undefined);
       if (records.encrypted > 0 && !isKeyKnown) throw wrongKey(key, path);

@@ -82,7 +82,8 @@ export async function writeEndMark(fs: LogFs, directory: string, mark: EndMark):
  * synced ones.
  */
 export function mayLackTail(mark: EndMark | undefined, recoveredEnd: number, machineBoot: string): boolean {
-  // Records beyond a clean-close mark mean that the mark is stale.
+  // Suspect a loss if the end mark is missing or beyond the recovered end, or if it records a clean close but more records
+  // follow.
   if (mark === undefined || recoveredEnd < mark.end) return true;
   if (mark.state === 'closed') return recoveredEnd > mark.end;
   return mark.machineBoot === '' || mark.machineBoot !== machineBoot;

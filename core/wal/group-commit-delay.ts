@@ -1,6 +1,6 @@
 /** The delay is disabled if syncs are faster than this, because waiting would cost more than it saves. */
 const SYNC_MS_MIN = 2;
-/** Callers append again within this fraction of a sync's duration; later appends are unrelated. */
+/** How long to wait for callers to append again after an fsync, as a fraction of its duration. Later appends are unrelated. */
 const RETURN_SHARE = 0.5;
 const RETURN_MS_MAX = 5;
 /** A wait succeeds if this fraction of the expected records arrives. */

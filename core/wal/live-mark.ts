@@ -47,7 +47,7 @@ export class LiveMark {
         this.#file ??= await fs.openUnsynced?.(join(directory, END_MARK_FILE));
         await this.#file?.writev([mark], 0);
       } catch {
-        // A stale mark is safe; it only detects less damage.
+        // Ignore a failed write: a stale end mark is safe, and only detects less damage.
       }
     }
     this.#writing = undefined;

@@ -72,7 +72,7 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const liveMark = isDurable ? new LiveMark({ fs, directory, clock, machineBoot }) : undefined;
       const close = async (): Promise<void> => {
         await liveMark?.stop();
-        // Best effort: without the mark, the next opening only assumes a possibly lost tail.
+        // Record the clean close, ignoring errors: without it, the next open merely assumes that the log's tail may be lost.
         const closed = { state: 'closed', end: store.end, machineBoot } as const;
         if (isDurable) await writeEndMark(fs, directory, closed).catch(() => {});
         await unlock();

@@ -47,7 +47,7 @@ export async function removeMirror(fs: LogFs, segmentPath: string): Promise<void
   });
 }
 
-/** The mirror is opened by the first change, so that reading needs no room on the disk. */
+/** Duplicates a file's writes to its mirror. The mirror is opened at the first write, so that reading works on a full disk. */
 function mirrored(file: LogFile, openMirror: () => Promise<LogFile>): LogFile {
   let mirror: LogFile | undefined;
   const toBoth = async (change: (each: LogFile) => Promise<void>): Promise<void> => {
@@ -107,7 +107,7 @@ export async function repairSegment(fs: LogFs, path: string, base: number): Prom
     // The disk is full, so replace the segment with its complete mirror; a rename needs no space.
     return fs.rename(mirrorOf(path), path);
   });
-  // A full disk must not keep the log from opening; the next opening tries again.
+  // Ignore a failure to repair the mirror, so that a full disk cannot keep the log from opening; the next open tries again.
   await copyRanges(fs, segment, forMirror, mirrorOf(path)).catch(() => {});
   return forSegment.length > 0;
 }

@@ -34,7 +34,7 @@ const SYNCED_WRITES = process.platform === 'linux' ? constants.O_DSYNC : 0;
 
 async function openFile(path: string, flags: number): Promise<LogFile> {
   const handle = await open(path, constants.O_RDWR | flags);
-  // Another process may have left unsynced data in the file.
+  // Starts false, so that the first datasync is never skipped: another process may have left unsynced data in the file.
   let isSynced = false;
   return {
     size: async () => (await handle.stat()).size,

@@ -110,7 +110,8 @@ export class SegmentStore implements GroupSink {
       const written = await this.#write(file, frames, offset, bytes);
       this.#fileBytes = Math.max(this.#fileBytes, offset + written);
     } catch (error) {
-      // With O_DSYNC, a failed write may be a failed sync; see below.
+      // If the disk is full, truncate the failed write. Otherwise abandon the file, since with O_DSYNC the error may be a failed
+      // fsync.
       if (isDiskFull(error)) await this.#undo(active, file);
       else await this.#abandon(active, file);
       throw diskError(error, `Writing ${active.path}`);
@@ -174,7 +175,7 @@ export class SegmentStore implements GroupSink {
         `Appending ${frameBytes} bytes would exceed the limit of ${this.#options.bytesMax}.`,
       );
     }
-    // The last segment records the next position, so create its successor before deleting it.
+    // Before deleting the only segment, create its successor, because the last segment's file records the log's next position.
     if (second === undefined) await this.#begin();
     await this.#dropFirst(true);
   }
@@ -220,7 +221,7 @@ export class SegmentStore implements GroupSink {
     await active.release().catch(() => {});
   }
 
-  /** One at a time, oldest first, so that a crash leaves no hole. */
+  /** Deletes the oldest segment. Deletions run one at a time, in order, so that a crash leaves no hole in the log. */
   #dropFirst(isAtBound: boolean): Promise<void> {
     const [chosen] = this.#segments;
     const dropped = this.#dropping.then(async () => {
@@ -234,7 +235,7 @@ export class SegmentStore implements GroupSink {
         await this.#options.fs.unlink(segment.path);
         await this.#options.fs.syncDirectory(this.#options.directory);
       } catch (error) {
-        // Restore it: if later segments were deleted instead, the next opening would find a hole.
+        // Put the segment back in the list; otherwise later ones would be deleted first, and the next open would find a hole.
         segment.isDropped = false;
         this.#segments.unshift(segment);
         throw diskError(error, `Deleting ${segment.path}`);

@@ -13,7 +13,8 @@ export interface MetricsPage {
 export function metricsPage(fill: (registry: Registry) => void | Promise<void>): MetricsPage {
   const ofProcess = new Registry();
   let started: Promise<void> | undefined;
-  // Sampling the event loop wakes the process 100 times a second, so it begins with the first scrape.
+  // Starts collecting process metrics. This waits for the first scrape, because sampling the event loop wakes the process 100
+  // times a second.
   const start = (): Promise<void> => {
     collectDefaultMetrics({ register: ofProcess });
     return delay(systemClock, WARM_UP_MS);

@@ -4,8 +4,8 @@ import { type ConnectionOptions, type PeerCertificate, TLSSocket } from 'node:tl
 import { z } from 'zod';
 
 /*
- * Every node holds the CA's key, so a certificate does not prove a node's name: a removed node could sign itself any.
- * Peers therefore pin each other's public keys.
+ * The hash of a peer's public key. Peers pin keys because a certificate does not prove a node's name: every node, even a removed
+ * one, holds the CA's key.
  */
 export const keyPinSchema = z.string().regex(/^[A-Za-z0-9+/]{43}=$/, 'must be the SHA-256 of a public key, in base64');
 

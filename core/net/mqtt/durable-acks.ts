@@ -29,7 +29,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
   let connection = 0;
   let inFlight = 0;
   let resume: (() => void) | undefined;
-  /** Packet ids for the next write. */
+  /** The packet ids whose PUBACKs go out in the next socket write. */
   let acknowledged: number[] = [];
 
   const flush = (): void => {
@@ -76,7 +76,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
     pendingAcks.delete(messageId);
     void pending?.isDurable.then((isDurable) => {
       if (!isDurable || pending.connection !== connection) return;
-      // All messages of one fsync resolve before this microtask, so their PUBACKs share one write.
+      // Flush in a microtask, by which time all messages of one fsync have resolved, so that their PUBACKs share one write.
       if (acknowledged.push(messageId) === 1) queueMicrotask(flush);
     });
     callback?.();

@@ -9,14 +9,17 @@ import { pipeOver, pipePair } from './pipe.ts';
  * and sessions work as on a socket. Clients keep using the broker's URL, so failover to other brokers is unchanged.
  */
 
-/** Feed access by direct calls, with the permissions of its connection. */
+/** Reads an in-process broker's journal (the feed) by direct calls, with the permissions of the client's connection. */
 export interface LocalFeed {
   readonly brokerId: string;
   /** Rejects with TOPIC_FORBIDDEN or UNREACHABLE. */
   request(request: FeedRequest): Promise<FeedResult>;
-  /** False if a message on the topic would reach only gateways' shard subscriptions here. Always true for non-gateway clients. */
+  /**
+   * Whether anyone at this broker, other than gateways' shard subscriptions, subscribes to the topic. Always true for non-gateway
+   * clients.
+   */
   hasSubscribers(topic: string): boolean;
-  /** Always true for non-gateway clients. */
+  /** Whether the topic has a retained message. Always true for non-gateway clients. */
   hasRetained(topic: string): boolean;
   /** Set by the client. Called when the reachable brokers or this broker's clock eras change. */
   onChange: () => void;

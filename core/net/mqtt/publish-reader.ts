@@ -53,7 +53,7 @@ class Connection {
   );
   #newest: Group | undefined;
   #inFlight = 0;
-  /** Packet ids for the next write. */
+  /** The packet ids whose PUBACKs go out in the next socket write. */
   #acknowledged: number[] = [];
 
   constructor(stream: Stream, options: PublishReaderOptions) {
@@ -95,7 +95,7 @@ class Connection {
   }
 
   #done(group: Group): void {
-    // If `take` returns this settled promise again, it must start a new group.
+    // Close the group, so that later messages start a new one even if `take` returns the same, already resolved promise.
     if (this.#newest === group) this.#newest = undefined;
     this.#inFlight -= group.packetIds.length;
     this.#acknowledge(group.packetIds);
@@ -108,7 +108,7 @@ class Connection {
   }
 
   #acknowledge(packetIds: readonly number[]): void {
-    // All messages of one fsync resolve before this microtask, so their PUBACKs share one write.
+    // Flush in a microtask, by which time all messages of one fsync have resolved, so that their PUBACKs share one write.
     if (this.#acknowledged.length === 0) queueMicrotask(() => this.#flush());
     for (const packetId of packetIds) if (packetId > 0) this.#acknowledged.push(packetId);
   }

@@ -90,7 +90,10 @@ export class LooseJson {
   }
 }
 
-/** The last value of a repeated key keeps the name, as with JSON.parse. Earlier, different ones get `~2`, `~3` and so on. */
+/**
+ * Builds an object. A repeated key's last value keeps the name, as with JSON.parse; earlier, different values get `~2`, `~3` and
+ * so on.
+ */
 export function objectOf(entries: [string, unknown][]): Record<string, unknown> {
   const members = new Map(entries);
   let copy = 2;

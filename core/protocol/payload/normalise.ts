@@ -144,7 +144,10 @@ function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQualit
   return undefined;
 }
 
-/** Sets the reading's timestamp, and returns whether it was usable. An unset clock is not an issue, because `tq` marks it. */
+/**
+ * Sets the reading's timestamp, and returns whether it was usable. An unset device clock is not reported, because the time
+ * quality (`tq`) shows it.
+ */
 function takeTime(reading: NormalReading, key: string, raw: unknown, { timeZone, receivedMs }: TimeContext): boolean {
   if (raw === undefined || raw === null) return false;
   // A decoder may pass a function of the site's time zone.

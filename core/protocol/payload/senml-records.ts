@@ -8,7 +8,7 @@ import { DECIMAL, isObject } from './values.ts';
 const text = z.string().max(1_024).optional();
 const number = z.number().optional();
 const value = z.union([z.number(), z.string().regex(DECIMAL), z.null()]).optional();
-/** An error in a base field would change later records, so it rejects the pack. */
+/** The SenML base fields. An invalid one rejects the whole pack, because it would affect later records. */
 const baseSchema = z.object({ bn: text, bt: number, bu: text, bv: number, bs: number, bver: z.int().optional() });
 const recordSchema = baseSchema.extend({
   n: text,
@@ -152,7 +152,8 @@ function namer(records: Resolved[]): (record: Resolved) => string[] {
     const isMixed = mixed.has(name) && name !== quantity;
     const local = name === '' ? quantity : isMixed ? `${name}.${quantity}` : name;
     const full = hasOneIdentity || identity === '' ? local : `${identity.replace(/[:/_;]$/, '')}/${local}`;
-    // A pack's only base name may be the device (`node7/`) or a place (`inside/`), so both names are stored.
+    // If the pack has one base name, store the value both with and without it: it may name the device (`node7/`) or a place
+    // (`inside/`).
     const hasAlias = hasOneBase && !isMixed && full !== n && /[/:]$/.test(bn) && isMetricName(n);
     const names = hasAlias && n === 'unavailable' ? [n] : hasAlias ? [full, n] : [full];
     return names.map((each) => (HEADER.test(each) ? `${each}.value` : fieldName(each)));

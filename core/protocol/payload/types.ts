@@ -92,7 +92,10 @@ export interface PayloadRules {
   constant: RegExp;
   /** Keys whose strings are not used, and may differ between devices or messages. */
   ignored: RegExp;
-  /** Keys whose strings identify a sensor. They decide only which stored name its fields get. */
+  /**
+   * Keys whose string values identify a sensor, such as a serial number. They affect only the names that its fields are stored
+   * under.
+   */
   bound?: RegExp;
   /** The keys that give the sample's `time`. The first holds a top-level string, which `resolve` converts to that time. */
   time?: { keys: readonly string[]; resolve: (text: string, receivedMs: number) => unknown };

@@ -8,7 +8,7 @@ export const SHADOW_BYTES_MAX = 8 * 1024;
 const LEVELS_MAX = 6;
 const CLIENT_TOKEN_BYTES_MAX = 64;
 
-/** Lone surrogates would not survive UTF-8 encoding, and the shared state uses control characters as separators. */
+/** A setting's name. It may have no lone surrogates (invalid in UTF-8) or control characters (separators in the replicated state). */
 const settingSchema = z
   .string()
   .min(1)
