@@ -150,7 +150,8 @@ class Gateway {
       publishQos1: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
       buffer,
       takenPosition: () => {
-        // Syncs the buffer with the statistics; otherwise counted readings lost in a crash would be counted again on redelivery.
+        // Syncs the buffer whenever statistics are saved; otherwise readings lost in a crash would be counted again on
+        // redelivery.
         void this.#readings.buffer.sync();
         return this.#readings.intake.takenPosition;
       },
@@ -457,7 +458,7 @@ class Gateway {
     const status = {
       ...this.#status(),
       delivery: this.#readings.delivery(),
-      // Lists more problems than /health, which has only those that a restart may fix.
+      // The status lists more problems than /health, which has only those that a restart may fix.
       problems: [
         ...this.#problems(),
         ...this.#readings.retimer.problems(),

@@ -32,7 +32,7 @@ export function copyTargets(config: StoreConfig, store: TimeSeriesStore, deps: S
 
 /** A client for repair; undefined if the engine does not support it. `member` selects one store of a group. */
 export function repairSide(config: StoreConfig, deps: StoreDeps, member?: string): RepairSide | undefined {
-  // Repair creates databases and retention policies, which a bucket does not have.
+  // Excludes InfluxDB 2 and 3 buckets, since repair needs to create databases and retention policies.
   const isAsked = config.driver === 'embedded' || (config.driver === 'influx' && config.bucket === undefined);
   return isAsked ? new EmbeddedStoreClient(config, deps, member) : undefined;
 }

@@ -16,7 +16,7 @@ export async function readPolicies(
   return policiesIn(await store.query(`SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`, signal));
 }
 
-/** Resolves with whether anything changed. */
+/** Creates the retention policy, or alters its duration to `keepMs`. Resolves with whether anything changed. */
 export async function settlePolicy(
   store: Pick<TimeSeriesStore, 'query'>,
   { database, name, keepMs }: { database: string; name: string; keepMs: number },

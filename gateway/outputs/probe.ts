@@ -21,7 +21,7 @@ export function probePoints(clock: Clock): ProbePoints {
   return { run, first: point(1), second: point(2) };
 }
 
-/** False if the store rejects the point, so that the probe is inconclusive. */
+/** Writes both test points. Returns false if the store rejects one, which makes the probe inconclusive. */
 export async function writeTwice(
   store: Pick<TimeSeriesStore, 'write'>,
   { first, second }: ProbePoints,

@@ -9,8 +9,8 @@ export interface StorePair extends Pick<RepairOptions, 'isDefaultOnly' | 'isWant
 }
 
 /**
- * Pairs each group member with every other, for the data that it owns now, and the primary store with each extra output that can
- * be queried.
+ * The store pairs to repair: each group member with every other, for the data that it owns now, and the primary store with each
+ * extra output that can be queried.
  */
 export function repairPairs(
   store: StoreConfig,

@@ -44,9 +44,9 @@ export interface TimeSeriesStore {
 /** Determines when acknowledged writes are durable. Both checks reject as write() does. */
 export interface Volatility {
   check(signal?: AbortSignal): Promise<FlushState>;
-  /** The result of a recent check, or of a new one. */
+  /** The result of a recent `check`, or else of a new one. */
   current(signal?: AbortSignal): Promise<FlushState>;
-  /** Why losses could go unnoticed, each with its remedy. */
+  /** Reasons why a loss of unflushed writes could go unnoticed, each with its remedy. */
   warnings(): string[];
 }
 

@@ -53,8 +53,8 @@ import { Unstored } from './unstored.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
 /**
- * Intervals for each `buffer.wear` setting. Checkpoints list every device, so they are infrequent; one that frees a segment or
- * saves accounting that the brokers lack is due after only `promptMs`.
+ * Intervals for each `buffer.wear` setting. Checkpoints list every device, so they are infrequent. The shorter `promptMs` applies
+ * when a checkpoint would free a log segment, or save counts that the brokers do not have.
  */
 const PACES = {
   normal: { fetchMs: 500, promptMs: 1_000, checkpointMs: 15_000, retainStatesMs: 60_000 },
@@ -75,9 +75,9 @@ export interface ReadingsOptions {
   buffer: DurableLog;
   recovered: Recovered;
   stores: readonly TimeSeriesStore[];
-  /** How many of the first stores serve queries: one (the default), or a group's members. */
+  /** How many of the leading `stores` serve queries: one by default, or the number of members in a store group. */
   asked?: number;
-  /** The client for those stores, if they are a group. */
+  /** The client for the stores that serve queries, if they form a store group. */
   group?: BehindNoticesOptions['group'] | undefined;
   letters: DeadLetterStore;
   /** QoS 1 by default; rejects while the broker is unreachable. */
@@ -86,7 +86,7 @@ export interface ReadingsOptions {
   devices: DeviceNotes;
   /** Decodes topics outside `mesh/v1`. */
   inputs?: InputDecoder;
-  /** The store behind `inputs`. */
+  /** Holds what devices have declared, such as discovery messages, for `inputs` to decode with. */
   declarations?: SharedStore;
   feedClient: FeedClient;
   owns: (shard: number) => boolean;
@@ -293,7 +293,7 @@ export class Readings {
       },
       onCopied: (store, slice, indexes) => {
         this.watch.copied(store.name, slice.span);
-        // Only the stores that serve queries have rollups.
+        // Marks minutes for rollup only after a write to a store that serves queries, since only those stores have rollups.
         if (stores.indexOf(store) < asked) this.#noteTouched(slice, indexes);
       },
       keepRejected: (rejected, store) => this.#unstored.rejectedByStore(rejected, store.name),
@@ -359,7 +359,8 @@ export class Readings {
       intervalMs: PACES[config.buffer.wear].fetchMs,
       removed: config.broker.removed,
       isOnlyGateway: config.members.length === 1,
-      // Commits only what is durable here: after a crash, the accounting and lagging stores have only the buffer's copy.
+      // Commits cursors only for records that are durable here: after a crash, accounting and lagging stores rely on the buffer's
+      // copy.
       settledPosition: () =>
         Math.min(
           this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
@@ -483,7 +484,7 @@ export class Readings {
     return this.#options.letters;
   }
 
-  /** `amend` corrects the letters' timestamps. Rejects with STORE_UNREACHABLE. */
+  /** Replays dead letters. `amend` corrects their timestamps first. Rejects with STORE_UNREACHABLE. */
   replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
     const { letters, stores, recovered } = this.#options;
     const onStored = (record: Readable): void => {

@@ -15,7 +15,7 @@ const PROVISIONAL_BYTES_MAX = 128 * 1_024 * 1_024;
 export function createRetimer(options: RetimingOptions): Retimer {
   const { config, deps, meshClock, buffer, recovered, stores, letters, owners, lacking, replayLetters, save } = options;
   const { clock, log } = deps;
-  // In the order of `stores`.
+  // A client for deleting points from each store, in the order of `stores`; undefined for a store that cannot delete.
   const deleters = [
     ...(config.store.group?.members.map(({ name, url }) => repairSide({ ...config.store, url }, deps, name)) ?? [
       repairSide(config.store, deps),

@@ -29,7 +29,10 @@ export interface ShardPartsOptions {
 export class ShardParts {
   readonly service: ShardService;
   readonly watermarks: Watermarks;
-  /** The shards for which this gateway was a standby at startup. Their owners' sessions got the same messages. */
+  /**
+   * The shards for which this gateway was a standby at startup. Legacy MQTT copies of their readings are skipped, as the owners
+   * got them too.
+   */
   readonly mirrored: ReadonlySet<number>;
   readonly #readings: Readings;
   readonly #load: LoadMeter;

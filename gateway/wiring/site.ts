@@ -20,7 +20,7 @@ export class SiteParts {
   readonly #deps: GatewayDeps;
   /** Mesh time is only for timestamps; everything else uses the machine's clock. */
   readonly meshClock: Clock;
-  /** Doubts about `meshClock`, and its steps. */
+  /** Tracks whether `meshClock` can be trusted, and when it was stepped. */
   readonly timeTrust: StepLog;
   #agreement: Consensus | undefined;
   #author: AuditAuthor | undefined;

@@ -34,7 +34,10 @@ export interface UnstoredOptions {
   watch: PipelineWatch;
 }
 
-/** Records each reading that gives no new point: in the counts, under its device, and as a dead letter or a gap. */
+/**
+ * Accounts for readings that produce no new point (duplicate, rejected, dropped): in the counts, by device, and as dead letters
+ * or gaps.
+ */
 export class Unstored {
   readonly #options: UnstoredOptions;
 

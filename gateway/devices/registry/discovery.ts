@@ -14,7 +14,10 @@ import { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
 const GATHER_MS = 500;
 /** Devices announced per round, so that a thousand at once do not crowd out readings. */
 const PER_ROUND_MAX = 200;
-/** A larger fleet is announced only on demand, since each device costs every broker about 3 KB of retained messages. */
+/**
+ * A larger fleet is announced only once discovery topics are in use, since each device costs every broker about 3 KB of retained
+ * messages.
+ */
 const UNASKED_DEVICES_MAX = 1_000;
 
 export interface DiscoveryOptions extends EntityStatesOptions {
@@ -80,12 +83,12 @@ export class Discovery {
     for (const device of registry.devices()) this.noteDescribed(device);
   }
 
-  /** Call when Home Assistant stops, so that the retained values are not older than those it has seen. */
+  /** Republishes outdated retained states. Call it when Home Assistant stops, so that it does not restart with older values. */
   retainStates(): void {
     this.#states.retainAll();
   }
 
-  /** Concurrent changes and failed publishes are left for the next round. */
+  /** Publishes one batch of discovery messages. Concurrent changes and failed publishes are left for the next round. */
   async #round(): Promise<void> {
     const removed = this.#removed.splice(0, PER_ROUND_MAX);
     for (const device of this.#deferred.take(PER_ROUND_MAX)) if (!device.row.isDeleted) this.noteDescribed(device);

@@ -32,7 +32,7 @@ export class EntityStates {
   readonly #retainTimer: OnDemandTimer;
   readonly #onPending: () => void;
 
-  /** `onPending` asks for a flush. */
+  /** `onPending` is called when a state is waiting, so that the caller schedules a flush. */
   constructor(options: EntityStatesOptions, onPending: () => void) {
     this.#options = options;
     this.#onPending = onPending;
@@ -43,7 +43,7 @@ export class EntityStates {
     this.#retainTimer.cancel();
   }
 
-  /** Call before a reading changes one of the device's booleans. */
+  /** Queues the device's unpublished state so that it is not skipped. Call it before a reading changes one of its booleans. */
   keepTransition(device: LiveDevice): void {
     if (!this.#pending.has(device)) return;
     const transitions = this.#transitions.get(device) ?? [];

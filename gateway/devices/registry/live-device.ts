@@ -25,7 +25,7 @@ export interface DeviceEntry {
   issues?: CountedIssue[];
 }
 
-/** Bits for what a reading changed. `state` is a boolean, a string, or whether a sensor is available; `toggle` is a boolean. */
+/** Bit flags for what a reading changed. `state`: a boolean, a string or a sensor's availability. `toggle`: a boolean. */
 export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
 
 /** A hard limit on a device's metrics. It bounds memory when MetricBudget's lower limits fail because the CRDT state is unwritable. */
@@ -40,7 +40,7 @@ const LISTED = 8;
 const UNSAVED = 16;
 const NEW_NUMBER = NUMBER | LISTED | UNSAVED;
 
-/** The slot of each of a shape's metrics. */
+/** For each metric of a shape, its index in the LiveDevice's value arrays. */
 const SLOTS = new Column<Shape, readonly number[]>(Shape);
 
 /** A device's latest values, attached to its series table row. Each metric has an array slot, which readings overwrite in place. */
@@ -106,7 +106,7 @@ export class LiveDevice {
     return change;
   }
 
-  /** Applies only the new metrics of an older reading. Returns and throws as `update` does. */
+  /** Applies an out-of-order reading, but only its metrics that have no value yet. Returns and throws as `update` does. */
   fill(batch: ReadingBatch, index: number): number {
     const shape = batch.shapes[index] as Shape;
     let change = 0;
@@ -203,7 +203,7 @@ export class LiveDevice {
     return 0;
   }
 
-  /** Marks a metric unavailable. One that never had a value here stays unlisted, but is saved to clear any value in the CRDT state. */
+  /** Marks a metric unavailable. If it never had a value here it stays out of `values()`, but is saved to clear its CRDT value. */
   #setUnavailable(name: string): number {
     if (this.#names.length >= METRICS_MAX && !this.#names.includes(name)) return 0;
     const slot = this.#slotOf(name);

@@ -11,7 +11,7 @@ export function outcomeIn(
   const { data: report } = updateReportSchema.safeParse(reported[UPDATE_SETTING]);
   // Ignores reports about another artifact.
   if (report === undefined || (report.name ?? name) !== name) return { is: 'waiting' };
-  // The device may have received a later version meanwhile.
+  // Also counts a later version as updated, since the device may have received one meanwhile.
   if (report.state === 'done' && report.version >= version) return { is: 'updated' };
   const isOver = report.state === 'refused' || report.state === 'returned';
   if (!isOver || report.version !== version || report.attempt !== attempt) return { is: 'waiting' };

@@ -105,7 +105,7 @@ export async function saveRestart(group: Group, rollout: Rollout, progress: Prog
   });
 }
 
-/** False on a concurrent change. `guard` adds comparisons, and `beside` adds writes, to the transaction. */
+/** Saves a rollout's progress; false on a concurrent change. `guard` adds comparisons, and `beside` writes, to the transaction. */
 export async function saveProgress(
   group: Group,
   rollout: Rollout,

@@ -154,7 +154,7 @@ export class Rollouts {
     return chosen;
   }
 
-  /** Publishes only the record; the other sites' gateways fetch the chunks themselves. */
+  /** Publishes the release's record to the devices' sites. Their gateways fetch the artifact's chunks themselves. */
   async #publishElsewhere(release: Parameters<typeof planPublish>[2], devices: readonly string[]): Promise<void> {
     const { sites, clock } = this.#options;
     const change = new Map<string, SiteChange>();

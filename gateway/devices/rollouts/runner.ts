@@ -132,7 +132,7 @@ export class RolloutRunner {
     return (site) => bySite.get(site) as Json;
   }
 
-  /** Cancels site by site, so that an unreachable site does not block the others. Rejects if any site failed. */
+  /** Cancels the update on these devices site by site, so that an unreachable site blocks no other. Rejects if any site failed. */
   async #hold(rollout: Rollout, places: readonly number[]): Promise<void> {
     const bySite = Map.groupBy(places, (place) => siteOf(rollout.plan.devices[place] as string));
     const faults: unknown[] = [];

@@ -105,7 +105,7 @@ export class ShadowRecords {
   }
 }
 
-/** Validated, since a gateway of another version may have written the value. */
+/** The schema of a pending setting. It is validated on reading, since a gateway of another version may have written it. */
 const writtenSchema = z.object({ value: z.json(), base: z.number(), by: z.string() });
 
 function writtenAt(register: MvRegister): Waiting[] {

@@ -29,7 +29,7 @@ export interface ShadowReconcilerOptions {
 export class ShadowReconciler {
   readonly #options: ShadowReconcilerOptions;
   readonly #stops: (() => void)[] = [];
-  /** Devices that may have pending settings, each with the state in which the last attempt failed. */
+  /** Devices that may have pending settings, each with a fingerprint of its state at the last failed commit. */
   readonly #waiting = new Map<string, string>();
   #timer: Timer | undefined;
   #leading: AbortController | undefined;

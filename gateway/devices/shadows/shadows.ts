@@ -17,7 +17,7 @@ export interface ShadowsOptions {
   site: string;
   otherSites: readonly string[];
   shared: Pick<SharedState, 'doc' | 'state' | 'durable'>;
-  /** The local site's desired state. Its timeout should be a few seconds. */
+  /** Commits this site's desired state. Its timeout should be a few seconds. */
   fleet: Pick<Fleet, 'change'>;
   author: AuditAuthor;
   /** A clock whose wallMs() returns mesh time. */
@@ -43,8 +43,8 @@ const NO_QUORUM = new Set(['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT']);
 export const isNoQuorum = (error: unknown): boolean => NO_QUORUM.has(codeOf(error));
 
 /**
- * Device shadows. Reads use the shared state, so they work for every site and without a quorum. Desired state is committed at the
- * device's site, and is pending in the shared state until then (see shadow-reconciler.ts).
+ * Device shadows. Reads use the CRDT state, so they work for every site and without a quorum. Desired state is committed at the
+ * device's site, and is pending in the CRDT state until then (see shadow-reconciler.ts).
  */
 export class Shadows {
   readonly records: ShadowRecords;

@@ -18,7 +18,7 @@ const OWN_FIELDS_MAX = 3;
 const PLAIN_TAG = /^[\w.-]+$/;
 const PLAIN_FIELD = /^[^\\\r\n]+$/;
 
-/** Caches each shape's first row id, or NONE if one of its names needs line protocol's escaping and validation. */
+/** Caches each shape's first row id (its layout in binary writes), or NONE if a name needs line protocol's escaping and validation. */
 const FIRST_ID = new Column<Shape, number>(Shape);
 /** For each row id, the store to which its field layout has been declared. */
 const declaredTo: (LocalStore | undefined)[] = [];
@@ -32,8 +32,8 @@ const collected = new FinalizationRegistry<number>((id) => {
 export type Rows = Pick<RowWrite, 'declarations' | 'numbers' | 'strings'>;
 
 /**
- * The points of `indexes[from]` to `indexes[to - 1]` as rows, which the caller must send to `store` at once. Undefined if one of them
- * has a timestamp, name or value that line protocol treats specially.
+ * Encodes the readings `indexes[from]` to `indexes[to - 1]` as binary rows, which the caller must send to `store` at once.
+ * Undefined if one has a timestamp, name or value that line protocol treats specially.
  */
 export function rowsOf(
   store: LocalStore,
@@ -91,7 +91,7 @@ function firstIdOf(shape: Shape): number {
   return id;
 }
 
-/** Must match the layout of `ReadingPoint`. */
+/** Declares a row id's series key and fields to the store. They must match the layout of `ReadingPoint`. */
 function declarationOf({ device, series, kinds }: Shape, first: number, variant: number): RowDeclaration {
   const fields = series.map(
     ({ name }, at): RowField => (kinds[at] === 'string' ? [textField(name), 'string'] : [name, 'float']),

@@ -42,7 +42,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   /** Query parameters that restrict a group member to its own data. */
   readonly #own: Record<string, string>;
 
-  /** `member` addresses that one store instead of its group. */
+  /** With `member`, the client addresses only that member of a store group instead of the whole group. */
   constructor(config: StoreConfig, deps: StoreDeps, member?: string) {
     this.name = `embedded ${member ?? addressOf(config.url)}/${config.database}`;
     this.#own = member === undefined ? {} : { own: 'true' };
@@ -157,7 +157,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return this.#judge<never>(() => this.#http.send(request, signal), lines.count);
   }
 
-  /** NOT_SENT if the store is not in this process, or the readings need line protocol. */
+  /** Writes readings as binary rows. Returns NOT_SENT if the store is in another process, or the readings need line protocol. */
   async #sendRows(
     batch: ReadingBatch,
     indexes: ArrayLike<number>,

@@ -48,11 +48,11 @@ export class LineProtocolStore implements TimeSeriesStore {
   /** Sends an empty write, since not all of these engines have /ping. */
   async ping(signal?: AbortSignal): Promise<void> {
     const answer = await this.#post(Buffer.alloc(0), signal);
-    // InfluxDB 3 rejects an empty write.
+    // Tolerates HTTP 400, since InfluxDB 3 rejects an empty write.
     if (answer.status !== 400) writeVerdict(answer, 0);
   }
 
-  /** Uses VictoriaMetrics' export API. Its cluster's insert nodes and the other engines cannot be probed. */
+  /** Tests deduplication through VictoriaMetrics' export API. Its cluster's insert nodes and the other engines cannot be tested. */
   async probe(signal?: AbortSignal): Promise<Rewrites> {
     if (this.#driver !== 'victoriametrics') return 'unknown';
     const twice = probePoints(this.#clock);

@@ -9,7 +9,7 @@ const PLAIN_TEXT = /^[\w .:+-]{0,256}$/;
 const RESERVED = new Set(['seq', 'boot', 'tq']);
 const QUALITIES = TIME_QUALITIES.map((quality) => `tq="${quality}" `);
 
-/** The start of a shape's lines, then its field names. Empty if one of them needs escaping. */
+/** Caches each shape's line prefix (measurement and tags), then its field names. Empty if a name needs escaping. */
 const TEMPLATES = new Column<Shape, string[]>(Shape);
 
 function templateOf({ device: { site, device, isProbe }, series, kinds }: Shape): string[] {

@@ -18,7 +18,7 @@ export type Stretch = readonly [fromMs: number, toMs: number];
 /** Per field, for one device and window: the count, the sum, and the largest magnitude. */
 type Digest = readonly { count: number; sum: number; scale: number }[];
 
-/** By `cellKey`. */
+/** Digests by time window and device; see `cellKey`. */
 export type Digests = ReadonlyMap<string, Digest>;
 
 const GROUP = 'device';
@@ -71,7 +71,7 @@ export function digestsIn(answer: readonly ExactSeries[], fields: readonly Repai
   return digests;
 }
 
-/** The keys of the cells that `other` lacks or has different values for. Extra data in `other` is ignored. */
+/** The (time window, device) keys for which `other` lacks data or has different values. Extra data in `other` is ignored. */
 export function lackingIn(other: Digests, own: Digests): string[] {
   return [...own].flatMap(([key, digest]) => (isSame(digest, other.get(key)) ? [] : [key]));
 }
@@ -83,7 +83,7 @@ function isSame(own: Digest, other: Digest | undefined): boolean {
   return own.every(({ count, sum, scale }, at) => {
     const there = other?.[at];
     if (there === undefined || there.count < count) return count === 0;
-    // The other side has more points, which may include these. Repair in the opposite direction reveals any that are missing.
+    // Treats a side with more points as complete. Repair in the opposite direction reveals any points that are missing.
     if (there.count > count) return true;
     return Math.abs(there.sum - sum) <= ROUNDING * count * Math.max(scale, there.scale);
   });

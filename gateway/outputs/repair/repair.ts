@@ -24,7 +24,7 @@ const STRETCH_DAYS = 7;
 const FIELDS_PER_STATEMENT = 20;
 /** Points per response; a larger hour is copied in pieces. */
 const POINTS_MAX = 20_000;
-/** If more devices differ, all devices are read. */
+/** Limit on the devices named in one query. If more devices differ, the query reads all devices. */
 const DEVICES_NAMED_MAX = 50;
 
 export interface RepairOptions {
@@ -126,7 +126,7 @@ class Repair {
     return [Math.max(firstMs, Math.floor(fromMs)), Math.min(lastMs + 1, toMs)];
   }
 
-  /** Newest days first, since they are queried most. */
+  /** Repairs one measurement, newest days first, since those are queried most. */
   async #repairPlace(place: Place, [firstMs, endMs]: Stretch): Promise<void> {
     const firstDayMs = Math.floor(firstMs / DAY_MS) * DAY_MS;
     for (let toMs = endMs; toMs > firstDayMs; ) {

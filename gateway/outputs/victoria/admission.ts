@@ -2,7 +2,7 @@ import { MEASUREMENTS, type Point, ReadingPoint, TIME_QUALITIES } from '../../..
 import type { Limits } from './limits.ts';
 
 export interface Admitted {
-  /** With numbers and booleans only. */
+  /** The point to send, with only its numeric and boolean fields. */
   point: Point;
   /** The number of text values omitted. */
   texts: number;
@@ -27,7 +27,7 @@ const SLOTS_MAX = 200_000;
 export class Admission {
   readonly #slots = new Map<string, Slot>();
 
-  /** What to send, or the reason to reject the point. */
+  /** Returns the point as it should be sent to VictoriaMetrics, or the reason to reject it. */
   admit(point: Point, limits: Limits, nowMs: number): Admitted | string {
     const { measurement, tags, fields: given, timeNs } = point;
     const timeMs = Number(timeNs / NS_PER_MS);

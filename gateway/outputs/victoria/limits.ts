@@ -2,7 +2,7 @@ import { durationMs, type MetricsPage } from './metrics-page.ts';
 
 /** The limits beyond which VictoriaMetrics drops a sample while still returning 204. */
 export interface Limits {
-  /** Undefined if no process reports it, as vminsert does not. */
+  /** Undefined if no VictoriaMetrics process reports its retention; vminsert, for example, does not. */
   retentionMs: number | undefined;
   futureMs: number;
   /** The deduplication interval; 0 means that VictoriaMetrics keeps every sample. */
@@ -17,7 +17,7 @@ export interface Limits {
 /** Rows wait up to 2 s to become an in-memory part, and the flush itself takes time. */
 const FLUSH_MARGIN_MS = 5_000;
 
-/** The strictest of the processes' flags; where none reports a flag, the strictest default of versions since 1.79. */
+/** Takes the strictest limits from the processes' flags. For an unreported flag, uses the strictest default since version 1.79. */
 export function limitsOf(pages: readonly MetricsPage[]): Limits {
   const all = (flag: string, parse: (text: string | undefined) => number | undefined = durationMs): number[] =>
     pages.flatMap(({ flags }) => parse(flags.get(flag)) ?? []);

@@ -1,5 +1,5 @@
 export interface MetricsPage {
-  /** Epoch seconds, by its own clock. */
+  /** The process's start time in epoch seconds, by its own clock. */
   startedS: number;
   uptimeS: number;
   /** For a vminsert: the number of broken connections to vmstorage. */

@@ -5,7 +5,7 @@ import type { FlushState, Volatility } from '../types.ts';
 import { type Limits, limitsOf } from './limits.ts';
 import { type MetricsPage, parseMetricsPage } from './metrics-page.ts';
 
-/** A restart check older than this is repeated before a write, since a write attributed to a dead process would be resent. */
+/** A restart check older than this is repeated before a write, so that the write is not attributed to a dead process and resent. */
 const FRESH_MS = 2_500;
 /** The wait before rereading /metrics of a just-started process: start times are whole seconds, and the page is cached for one. */
 const YOUNG_WAIT_MS = 1_100;
@@ -14,7 +14,7 @@ const CLUSTER_PATH = /\/insert\/[^/]+\/influx$/;
 
 interface Source {
   http: HttpClient;
-  /** The last page that it served; its flags still hold while it is down. */
+  /** The last /metrics page that the process served. Its flags still apply while the process is down. */
   page?: MetricsPage;
   isReadable: boolean;
   /** Recently seen process identities, so that several processes behind a load balancer do not look like restarts. */

@@ -19,7 +19,7 @@ export function shardAccounts(dedupIndex: DedupIndex, shards: Iterable<number>, 
   }));
 }
 
-/** The accounting that does not belong to a shard: unnumbered readings, and the gateway's own counters. */
+/** The reading counts that belong to no shard: readings without sequence numbers, and the gateway's own counters. */
 export function ownAccount(
   dedupIndex: DedupIndex,
   tally: Tally,
@@ -40,7 +40,7 @@ export function ownAccount(
   return sumAccounts([unnumbered, counted, accountOf(dedupIndex.earlierTotals)]);
 }
 
-/** The accounting under static sharding, where all data in the index is this gateway's. */
+/** The reading counts under static sharding, where everything in the dedup index belongs to this gateway. */
 export function wholeAccount(
   dedupIndex: DedupIndex,
   tally: Tally,

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { IntervalSet } from './interval-set.ts';
 import { runMarksSchema, SequenceRun } from './sequence-run.ts';
 
-/** Ranges kept per boot, so that a device that keeps skipping numbers cannot exhaust memory. */
+/** Limit on the sequence number ranges kept per device boot, so that a device that keeps skipping numbers cannot exhaust memory. */
 const RANGES_MAX = 64;
 
 /** A larger jump in sequence numbers is not counted as a gap: the gateway joined mid-boot, or the device changed its numbering. */
@@ -28,7 +28,7 @@ export const bootFatesSchema = z.object({
 });
 export type BootFates = z.infer<typeof bootFatesSchema>;
 
-/** Snapshots of an earlier version lack `stored` and the later fields, which are then derived from the buffer. */
+/** A device boot's checkpointed state. Older checkpoints lack `stored` and the later fields, which are derived from the buffer. */
 export const bootSnapshotSchema = z.object({
   boot: z.string(),
   taken: ranges,
@@ -81,12 +81,12 @@ export class BootDedupIndex {
     return this.#taken.has(seq);
   }
 
-  /** Whether the number was stored, rejected or dropped. Also true for any number at or below the floor. */
+  /** Whether the sequence number was stored, rejected or dropped. Also true for a number too old to be tracked individually. */
   isSettled(seq: number): boolean {
     return seq <= this.#floor || this.#stored.has(seq) || this.#rejected.has(seq) || this.#dropped.has(seq);
   }
 
-  /** Marks a new number as taken and buffered. False for a duplicate, or a number at or below the floor. */
+  /** Marks a new sequence number as received and buffered. False for a duplicate, or a number too old to be tracked individually. */
   take(seq: number): boolean {
     if (seq <= this.#floor) return false;
     if (seq - this.#max() > GAP_MAX) this.#jumpTo(seq);
@@ -96,7 +96,7 @@ export class BootDedupIndex {
     return isNew;
   }
 
-  /** Marks a number as buffered. Used when the buffer is recounted after damage. */
+  /** Marks a sequence number as buffered. Used when the buffer is recounted after disk damage. */
   noteBuffered(seq: number): void {
     if (seq > this.#floor) this.#buffered.add(seq);
     else this.#bufferedBelow++;
@@ -120,7 +120,7 @@ export class BootDedupIndex {
     this.#keepBounds();
   }
 
-  /** Counts a reading as dropped at a buffer limit. False if it was already settled. */
+  /** Counts a reading as dropped at a buffer limit. False if it is no longer buffered, or was already stored or rejected. */
   drop(seq: number): boolean {
     if (seq <= this.#floor) {
       if (this.#bufferedBelow === 0) return false;
@@ -144,7 +144,7 @@ export class BootDedupIndex {
     this.#keepBounds();
   }
 
-  /** Declares every missing or lost number dropped. One that still arrives counts as taken. */
+  /** Counts every missing or lost sequence number as dropped. If its reading still arrives, it counts as received again. */
   writeOff(): void {
     this.declareDropped(1, this.#max());
     this.#taken = new IntervalSet(this.#stored.ranges);
@@ -166,12 +166,12 @@ export class BootDedupIndex {
       missing: sent - taken - dropped,
       stored: this.#below.stored + this.#stored.size,
       rejected: this.#below.rejected + outside(this.#rejected, [this.#stored]),
-      // Excludes readings that another gateway has settled meanwhile.
+      // Excludes readings that another gateway has meanwhile stored or had rejected.
       buffered: this.#bufferedBelow + outside(this.#buffered, [this.#stored, this.#rejected]),
     };
   }
 
-  /** Whether readings at or below the floor are still buffered. Other gateways must not get the floor then: it implies storage. */
+  /** Whether readings at or below `#floor` are still buffered. If so, this boot is not shared, as peers would assume they are stored. */
   get isOpenBelow(): boolean {
     return this.#bufferedBelow > 0;
   }
@@ -192,7 +192,7 @@ export class BootDedupIndex {
     };
   }
 
-  /** Merges another gateway's outcomes. Its stored numbers count as taken. */
+  /** Merges another gateway's stored, rejected and dropped sequence numbers. The stored and rejected ones also count as received. */
   merge(fates: BootFates): void {
     this.run.merge(fates.run);
     if (fates.floor >= this.#floor) this.#raiseFloor(fates.floor, fates);
@@ -229,7 +229,7 @@ export class BootDedupIndex {
     };
   }
 
-  /** For an old snapshot without `stored`, taken numbers count as stored until they are found in the buffer. */
+  /** Restores a checkpointed boot. If an old checkpoint lacks `stored`, received numbers count as stored unless found in the buffer. */
   static restore(snapshot: BootSnapshot): BootDedupIndex {
     const dedupIndex = new BootDedupIndex();
     const isOld = snapshot.stored === undefined;
@@ -251,7 +251,7 @@ export class BootDedupIndex {
     return dedupIndex;
   }
 
-  /** Corrects an old snapshot's assumption that the number was stored. */
+  /** Moves a sequence number from stored back to buffered, after restoring an old checkpoint had assumed that it was stored. */
   unsettle(seq: number): void {
     this.#stored.delete(seq);
     this.noteBuffered(seq);
@@ -271,7 +271,7 @@ export class BootDedupIndex {
     }
   }
 
-  /** Folds the numbers up to `floor` into counts. If `other` has counts too, the more complete ones win. */
+  /** Replaces the sequence numbers up to `floor` by counts. If another gateway's counts are given, the more complete ones win. */
   #raiseFloor(floor: number, other?: Pick<BootFates, 'below' | 'skipped'>): void {
     const max = this.#max();
     while ((this.#dropped.ranges[0]?.[0] ?? Number.POSITIVE_INFINITY) <= floor) this.#foldLowestDropped(floor);

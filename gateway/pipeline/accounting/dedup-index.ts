@@ -7,7 +7,7 @@ import { addTo, type DedupTotals, lostIn, missingIn, noTotals, totalsSchema } fr
 const BOOTS_PER_DEVICE_MAX = 16;
 /** Evicted boots are remembered by name, so that a late reading does not look like a new boot. */
 const CLOSED_BOOTS_PER_DEVICE_MAX = 64;
-/** Any account can invent device names. Beyond this limit, the oldest device is folded into totals. */
+/** Limit on tracked devices, since any account can invent names. Beyond it, the oldest device is evicted and only its totals remain. */
 const DEVICES_MAX = 40_000;
 
 /**
@@ -15,8 +15,8 @@ const DEVICES_MAX = 40_000;
  *
  *    sent = taken + dropped + missing,  taken = stored + buffered + rejected by the store + lost to damage
  *
- * Gateways exchange settled outcomes as `fates`, since shards move. The index is a pure fold over the buffer's log; the caller
- * snapshots it together with the log position.
+ * Since shards move, gateways exchange final outcomes (stored, rejected, dropped) as `fates`. The index is a pure fold over the
+ * buffer's log; the caller snapshots it together with the log position.
  */
 export class DedupIndex {
   readonly #devices = new Map<string, DeviceEntry>();
@@ -49,14 +49,14 @@ export class DedupIndex {
     this.#touch(device);
   }
 
-  /** Counts a reading as dropped at a buffer limit; false if it was already settled. */
+  /** Counts a reading as dropped at a buffer limit; false if it is no longer buffered, or was already stored or rejected. */
   drop(key: ReadingKey): boolean {
     const isGivenUp = this.#find(key)?.drop(key.seq) ?? false;
     if (isGivenUp) this.touch(key);
     return isGivenUp;
   }
 
-  /** For recounting the buffer. `unsettle` corrects an old snapshot's assumption that the reading was stored. */
+  /** Marks a reading as buffered during a recount. `unsettle` also undoes an old checkpoint's assumption that it was stored. */
   noteBuffered(key: ReadingKey, { unsettle = false } = {}): void {
     const boot = this.#find(key);
     if (unsettle) boot?.unsettle(key.seq);
@@ -97,12 +97,12 @@ export class DedupIndex {
     }
   }
 
-  /** Marks a device as changed; see `version`. */
+  /** Marks a device as changed, so that its sequence numbers are sent to other gateways again. */
   touch({ site, device }: Pick<ReadingKey, 'site' | 'device'>): void {
     this.#touch(this.#devices.get(deviceKey(site, device)));
   }
 
-  /** As `touch`, by `deviceKey`. Returns the device's boots. */
+  /** Marks a device as changed, like `touch` but by `deviceKey`. Returns the dedup index of each of its boots. */
   touchAt({ key }: { key: string }): ReadonlyMap<string, BootDedupIndex> | undefined {
     const device = this.#devices.get(key);
     this.#touch(device);
@@ -125,7 +125,7 @@ export class DedupIndex {
     return (this.#shards[shard] as ShardEntry).version;
   }
 
-  /** Includes devices known only from other gateways. */
+  /** The number of devices tracked in a shard, including those known only from other gateways. */
   devicesIn(shard: number): number {
     return (this.#shards[shard] as ShardEntry).devices.size;
   }
@@ -141,12 +141,12 @@ export class DedupIndex {
     return this.#shards.map((_, shard) => this.shardTotals(shard).stored);
   }
 
-  /** Totals that belong to no shard. */
+  /** Totals from an older checkpoint format, which belong to no shard. */
   get earlierTotals(): DedupTotals {
     return { ...this.#earlier };
   }
 
-  /** `missing` counts skipped numbers, which are in flight or lost. */
+  /** The totals over all shards. `missing` counts skipped sequence numbers, whose readings are in flight or lost. */
   totals(): DedupTotals & { missing: number } {
     const totals = this.earlierTotals;
     for (let shard = 0; shard < SHARD_COUNT; shard++) addTo(totals, this.shardTotals(shard));
@@ -163,7 +163,7 @@ export class DedupIndex {
     });
   }
 
-  /** Merges another gateway's outcomes, ignoring devices of other shards. */
+  /** Merges the stored, rejected and dropped sequence numbers that another gateway sent, ignoring devices of other shards. */
   merge(shard: number, fates: readonly DeviceFates[]): void {
     for (const { key, boots } of fates) {
       const [site, device] = key.split('/');
@@ -208,12 +208,12 @@ export class DedupIndex {
     return this.#devices.get(deviceKey(key.site, key.device))?.boots.get(key.boot);
   }
 
-  /** Creates the boot if it is new. Undefined for an evicted boot. */
+  /** The dedup index of one boot of a device, created if it is new. Undefined if that boot was evicted. */
   bootOf(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
     return this.bootAt({ key: deviceKey(key.site, key.device) }, key.boot);
   }
 
-  /** As `bootOf`, by `deviceKey`. */
+  /** Finds or creates the dedup index of a device's boot, like `bootOf` but by `deviceKey`. */
   bootAt({ key }: { key: string }, name: string): BootDedupIndex | undefined {
     const device = this.#devices.get(key) ?? this.#addDevice(key);
     const known = device.boots.get(name);

@@ -60,7 +60,7 @@ export class Delivery {
     this.version++;
   }
 
-  /** Corrects the counts for a buffered reading that will not be stored. Returns false if no uncommitted batch has it. */
+  /** Recounts a buffered reading as rejected or dropped. Returns false if it is in no uncommitted feed batch. */
   noteUnstored(
     { site, device, isPlain, shard }: Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'>,
     position: number,
@@ -79,7 +79,7 @@ export class Delivery {
     return false;
   }
 
-  /** Call when a dead letter was stored. A letter that only some stores rejected was never counted as rejected. */
+  /** Updates the counts once a replayed dead letter is stored. A letter that only some stores rejected was never counted as rejected. */
   noteReplayed(rejectedBy: 'store' | 'gateway', letter: Pick<DeviceOutcome, 'site' | 'device' | 'code'>): void {
     const key = keyOf({ ...letter, outcome: 'rejected' });
     const listed = this.#devices.get(key);
@@ -91,7 +91,7 @@ export class Delivery {
     this.#replayed++;
   }
 
-  /** Records a loss, or `count` more readings of a known one. */
+  /** Records a delivery gap (lost readings), or adds `count` readings to an existing one with the same id. */
   addLoss(loss: Pick<DeliveryGap, 'id' | 'node' | 'cause' | 'count' | 'devices'>, atMs: number, fromMs = atMs): void {
     const known = this.#gaps.get(loss.id);
     this.#gaps.set(loss.id, {
@@ -148,7 +148,7 @@ export class Delivery {
     return open.map(({ id }) => id);
   }
 
-  /** A shard's share of `account` for readings that are not tracked by sequence number. */
+  /** The counts of a shard's readings that are not tracked by sequence number, taken from the brokers' feed cursors. */
   plainAccount(shard: number): ReadingAccount {
     const account = sumAccounts([]);
     for (const partition of this.journals.partitions(shard)) {

@@ -29,7 +29,7 @@ export class IntervalSet {
     return range !== undefined && range[0] <= value;
   }
 
-  /** Inclusive. Returns how many numbers were new. */
+  /** Adds the numbers from `from` to `to`, inclusive. Returns how many were new. */
   addRange(from: number, to: number): number {
     const first = this.#indexAtOrAfter(from - 1);
     let start = from;

@@ -13,12 +13,12 @@ export const journalsSchema = z.array(
 );
 type JournalsSnapshot = z.infer<typeof journalsSchema>;
 
-/** One epoch of one broker's journal. */
+/** This gateway's view of one broker's journal. A replaced journal, as after a lost disk, has a new `epoch`. */
 export interface Journal {
   readonly broker: string;
   readonly epoch: string;
   state: OriginDelivery['state'];
-  /** When this gateway last read to the end, or else first saw the journal. If it is lost, the gap starts here. */
+  /** When this gateway last read the journal to its end, or else first saw it. If the journal is lost, the delivery gap starts here. */
   caughtUpMs: number | undefined;
   /** When a long poll of an in-process journal ended or will time out. A new message ends the poll at once. */
   polledMs?: number;
@@ -32,7 +32,7 @@ export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: num
   return nowMs - Math.max(caughtUpMs, polledMs) < CAUGHT_UP_MS;
 }
 
-/** Beyond this the oldest lost journal is forgotten, with its counts. */
+/** Limit on remembered lost journals. Beyond it, the oldest is forgotten along with its counts. */
 const LOST_MAX = 64;
 
 /** The brokers' journals that this gateway has seen, remembered to detect when one is replaced. */
@@ -47,7 +47,7 @@ export class Journals {
     return this.all.find((journal) => journal.broker === broker && journal.state !== 'lost');
   }
 
-  /** Adds a journal, or revives one that has come back. The broker's previous one is lost. */
+  /** Adds a broker's journal, or revives a lost one that has come back. The broker's previous journal is marked as lost. */
   open(broker: string, epoch: string): Journal {
     const previous = this.current(broker);
     if (previous !== undefined) previous.state = 'lost';
@@ -60,7 +60,10 @@ export class Journals {
     return journal;
   }
 
-  /** Merges another gateway's settled counts of a lost journal if they are newer. Ignores a journal that is live here. */
+  /**
+   * Merges another gateway's final counts (stored, rejected, dropped) for a lost journal, if newer. Ignores a journal that is
+   * live here.
+   */
   mergeLost(saved: JournalsSnapshot[number]): void {
     let journal = this.all.find(({ broker, epoch }) => broker === saved.broker && epoch === saved.epoch);
     if (journal === undefined && this.all.filter(({ state }) => state === 'lost').length < LOST_MAX) {

@@ -12,7 +12,7 @@ const OUTCOMES = [
   /** Both are subsets of `stored`: readings that overwrote an earlier point, and readings not tracked by sequence number. */
   'overwritten',
   'plain',
-  /** Readings with a sequence number whose earlier copy another gateway, or this one before a restart, may have counted too. */
+  /** Readings with a sequence number that may be counted twice: by another gateway too, or by this one before a restart. */
   'uncertain',
 ] as const;
 export type Outcomes = Record<(typeof OUTCOMES)[number], number>;
@@ -32,15 +32,15 @@ function withoutZeros(counts: Outcomes): Record<string, number> {
 }
 
 interface Cursor {
-  /** The next offset. */
+  /** The offset of the next message in the broker's journal. */
   offset: number;
   counts: Outcomes;
 }
 
-/** Messages whose records lie between two buffer positions. `counts` assumes that the store accepts them. */
+/** A fetched range of messages, whose records lie between two buffer positions. `counts` assumes that the store accepts them. */
 export interface Stretch extends Cursor {
   from: number;
-  /** Infinite until all records are durable. */
+  /** The buffer position after the range's last record; Infinity until all its records are appended. */
   to: number;
 }
 
@@ -56,20 +56,20 @@ type PartitionSnapshot = z.infer<typeof partitionSchema>;
 
 /** Limit on pending stretches (fetched but unstored ranges). Beyond it, as in a store outage, the two shortest neighbours merge. */
 const STRETCHES_MAX = 8;
-/** A placeholder `replayEnd`, replaced by the broker's end offset at its next report. It is checkpointed and shared as it is. */
+/** A placeholder for `replayEnd` until the broker next reports its end offset. The placeholder itself is checkpointed and shared. */
 const UNKNOWN_END = Number.MAX_SAFE_INTEGER;
 
 /**
- * One shard of one broker's journal, as this gateway knows it.
+ * One shard of one broker's journal, as this gateway knows it. Its offsets, in order:
  *
- *     0 ... committed at the broker ... settled in the store ... read into the buffer ... received by the broker
+ *    0 ... committed at the broker ... stored or rejected by the store ... read into the buffer ... received by the broker
  */
 export class Partition {
   readonly shard: number;
   received = 0;
-  /** The dedup index may already know the readings below this offset. */
+  /** Messages below this offset may have been read before, so the dedup index may already have their readings. */
   replayEnd = 0;
-  /** Messages below this offset arrived under another owner. */
+  /** Messages below this offset arrived while another gateway owned the shard. */
   inheritedEnd = 0;
   #oldest = 0;
   #committed: Cursor = { offset: 0, counts: noOutcomes() };
@@ -122,7 +122,7 @@ export class Partition {
   /** Starts tracking a fetched range of messages that ends before `offset`. The caller fills in `counts`, and then `to`. */
   begin(offset: number, from: number): Stretch {
     if (this.#pending.length >= STRETCHES_MAX) {
-      // Merges the shortest pair. Even lengths keep the cursor close behind a store that confirms late, such as VictoriaMetrics.
+      // Merges the two shortest neighbouring ranges. Even lengths keep the cursor close behind a store that confirms writes late.
       const lengths = this.#pending.slice(1).map(({ to }, at) => to - (this.#pending[at] as Stretch).from);
       const at = lengths.lastIndexOf(Math.min(...lengths));
       const [one, other] = this.#pending.slice(at) as [Stretch, Stretch];
@@ -144,12 +144,12 @@ export class Partition {
     return this.#pending.find(({ from, to, counts }) => from <= position && position < to && counts.stored > 0);
   }
 
-  /** Call when the records below a position were moved to the buffer's end: their stretches are then stored only at `end`. */
+  /** Call when thinning copied the records below a position to the buffer's end, so their messages count as stored only at `end`. */
   extend(below: number, end: number): void {
     for (const stretch of this.#pending) if (stretch.from < below) stretch.to = Math.max(stretch.to, end);
   }
 
-  /** Goes back to the first damaged stretch, so that it is fetched again. Returns whether there was one. */
+  /** Rewinds to the first fetched range whose buffer records are damaged, so that it is fetched again. Returns whether there was one. */
   rewind(isDamaged: (stretch: Stretch) => boolean): boolean {
     const first = this.#pending.findIndex(isDamaged);
     if (first >= 0) this.#pending.length = first;
@@ -164,14 +164,14 @@ export class Partition {
     }
   }
 
-  /** The cursor to commit, if the broker's is behind. If that commit is lost, the broker's next state makes it due again. */
+  /** Returns the cursor to commit, if the broker's is behind. If that commit is lost, the broker's next report triggers it again. */
   takeCommit(): { shard: number; offset: number; counts: Record<string, number> } | undefined {
     if (this.#settled.offset <= this.#committed.offset) return undefined;
     this.#committed = this.#settled;
     return { shard: this.shard, offset: this.#settled.offset, counts: withoutZeros(this.#settled.counts) };
   }
 
-  /** The best known outcomes. With `isOwner`, `lost` includes unread messages that the journal has dropped. */
+  /** The best known message counts for this shard. With `isOwner`, `lost` includes unread messages that the journal has dropped. */
   totals(isOwner: boolean): {
     counts: DeliveryCounts;
     lost: number;

@@ -4,9 +4,9 @@ import { IntervalSet } from './interval-set.ts';
 
 const quality = z.enum(TIME_QUALITIES);
 export const runMarksSchema = z.object({
-  /** The lowest `seq`, with its fingerprint. */
+  /** The lowest `seq` seen, with its reading's fingerprint and time quality. */
   first: z.tuple([z.int(), z.number(), quality]),
-  /** The highest timestamp. */
+  /** The highest timestamp seen, with its time quality. */
   newest: z.tuple([z.number(), quality]),
   hasRestarted: z.literal(true).optional(),
 });
@@ -23,7 +23,7 @@ export class SequenceRun {
   #newestMs = Number.NEGATIVE_INFINITY;
   #newestQuality: TimeQuality = 'none';
   #hasRestarted = false;
-  /** Numbers that this process has decoded since it took the shard. */
+  /** The sequence numbers that this process has decoded since it took over the shard. */
   readonly seen = new IntervalSet();
   /** Fingerprints of the first few untimestamped readings, to detect a restart even if its first reading has the same values. */
   #early: Map<number, number> | undefined;
@@ -45,7 +45,7 @@ export class SequenceRun {
     if (this.#early.size < EARLY_MAX) this.#early.set(seq, fingerprintOf(reading));
   }
 
-  /** Returns whether the number is new. */
+  /** Records a sequence number as decoded by this process, and returns whether it is new. */
   noteSeen(seq: number): boolean {
     const isNew = this.seen.add(seq);
     if (this.seen.ranges.length > SEEN_RANGES_MAX) this.seen.shiftLowest();
@@ -85,7 +85,7 @@ export class SequenceRun {
   }
 }
 
-/** The device's timestamp, or a hash of the values if it sent none. */
+/** Identifies a reading by the device's timestamp, or by a hash of its values if the device sent no timestamp. */
 export function fingerprintOf(reading: Reading): number {
   return reading.timeQuality === 'none' ? fnv1a(JSON.stringify(Object.entries(reading.metrics).sort())) : reading.tsMs;
 }

@@ -29,7 +29,7 @@ export class Tally {
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }
 
-  /** Counts a rejected or dropped reading without a tracked sequence number. The brokers' feed counts treat it as stored. */
+  /** Counts a rejected or dropped reading without a tracked sequence number. The brokers' cursors count only the stored ones. */
   addUnstored(outcome: 'rejected' | 'dropped'): void {
     this.unnumbered.taken++;
     this.unnumbered[outcome]++;

@@ -40,7 +40,7 @@ export interface Copied {
   heldMs?: number;
 }
 
-/** A write's result. `generation`, the store's restart count, is set only if the store may still lose the write in a crash. */
+/** A write's result. `generation` (see FlushState) is set only if the store may still lose the write in a crash. */
 interface Acknowledged extends SliceResult {
   generation?: number | undefined;
 }

@@ -19,7 +19,7 @@ export function waveOf({ waves }: Pick<Plan, 'waves'>, wave: number): { from: nu
   return { from: wave === 0 ? 0 : (waves[wave - 1] as number), to: waves[wave] as number };
 }
 
-/** `away` has the indexes of the offline devices. */
+/** Records that the current wave has been notified. `away` has the indexes of the devices that were offline. */
 export function waveNotified(progress: Progress, away: readonly number[], nowMs: number): Progress {
   const all = [...new Set([...progress.away, ...away])].sort((one, other) => one - other);
   return { ...progress, phase: 'watching', toldAtMs: Math.round(nowMs), away: all };
