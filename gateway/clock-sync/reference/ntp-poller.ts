@@ -61,7 +61,7 @@ export class NtpPoller {
     this.#close();
   }
 
-  /** Never rejects. */
+  /** Resolves the server's address and opens a socket to it. Never rejects. */
   async #open(): Promise<void> {
     const { server, resolve } = this.#options;
     let socket: Socket | undefined;

@@ -58,7 +58,7 @@ export class SystemReference implements TimeReference {
     };
   }
 
-  /** Never rejects. */
+  /** Reads the time daemon's state and, if the system clock is synchronised, emits a sample. Never rejects. */
   async #poll(): Promise<void> {
     const discipline = await this.#discipline();
     if (this.#state !== 'started') return;

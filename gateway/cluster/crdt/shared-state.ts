@@ -33,7 +33,7 @@ const TICK_MS = 250;
 /** The tick interval without peers, when a tick only checks for timestamps from a wrong clock. */
 const LONE_TICK_MS = 1_000;
 const DURABLE_POLL_MS = 20;
-/** Time allowed for the final flush on stop. The next constant is the same limit for a checkpoint. */
+/** Time allowed for the final flush on stop. */
 const STOP_TIMEOUT_MS = 1_000;
 const CHECKPOINT_TIMEOUT_MS = 60_000;
 /** After a peer has connected, readers wait at most this long for its writes. */
@@ -147,7 +147,7 @@ export class SharedState {
     await this.#store.close();
   }
 
-  /** `peers` are reachable now. `required` must all have seen a tombstone before it is pruned. */
+  /** Sets the peers that are reachable now, and the `required` replicas that must all have seen a tombstone before it is pruned. */
   setPeers(peers: readonly string[], required: readonly string[]): void {
     const hadPeers = this.#hasPeers;
     if (peers.some((name) => !this.#peers.includes(name)))
@@ -196,7 +196,7 @@ export class SharedState {
     return new DocRef(access, collection, key);
   }
 
-  /** A token for the current version, which a client can pass back to `reach`. */
+  /** An opaque token for the current version vector. A client can pass it to `reach` on any gateway to read its own writes. */
   version(): string {
     return encodeVersion(this.state.vector());
   }

@@ -92,7 +92,7 @@ export class Carrier {
     });
   }
 
-  /** The socket must already be open. */
+  /** Starts sending and receiving membership messages. The socket must already be open. */
   start(socket: DatagramSocket): void {
     const { connections } = this.#options;
     this.#socket = socket;
@@ -129,7 +129,7 @@ export class Carrier {
       this.counters.framesSent += 1;
       return;
     }
-    // A full-state sync may fall back to UDP, but a TCP ping is useful only over TCP.
+    // Without a TCP connection, send a full-state sync over UDP instead. Drop a TCP ping, whose purpose is to test TCP.
     if (path === 'tcp' && message.type === 'sync' && this.#sendPacket(to, content)) return;
     this.counters.unsent += 1;
   }

@@ -3,8 +3,8 @@ import { isMeshName } from '../../../core/protocol/index.ts';
 import { SWIM_DEFAULTS } from './core/index.ts';
 
 /**
- * Probe periods before a suspect is declared dead: long enough that a gateway stalled by load keeps its shards.
- * `refusedTimeoutMs` detects crashes.
+ * Probe periods before a suspect is declared dead: long enough that a gateway stalled by load keeps its shards. A crash is
+ * detected sooner, by refused connections (`refusedTimeoutMs`).
  */
 const SUSPICION_PERIODS = 8;
 

@@ -38,7 +38,7 @@ const DEFAULTS = { ...TRANSACTOR_LIMITS, sweepEveryMs: 2_000, retainMs: 600_000 
 
 /** The key prefixes that a sweep scans. Prepared transactions come first, so that cleanup does not delay their recovery. */
 const SWEPT_PREFIXES = [preparedKey(''), decisionKey(''), doneKey(''), registerKey('')];
-/** Keys per prefix in one sweep; the rest follow once these are gone. */
+/** Maximum keys read per prefix in one recovery sweep. Later sweeps reach the rest once these are deleted. */
 const KEYS_PER_SWEEP_MAX = 1_000;
 const AT_ONCE_MAX = 16;
 

@@ -14,8 +14,8 @@ import {
 import { run, type SiteGroup } from './run.ts';
 
 /**
- * Allows 60 devices plus one key for the audit log. etcd permits 128 operations per transaction, and a commit needs two per key
- * plus two.
+ * Maximum keys that a transaction may use at one site: 60 devices plus one for the audit log. etcd permits 128 operations per
+ * transaction, and a commit needs two per key plus two.
  */
 export const KEYS_PER_SITE_MAX = 61;
 
@@ -119,7 +119,7 @@ export class Transactor {
   }
 }
 
-/** Compared keys are locked too, since they must not change before the commit. */
+/** The keys to lock: those that are changed, and also those that are compared, since they must not change before the commit. */
 function keysOf({ compare, operations }: Required<SiteChange>): string[] {
   return [...new Set([...compare, ...operations].map(({ key }) => key))];
 }

@@ -15,7 +15,7 @@ export function formatAddress({ host, port }: { host: string; port: number }): s
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Expects text that passes isAddress. */
+/** Splits host:port. The text must pass isAddress. */
 export function parseAddress(address: string): { host: string; port: number } {
   const at = address.lastIndexOf(':');
   return { host: address.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(address.slice(at + 1)) };

@@ -10,7 +10,7 @@ import type { HlcClock } from '../../../core/time/index.ts';
  * payloads without one.
  */
 
-/** Maximum size of a frame's payload or a stream's meta. */
+/** Maximum size of a frame's payload or a stream's metadata. */
 export const MESSAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 /** A peer's name, prefixed with `site/` if it belongs to another site. */
@@ -52,7 +52,7 @@ export interface PeerState {
 export interface TransportCounters {
   framesSent: number;
   framesReceived: number;
-  /** Frames with their headers, without the overhead of TLS. */
+  /** Bytes of frames sent, including their headers but not TLS overhead. */
   bytesSent: number;
   bytesReceived: number;
   /** Frames that send() dropped, by reason. */
@@ -109,12 +109,12 @@ export interface Transport {
    * source's error.
    */
   sendStream(peer: PeerId, channel: string, meta: Uint8Array, source: ByteSource): Promise<void>;
-  /** One listener per channel; a second one throws INTERNAL. */
+  /** Registers a channel's frame listener. A channel may have only one; a second throws INTERNAL. */
   onFrame(channel: string, listener: FrameListener): Unsubscribe;
   onStream(channel: string, listener: StreamListener): Unsubscribe;
   /** Called each time an outgoing connection is established. */
   onPeerUp(listener: (peer: PeerId) => void): Unsubscribe;
-  /** Called once after each onPeerUp whose connection ended. */
+  /** Called once when an outgoing connection that onPeerUp reported has ended. */
   onPeerDown(listener: (peer: PeerId, down: PeerDown) => void): Unsubscribe;
   counters(): TransportCounters;
 }

@@ -18,7 +18,7 @@ type Group = Pick<Coordinator, 'get' | 'range' | 'transaction'>;
 export const spansSchema = z.array(z.tuple([z.number(), z.number()]));
 const pendingSchema = z.object({ '1m': spansSchema, '1h': spansSchema });
 
-/** For each level, the spans whose rollups are out of date. */
+/** For each rollup level (minutes, hours), the time spans whose rollups are out of date. */
 export type Pending = Record<LevelName, Span[]>;
 
 /** Adds time spans with new readings to the gateway's rollup backlog key. Idempotent; rejects with the coordinator's errors. */
@@ -46,13 +46,13 @@ export async function addTouched(
   }
 }
 
-/** Undefined if there is no record yet, or this version cannot read it. */
+/** Reads the leader's backlog of time spans to roll up; undefined if there is no record yet, or this version cannot read it. */
 export async function readPending(group: Group, options: CallOptions): Promise<Pending | undefined> {
   const found = await group.get(PENDING_KEY, options);
   return found && tryParseJson(found.value, pendingSchema);
 }
 
-/** Rejects with FENCED if there is a newer leader. */
+/** Saves the leader's backlog of time spans to roll up. Rejects with FENCED if there is a newer leader. */
 export async function savePending(
   group: Group,
   fence: FencingToken,

@@ -3,11 +3,11 @@ import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/
 export const MINUTE_MS = ROLLUP_BUCKET_MS['1m'];
 
 /**
- * A rollup level. Each is its own retention policy, so that it can be kept for a different time. core/protocol/rollups.ts
- * describes its points.
+ * A rollup resolution: minutes or hours. Each has its own retention policy, so that it can be kept for a different time.
+ * core/protocol/rollups.ts describes its points.
  */
 export interface Level {
-  /** Also the name of the retention policy. */
+  /** The rollup level's name, which is also the name of its retention policy. */
   name: LevelName;
   bucketMs: number;
   /** The bucket length as an InfluxQL duration. */

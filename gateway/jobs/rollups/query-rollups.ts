@@ -66,7 +66,7 @@ export class QueryRollups {
     this.#policies = await readPolicies(store, database, signal);
     const known = await readPending(coordinator, { signal });
     if (known !== undefined) this.#pending = known;
-    // On the first run, all stored data is pending.
+    // On the first run there is no saved backlog, so roll up all stored data.
     const wanted: Span | undefined = known === undefined ? [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] : again;
     if (wanted !== undefined) await this.#add(wanted);
     do await this.#turn();
@@ -76,7 +76,7 @@ export class QueryRollups {
     return this.#written;
   }
 
-  /** Marks the part of a span that has readings as pending. */
+  /** Adds a time span to the rollup backlog, clipped to the range between the oldest and the newest stored reading. */
   async #add([fromMs, toMs]: Span): Promise<void> {
     const { store, coordinator } = this.#options;
     const { signal, fence } = this.#context;
@@ -97,7 +97,7 @@ export class QueryRollups {
     for (const level of PASSES) await this.#rollUp(level, clock.monotonicMs() + TURN_MS);
   }
 
-  /** Rolls up piece by piece until nothing is due or endMs is reached. */
+  /** Rolls up the backlog one query-sized time span at a time, until nothing is due or monotonic time endMs is reached. */
   async #rollUp(level: Level, endMs: number): Promise<void> {
     const { store, clock } = this.#options;
     const { signal } = this.#context;
@@ -132,7 +132,7 @@ export class QueryRollups {
     };
   }
 
-  /** The newest pending span that is due, up to `buckets` long. */
+  /** The next time span to roll up: the newest in the backlog whose buckets have ended, at most `buckets` long. */
   #nextPiece(level: Level, buckets: number): Span | undefined {
     const { name, bucketMs, restMs } = level;
     const endedMs = bucketStart(this.#options.clock.wallMs() - restMs, bucketMs);
@@ -150,7 +150,7 @@ export class QueryRollups {
     return bucketStart(this.#options.clock.wallMs() - keepMs, bucketMs) + 2 * bucketMs;
   }
 
-  /** Returns the number of points written. */
+  /** Computes and writes one time span's rollups. Returns the number of points written. */
   async #compute(level: Level, metrics: readonly string[], piece: Span): Promise<number> {
     const { store } = this.#options;
     const { fence, signal } = this.#context;

@@ -39,14 +39,14 @@ export class TouchReporter {
     });
   }
 
-  /** Stops reporting. Idempotent. Minutes not yet reported are saved with the gateway's replication progress. */
+  /** Stops reporting. Idempotent. Unreported minutes are saved with the gateway's progress in writing to the TSDB. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#stopped.abort();
     await this.#reporting;
   }
 
-  /** Never rejects. */
+  /** Reports the minutes that have ended, keeping them for the next attempt on failure. Never rejects. */
   async #report(): Promise<void> {
     const { touched, coordinator, gateway, clock, log } = this.#options;
     const ended = touched.takeEnded(clock.wallMs() - REST_MS);

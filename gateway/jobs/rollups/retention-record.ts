@@ -5,8 +5,8 @@ import { type JobContext, readJobRecords } from '../scheduler/index.ts';
 import { DAY_MS } from './config.ts';
 
 /*
- * The durations that Lattice has set on the readings' retention policy, in whole seconds, since the TSDB does not record who set
- * one. There are several while a change has not reached every TSDB.
+ * KV key of the durations, in whole seconds, that Lattice has set on the readings' retention policy. The TSDB does not record
+ * whether Lattice or a user set a duration. There are several while a change has not reached every TSDB.
  */
 const KEY = 'lattice/retention';
 const recordSchema = z.object({ durationsS: z.array(z.number()) });

@@ -34,7 +34,7 @@ export function metricsIn(answer: readonly QuerySeries[], { source }: Level): st
   return [...new Set(numbers.map(({ name }) => name))];
 }
 
-/** Rows with the time and, for each metric, its five fields in the order of `pointsOf`. */
+/** Builds the rollup query. Each result row has the bucket's time and, per metric, its sum, count, min, max and last value. */
 export function bucketsStatement(level: Level, metrics: readonly string[], [fromMs, toMs]: Span): string {
   const isRaw = level.source === undefined;
   const of = (metric: string, part: RollupPart): string => quoteIdentifier(isRaw ? metric : rollupField(metric, part));

@@ -28,9 +28,9 @@ export interface StoreMaintenanceOptions extends QueryRollupsOptions {
 
 interface Visit {
   member: RollupMember;
-  /** The policy of the raw readings. */
+  /** The retention policy of the raw readings. */
   readings: Policy | undefined;
-  /** Undefined for a store that does not compute rollups itself. */
+  /** The store's result for the rollup request; undefined for a store that does not compute rollups itself. */
   outcome: RollupOutcome | undefined;
 }
 

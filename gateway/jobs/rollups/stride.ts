@@ -1,4 +1,4 @@
-/** Target duration and number of points for one step. */
+/** Target duration of one rollup query and write. STEP_POINTS is its target number of points. */
 const STEP_MS = 1_000;
 const STEP_POINTS = 20_000;
 /** Maximum buckets per query: one day of minutes. Limited because an empty period may be followed by dense data. */
@@ -20,7 +20,7 @@ export class Stride {
     this.#buckets = Math.min(BUCKETS_MAX, Math.max(1, Math.floor(this.#buckets * change)));
   }
 
-  /** Call when a query was too heavy for the TSDB. Returns false if the stride is already minimal. */
+  /** Reduces the buckets per query, after a query was too heavy for the TSDB. Returns false if it is already one bucket. */
   shorten(): boolean {
     if (this.#buckets === 1) return false;
     this.#buckets = Math.max(1, Math.floor(this.#buckets / CHANGE_MAX));

@@ -5,12 +5,13 @@ import { MINUTE_MS } from './levels.ts';
 const RECENT_MAX = 4_096;
 
 /**
- * The minutes for which this gateway has stored readings, until they are reported. They are saved with the replication progress,
- * so after a crash a minute is either still here or is added again when its readings are rewritten.
+ * The minutes for which this gateway has stored readings, kept until they are reported to the leader for rollup. They are saved
+ * with the gateway's progress in writing to the TSDB, so after a crash a minute is either still here or is added again when its
+ * readings are rewritten.
  */
 export class TouchedMinutes {
   #spans: Span[];
-  /** Spans whose report is in flight. */
+  /** Time spans whose report to the leader is in flight. They are put back if it fails. */
   #leaving: Span[] = [];
   readonly #recent = new Set<number>();
   #last = Number.NaN;
@@ -19,7 +20,7 @@ export class TouchedMinutes {
     this.#spans = union(saved, []);
   }
 
-  /** Called for every reading, so repeats of the same minute return early. */
+  /** Marks the minute of a stored reading as needing a rollup. Called for every reading, so a repeated minute returns early. */
   note(atMs: number): void {
     const startMs = bucketStart(atMs, MINUTE_MS);
     if (startMs === this.#last) return;

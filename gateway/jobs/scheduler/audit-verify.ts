@@ -13,7 +13,7 @@ export interface AuditVerifyOptions {
   group: Pick<Coordinator, 'range'>;
   /** The trusted root key; undefined while the site has no audit log to check. */
   trust: () => Trust | undefined;
-  /** Receives the result, valid or not. */
+  /** Receives the verification result, whether or not the audit log is valid. */
   publish: (verdict: Verdict) => void;
 }
 

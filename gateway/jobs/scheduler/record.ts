@@ -7,7 +7,7 @@ const JOBS_PREFIX = 'lattice/jobs/';
 export const jobKey = (name: string): string => `${JOBS_PREFIX}${name}`;
 
 const startSchema = z.object({
-  /** On the wall clock of the gateway that ran it. */
+  /** When the run started, on the wall clock of the gateway that ran it. */
   startedAtMs: z.number(),
   gateway: z.string(),
   fencingToken: z.number(),

@@ -22,14 +22,14 @@ export interface JobRunnerOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Default: cron. */
+  /** Builds a schedule from a job's expression. Default: cronSchedule. */
   schedule?: (expression: string) => Schedule;
 }
 
 /** One period of leadership. */
 interface Tenure {
   ended: AbortController;
-  /** Resolves once all its runs have ended. */
+  /** Resolves once all job runs started in this period of leadership have ended. */
   over: Promise<void>;
 }
 

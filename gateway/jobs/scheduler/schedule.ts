@@ -13,7 +13,7 @@ export function isCronExpression(text: string): boolean {
   return validate(text);
 }
 
-/** crontab(5): if day of month and weekday are both restricted, either may match. node-cron requires both, so split them. */
+/** Splits a cron expression that restricts both day of month and weekday in two: crontab(5) matches either, node-cron only both. */
 function alternativesOf(expression: string): string[] {
   const fields = expression.trim().split(/\s+/);
   const dayFields = [-3, -1];

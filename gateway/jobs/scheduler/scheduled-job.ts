@@ -95,7 +95,7 @@ export class ScheduledJob {
     return `The job ${this.name} has failed ${failures} times in a row: ${last?.detail}`;
   }
 
-  /** Throws JOB_RUNNING. */
+  /** Starts the job now, regardless of its schedule. Throws JOB_RUNNING if it is already running. */
   runNow(): { startedAtMs: number } {
     if (this.#running !== undefined) throw new LatticeError('JOB_RUNNING', `${this.name} is running.`);
     return this.#start(true);
@@ -104,7 +104,7 @@ export class ScheduledJob {
   #due(): void {
     const { clock, counters, signal } = this.#deps;
     const { nextDueMs } = this.#record;
-    // A due time beyond the schedule's next one came from a clock that was ahead, so do not wait for it.
+    // Skip a job that is not due yet, unless its saved due time is later than the schedule's next: a fast clock wrote that one.
     const isToCome = clock.wallMs() + EARLY_MS < nextDueMs && nextDueMs <= this.#schedule.nextMs();
     if (signal.aborted || isToCome) return;
     if (this.#running !== undefined) {
@@ -137,7 +137,7 @@ export class ScheduledJob {
     });
   }
 
-  /** Never rejects. */
+  /** Runs the job once and saves the outcome in its replicated record. Never rejects. */
   async #run(startedAtMs: number, isAskedFor: boolean): Promise<void> {
     const { clock, fence, signal, counters, gateway, onFenced } = this.#deps;
     const { name } = this.#job;

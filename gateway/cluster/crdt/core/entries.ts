@@ -75,7 +75,7 @@ export class Entries {
     this.#notify({ collection: doc.collection, key: doc.key, leaf });
   }
 
-  /** Drops matching entries from a leaf, and then the leaf and the document if they are empty. */
+  /** Drops the matching values of a field, and removes the field and the document if they become empty. */
   dropFrom(doc: Doc, leaf: string, isDropped: (entry: Entry) => boolean): void {
     let first: Entry | undefined;
     let last: Entry | undefined;

@@ -49,8 +49,8 @@ export class Entry {
 }
 
 /**
- * One replica's current entries, in write order. Finding those after a given write takes one step per entry. Overwritten ones are
- * gone, so the cost does not grow with the time that a peer was offline.
+ * One replica's current entries, in write order, so that the writes that a peer lacks can be listed without a scan. Overwritten
+ * entries are removed, so the cost does not grow with the time that the peer was offline.
  */
 export class History {
   readonly replica: ReplicaId;
@@ -64,7 +64,7 @@ export class History {
     this.hash = fnv1a(replica);
   }
 
-  /** Inserts in counter order, usually at the end. */
+  /** Inserts the entry in order of write counter, usually at the end. */
   add(entry: Entry): void {
     let before = this.newest;
     while (before !== undefined && before.counter > entry.counter) before = before.older;

@@ -7,9 +7,9 @@ export interface Rank {
 }
 
 /**
- * Summarises the tombstones that a replica has pruned. By causality, `vector` also covers the values that they removed. The epoch
- * and timestamp are the greatest among them: a write to an empty field must exceed these, since other replicas may still have the
- * tombstone.
+ * Summarises the tombstones that a replica has pruned. `vector` covers them and, by causality, the values that they removed. The
+ * epoch and timestamp are the greatest among them: a write to an empty field must exceed these, since other replicas may still
+ * have the tombstone.
  */
 export interface Floor extends Rank {
   vector: VersionVector;

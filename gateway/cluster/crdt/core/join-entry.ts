@@ -12,7 +12,7 @@ import { covers, type Dot, type VersionVector } from './version-vector.ts';
 export function joinEntry(entries: Entries, incoming: DeltaEntry, to: VersionVector): void {
   const history = entries.history(incoming.replica);
   const { collection, key, counter, beside } = incoming;
-  // Already seen: the write is either present or was overwritten.
+  // Skip a write that we have already seen: it is either present or was overwritten.
   if (counter <= history.counter) return;
   const doc = entries.documents.get(collection, key);
   const first = doc?.leaf(incoming.leaf);

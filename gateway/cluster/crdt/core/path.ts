@@ -16,7 +16,7 @@ export type LeafKind = (typeof LEAF_KINDS)[number];
 
 export const SEPARATOR = '\u001f';
 
-/** Maximum UTF-8 size of a collection, document or leaf name. */
+/** Maximum UTF-8 size of a collection, document or field name. */
 export const NAME_BYTES_MAX = 512;
 
 type Json = null | boolean | number | string | Json[] | { [name: string]: Json };

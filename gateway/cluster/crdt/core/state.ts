@@ -81,8 +81,8 @@ export class State {
   }
 
   /**
-   * Switches to a new replica id after this replica lost writes beyond `counter` that peers know. Its writes since then are
-   * reissued under the new id, so that the lost ones can be received again.
+   * Switches to a new replica id, after this replica lost writes above `counter` that peers have. Its newer writes, which reused
+   * those counters, are reissued under the new id, so that the lost writes can be received again.
    */
   rename(replica: ReplicaId, counter: number): void {
     const forgetful = this.#own;
@@ -101,7 +101,7 @@ export class State {
     return this.#entries.documents.get(collection, key);
   }
 
-  /** In arbitrary order. Entries may change during iteration. */
+  /** The collection's documents, in arbitrary order. They may be modified during iteration. */
   docs(collection: string): Iterable<Doc> {
     return this.#entries.documents.of(collection);
   }
@@ -115,7 +115,7 @@ export class State {
     return this.doc(collection, key)?.leaf(leaf);
   }
 
-  /** Replaces all values at the place; undefined removes them. Removing from an empty place does nothing. */
+  /** Replaces all values of a document's field; undefined removes them. Removing from an empty field does nothing. */
   write(place: Place, value: StateValue | undefined): Entry | undefined {
     const { collection, key } = place;
     const known = this.doc(collection, key);
@@ -129,8 +129,8 @@ export class State {
   }
 
   /**
-   * The delta since version `from`. With `only`, it has just those replicas' writes, and the receiver must already cover our
-   * version of the others.
+   * The delta since version `from`. With `only`, it contains just those replicas' writes, and the receiver must already have all
+   * the other writes that we have.
    */
   since(from: VersionVector, only?: ReadonlySet<ReplicaId>): Delta {
     const to = this.vector();
@@ -177,14 +177,14 @@ export class State {
     return true;
   }
 
-  /** Joins a delta that canJoin() has passed. */
+  /** Merges a delta. The caller must first check it with canJoin(). */
   join(delta: Delta): void {
     for (const _ of this.joinInSteps(delta, Number.POSITIVE_INFINITY));
   }
 
   /**
-   * Joins incrementally. Between steps the state may be causally incomplete, so it should not be read and must not be written or
-   * replicated.
+   * Merges a delta in batches, yielding after each. Until it ends, the state may be causally incomplete, so it should not be read
+   * and must not be written or replicated.
    */
   *joinInSteps({ to, floor, entries }: Omit<Delta, 'from'>, entriesPerStep: number): Generator<void> {
     let nth = 0;
@@ -212,19 +212,19 @@ export class State {
     for (const { doc, leaf, value } of doubtful) this.#overwrite(doc, leaf, value, this.#floor);
   }
 
-  /** All entries in these digest buckets, including tombstones. */
+  /** All entries in these buckets of the hash tree, including tombstones. */
   buckets(wanted: ReadonlySet<number>): Bucket[] {
     return bucketsOf(this.#entries, wanted);
   }
 
-  /** The entries since `from` outside these buckets; undefined if a tombstone among them was already pruned. */
+  /** The entries written since version `from`, except those in these hash buckets; undefined if a needed tombstone was pruned. */
   newsOutside(wanted: ReadonlySet<number>, from: VersionVector): DeltaEntry[] | undefined {
     const { floor, entries } = this.since(from);
     if (floor !== NO_FLOOR) return undefined;
     return entries.filter(({ collection, key }) => !wanted.has(bucketOfDoc(this.doc(collection, key) as Doc)));
   }
 
-  /** Joins a sender's buckets. All its other buckets matched ours at its version `from`. */
+  /** Merges the hash buckets that differed in an anti-entropy comparison. All others matched ours at the sender's version `from`. */
   joinBuckets(delta: BucketsDelta): void {
     joinBuckets(this.#entries, delta);
     // Treat tombstones up to `from` as pruned: the bucket hashes exclude tombstones, so we may lack some in the buckets that
@@ -287,7 +287,7 @@ export class State {
     this.#entries.dropFrom(doc, leaf, (at) => at === entry);
   }
 
-  /** Replaces a field's values with a local write that outranks `least`: by default the pruned tombstones, if the field is empty. */
+  /** Replaces a field's values with a local write ordered after `least`: by default, if the field is empty, the pruned tombstones. */
   #overwrite(
     doc: Doc,
     leaf: string,
@@ -299,7 +299,7 @@ export class State {
     return entry;
   }
 
-  /** Creates a local entry that outranks everything it overwrites. */
+  /** Creates a local entry whose epoch and timestamp order it after every value that it overwrites. */
   #ownEntry(doc: Doc, leaf: string, value: StateValue | undefined, least: Rank): Entry {
     let stampMs = this.#stampMs();
     let epoch = 0;

@@ -41,14 +41,14 @@ const SLICE_ENTRIES = 1_000;
 
 export interface CheckpointHeader {
   replica: ReplicaId;
-  /** The checkpoint's version, without the log. */
+  /** The version vector of the checkpoint alone, before the log is replayed. */
   vector: VersionVector;
   /** The first log record that the checkpoint does not include. */
   logPosition: number;
 }
 
 export interface Checkpoint extends CheckpointHeader {
-  /** The pruned tombstones. */
+  /** Summary of the tombstones that were pruned. */
   floor: Floor;
   entries: DeltaEntry[];
   bytes: number;
@@ -69,7 +69,8 @@ export async function writeCheckpoint(
         bytes += frame.length;
         yield frame;
       }
-      // Writes that overwrote entries during the checkpoint must be in the log first.
+      // Wait for concurrent writes to reach the log before the file is committed: the checkpoint lacks the entries they
+      // overwrote.
       await beforeEnd();
     })(),
   );

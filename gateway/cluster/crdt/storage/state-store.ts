@@ -92,8 +92,8 @@ export class StateStore {
     if (isDamaged) await options.onDamage?.();
     if (isDamaged) state.rename(options.newReplica(), state.counterOf(state.replica));
     const store = new StateStore(options, log, { state, checkpointBytes: checkpoint?.bytes ?? 0 });
-    // Checkpoint a new replica, since only a checkpoint stores its id. Also a large log: once full, it could not take the flush
-    // that a later checkpoint needs.
+    // Checkpoint a new replica, since only a checkpoint stores its id. Also checkpoint if the log is over half full: a full log
+    // could not accept the flush that a later checkpoint needs.
     if (isDamaged || checkpoint === undefined || log.bytes > LOG_BYTES_MAX / 2)
       await store.checkpoint(state.vector(), async () => {});
     return store;
@@ -148,7 +148,10 @@ export class StateStore {
 
 const CHECKPOINT = 'checkpoint';
 
-/** Call before StateStore.open, which replaces what it cannot read. Rejects with FORMAT_UNSUPPORTED. */
+/**
+ * Checks that this version can read the CRDT files, or rejects with FORMAT_UNSUPPORTED. Call it before StateStore.open, which
+ * replaces files that it cannot read.
+ */
 export async function checkStateFormat(directory: string): Promise<void> {
   await checkFileFormat(join(directory, CHECKPOINT), unknownCheckpointFormat);
   await checkLogFormat(join(directory, 'log'), unknownDeltaFormat);

@@ -7,13 +7,13 @@ export interface SyncConfig {
   site: string;
   /** This gateway's name. */
   name: string;
-  /** Interval between pulls, each from one peer; half of it is random jitter. */
+  /** Interval between requests to one peer for the writes that we lack; half of it is random jitter. */
   pullIntervalMs: number;
   /** How long an out-of-order delta waits before the missing writes are requested. */
   gapTimeoutMs: number;
   /** After startup, how long a replica waits for all peers to report which of its writes they know, before it sends new ones. */
   silenceMsMax: number;
-  /** Maximum buffered deltas. The oldest is dropped and requested again. */
+  /** Maximum deltas buffered while waiting to be merged. When full, the oldest is dropped and later requested again. */
   heldMax: number;
   entriesPerStep: number;
 }
@@ -37,13 +37,13 @@ export interface SyncDeps {
 }
 
 export type SyncEvent =
-  /** `peers` are reachable now. `required` must all have seen a tombstone before it is pruned. */
+  /** `peers` are reachable now. The `required` replicas must all have seen a tombstone before it is pruned. */
   | { type: 'peers'; peers: readonly string[]; required: readonly string[] }
   | { type: 'message'; from: string; message: SyncMessage }
   /** Persists new writes, and then sends the messages that wait for them. */
   | { type: 'flush' }
   | { type: 'persisted' }
-  /** The write failed and is retried with the next flush. */
+  /** The disk write failed, and is retried with the next flush. */
   | { type: 'persistFailed' }
   | { type: 'tick' }
   /** Requests these peers' version vectors now, ahead of the next periodic pull. */
@@ -57,7 +57,7 @@ export type SyncEffect =
   | { type: 'persist'; delta: Delta }
   /** Requests a `continue` event after yielding to the event loop. */
   | { type: 'continue' }
-  /** The replica lost writes that peers know, and continues under a new id. That id must be persisted first. */
+  /** This replica lost some of its own writes that peers have, so it continues under a new id. The host must persist that id first. */
   | { type: 'renamed'; from: ReplicaId; to: ReplicaId }
   | { type: 'refused'; peer: string; reason: SyncRefusal }
   /** Two replicas have the same version but different content. A repair follows. */

@@ -33,7 +33,7 @@ export class HeldDeltas {
     return nth < 0 ? undefined : this.#held.splice(nth, 1)[0];
   }
 
-  /** Drops the deltas received by beforeMs and returns their senders. */
+  /** Drops the deltas that have waited since `beforeMs` or earlier, and returns the peers that sent them. */
   giveUp(beforeMs: number): Set<string> {
     const late = this.#held.filter(({ atMs }) => atMs <= beforeMs);
     this.#held = this.#held.filter(({ atMs }) => atMs > beforeMs);

@@ -14,7 +14,7 @@ interface Joining {
   to: VersionVector;
 }
 
-/** Joins incoming deltas one at a time, incrementally, and buffers those that must wait for that or for their dependencies. */
+/** Merges incoming deltas one at a time, in batches. Buffers a delta while another is merging or its dependencies are missing. */
 export class Incoming {
   readonly counters = { joined: 0, entriesJoined: 0, held: 0 };
   readonly #options: IncomingOptions;
@@ -45,7 +45,7 @@ export class Incoming {
     return this.#join(held);
   }
 
-  /** Does the next step; returns whether there are more. */
+  /** Merges the next batch of the current delta. Returns true if it must be called again after yielding to the event loop. */
   continue(): boolean {
     const joining = this.#joining;
     if (joining === undefined) return false;
@@ -56,14 +56,14 @@ export class Incoming {
     return this.retryHeld();
   }
 
-  /** Joins buffered deltas whose dependencies have arrived. Returns the same as take(). */
+  /** Merges buffered deltas whose dependencies have arrived. Returns true if continue() must be called later. */
   retryHeld(): boolean {
     if (this.isJoining) return false;
     const held = this.#held.takeReady((delta) => this.#options.state.canJoin(delta));
     return held !== undefined && this.#join(held);
   }
 
-  /** Drops the deltas buffered by beforeMs and returns their senders. */
+  /** Drops the deltas that have waited since `beforeMs` or earlier, and returns the peers that sent them. */
   giveUp(beforeMs: number): Set<string> {
     return this.isJoining ? new Set() : this.#held.giveUp(beforeMs);
   }

@@ -6,7 +6,10 @@ const NOTHING: VersionVector = new Map();
 /** Tracks the durable version, the flush in progress, and the messages that wait for that flush. */
 export class Journal {
   readonly #state: State;
-  /** The version in the log. Reset after a repair, whose deletions no delta can express, so that the whole state is rewritten. */
+  /**
+   * The version that the on-disk log has reached. It is reset after an anti-entropy repair, whose deletions no delta can express,
+   * so that the next flush rewrites the whole state.
+   */
   #logged: VersionVector;
   #durable: VersionVector;
   #flushing: VersionVector | undefined;

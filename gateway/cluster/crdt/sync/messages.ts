@@ -1,8 +1,8 @@
 import type { Bucket, Delta, DeltaEntry, Floor, ReplicaId, VersionVector } from '../core/index.ts';
 
 /**
- * Reports that a member has `vector` on disk, or that all members of a site have it, while the reporter is at version `at`. It
- * counts only once the receiver covers `at`, because then no write concurrent with `vector` is still in flight.
+ * Reports that a gateway, or every gateway of a site, has the writes in `vector` on disk. `at` is the reporter's own version. The
+ * receiver uses the report only once it has every write in `at`; then no write concurrent with `vector` is still in flight.
  */
 export interface Report {
   /** The name of a gateway in our site, or `site/` followed by a remote site's name. */
@@ -12,7 +12,7 @@ export interface Report {
 }
 
 export type SyncMessage =
-  /** The sender's durable version. With wantsReply, it requests the writes that it lacks. */
+  /** Announces the sender's on-disk version vector. With `wantsReply`, it also requests the writes that the sender lacks. */
   | {
       type: 'digest';
       replica: ReplicaId;
@@ -56,7 +56,7 @@ export type RepairMessage = Extract<SyncMessage, RepairStep>;
 
 /** Reasons for rejecting a whole message. */
 const SYNC_REFUSALS = [
-  /** From a replica that is neither a known member nor registered. */
+  /** The message has writes from a replica that is not a known member and has not registered its id. */
   'unknownReplica',
   /** A timestamp too far ahead of the local clock. */
   'futureStamp',

@@ -4,9 +4,9 @@ import type { Repair } from './repair.ts';
 import { isSite } from './site-name.ts';
 
 export interface PeerState {
-  /** The peer's version, from what it reported and what we have sent. */
+  /** The version vector that we assume the peer has, from what it reported and what we have sent it. */
   told: VersionVector;
-  /** Whether the peer has reported its version. Nothing is pushed before then, since it might know more than this replica. */
+  /** Whether the peer has reported its version. No writes are pushed until then, since it may have writes that this replica lost. */
   hasReported: boolean;
   /** The peer has requested the writes that it lacks. */
   isReplyDue: boolean;

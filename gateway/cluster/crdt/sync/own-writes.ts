@@ -18,7 +18,7 @@ export class OwnWrites {
   #isListening = true;
   /** Our write counter at startup. */
   #bootCounter: number;
-  /** The highest counter ever sent to peers. A peer that knows a higher one proves that writes were lost. */
+  /** The highest of our write counters that we have sent to peers. If a peer has a higher one, this replica has lost writes. */
   #sentCounter: number;
 
   constructor(options: OwnWritesOptions) {
@@ -43,7 +43,7 @@ export class OwnWrites {
     this.#sentCounter = state.counterOf(state.replica);
   }
 
-  /** The vector without our writes that must still be withheld. */
+  /** The version vector to advertise: `vector` without our new writes that are still withheld after startup. */
   sendable(vector: VersionVector): VersionVector {
     const { replica } = this.#options.state;
     if (!this.#isListening || (vector.get(replica) ?? 0) <= this.#sentCounter) return vector;

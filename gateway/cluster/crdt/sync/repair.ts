@@ -11,7 +11,7 @@ export class Repair {
   readonly #state: State;
   /** Each peer's request for hash buckets. It is answered with the next flush, since only durable data may be sent. */
   readonly #wanted = new Map<string, Extract<RepairMessage, { type: 'wantBuckets' }>>();
-  /** By peer: its version vector when it sent its bucket hashes, and ours when we compared them. */
+  /** For each peer in a hash tree repair: its version vector when it sent its bucket hashes, and ours when we compared them. */
   readonly #compared = new Map<string, { offered: VersionVector; known: VersionVector }>();
 
   constructor(state: State) {

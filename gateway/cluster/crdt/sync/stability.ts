@@ -29,7 +29,7 @@ export class Stability {
     if (this.#required?.includes(report.of) !== true) return;
     if (dominates(known, report.at)) {
       this.#count(report);
-      // Do not replace an earlier report that is still waiting: our version will cover that one sooner.
+      // Defer the report until we have caught up with its sender. Keep an earlier deferred report, which becomes usable sooner.
     } else if (!this.#waiting.has(report.of)) {
       this.#waiting.set(report.of, report);
     }
@@ -44,12 +44,12 @@ export class Stability {
     }
   }
 
-  /** The version that all required replicas and our `durable` version cover; empty until all have reported. */
+  /** The writes that are on disk both here (`durable`) and at all required replicas; empty until all of them have reported. */
   stable(durable: VersionVector): VersionVector {
     return this.#meet(durable, this.#required);
   }
 
-  /** Like `stable`, but only for the gateways of our site. */
+  /** The writes that are on disk at every gateway of our own site; empty until all of them have reported. */
   stableOfSite(durable: VersionVector): VersionVector {
     return this.#meet(
       durable,

@@ -33,10 +33,10 @@ export class SyncNode {
   readonly #incoming: Incoming;
   readonly #journal: Journal;
   readonly #ownWrites: OwnWrites;
-  /** Reports from remote sites, which this replica relays to the gateways of its own site. */
+  /** Remote sites' reports of which writes they have on disk. This replica relays them to the gateways of its own site. */
   readonly #siteReports = new Map<string, Report>();
   readonly #heard = new Set<string>();
-  /** Tracks a delta that needs several join steps, until it is durable. */
+  /** Progress of a received delta too large to merge in one step. No version digests are sent until it is merged and on disk. */
   #largeDifference: 'none' | 'joining' | 'flushing' = 'none';
   #nextPullMs = 0;
 
@@ -72,8 +72,8 @@ export class SyncNode {
   }
 
   /**
-   * Whether every member gateway, and every remote site that we relay for, has reported its version since startup. No peer then
-   * knows more of our writes than we do.
+   * Whether every member gateway, and every remote site that we relay for, has reported its version since startup. By then we
+   * would have detected any of our own writes that we lost.
    */
   get hasHeardAll(): boolean {
     const { required } = this.stability;
@@ -238,7 +238,7 @@ export class SyncNode {
   }
 
   #flush(effects: SyncEffect[]): void {
-    // Do not flush during a join, when the state is causally incomplete.
+    // Defer the flush while another is running, or while a delta is partly merged and the state is causally incomplete.
     if (this.#journal.isFlushing || !this.isWhole) {
       this.#counters.deferred++;
       return;
@@ -302,7 +302,7 @@ export class SyncNode {
     effects.push({ type: 'send', to, message });
   }
 
-  /** A gateway of our site gets our durable version. A remote site gets the version that is durable on all our gateways. */
+  /** Reports which writes are on disk: those on this gateway for a peer in our site, those on all our gateways for a remote site. */
   #reports(to: string): Report[] {
     const { name, site } = this.#config;
     const durable = this.#ownWrites.sendable(this.durable);

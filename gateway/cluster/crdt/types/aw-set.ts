@@ -13,7 +13,7 @@ export class AwSet {
     return isThere(this.#at.first('+', element));
   }
 
-  /** Sorted by UTF-16 code units. */
+  /** The elements, sorted by UTF-16 code units. */
   values(): string[] {
     const elements: string[] = [];
     for (const { first, rest } of this.#at.below('+')) {
@@ -26,7 +26,7 @@ export class AwSet {
     this.#at.write('+', [element], true);
   }
 
-  /** Concurrent adds survive. */
+  /** Removes the element. An add made concurrently on another replica survives. */
   delete(element: string): void {
     this.#at.write('+', [element], undefined);
   }

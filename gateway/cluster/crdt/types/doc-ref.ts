@@ -35,7 +35,7 @@ export class DocRef {
     this.state.write(this.#place(kind, segments), value);
   }
 
-  /** The leaves below this path, of one kind or of all, with the rest of their paths. */
+  /** Yields the fields below this path, optionally of one CRDT type only, each with the rest of its path. */
   *below(kind?: LeafKind): Generator<{ first: Entry; rest: string[] }> {
     const depth = this.path.length;
     const prefix = this.path.join(SEPARATOR);

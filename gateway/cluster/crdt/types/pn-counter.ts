@@ -26,7 +26,7 @@ export class PnCounter {
     return sum;
   }
 
-  /** `amount` is an integer of either sign. */
+  /** Adds an integer, positive or negative, to this replica's share of the counter. */
   add(amount: number): void {
     if (!Number.isSafeInteger(amount)) throw new RangeError(`${amount} is not an integer.`);
     const { replica } = this.#at.state;

@@ -11,8 +11,8 @@ export interface WindowCell {
 }
 
 /**
- * Per-replica statistics, one cell per window. Each update replaces the cell, and cells are merged on read. Merging sketches on
- * arrival would count a duplicate delivery twice.
+ * Statistics with one value (cell) per replica and time window. An update replaces the replica's cell, and readers merge the
+ * cells. Merging on arrival instead would count a duplicate delivery twice.
  */
 export class WindowCells {
   readonly #at: DocRef;
@@ -25,7 +25,7 @@ export class WindowCells {
     return this.#at.first('%', window, this.#at.state.replica)?.value;
   }
 
-  /** Replaces this replica's cell; undefined removes it. */
+  /** Replaces this replica's statistics for the time window; undefined removes them. */
   set(window: string, value: StateValue | undefined): void {
     this.#at.write('%', [window, this.#at.state.replica], value);
   }
@@ -40,7 +40,7 @@ export class WindowCells {
     }
   }
 
-  /** Removes one cell, e.g. that of a retired replica. */
+  /** Removes one replica's statistics for one time window, e.g. those of a retired replica. */
   dropCell({ window, replica }: Pick<WindowCell, 'window' | 'replica'>): void {
     this.#at.write('%', [window, replica], undefined);
   }

@@ -32,7 +32,7 @@ export interface StateChange {
 export type SwimNote =
   /** Another member reported this gateway as `state`, and it refuted that by raising its incarnation number to `incarnation`. */
   | { kind: 'refuted'; state: MemberState; incarnation: number; by: string }
-  /** This process stalled for forMs. Peers' silence during that time is not held against them. */
+  /** This process stalled for forMs, so peers that were silent during that time are not suspected. */
   | { kind: 'stoodStill'; forMs: number }
   | { kind: 'fromNobody'; from: string };
 

@@ -12,7 +12,7 @@ interface Entry {
  */
 export class GossipQueue {
   readonly #updatesMax: number;
-  /** Indexed by transmit count; newest last within each set. */
+  /** Queued updates, indexed by how often they have been sent; newest last within each set. */
   readonly #byTransmits: Set<Entry>[] = [];
   readonly #byName = new Map<string, Set<Entry>>();
   #size = 0;
@@ -30,7 +30,7 @@ export class GossipQueue {
     return this.#dropped;
   }
 
-  /** `bytes` is the update's encoded size. */
+  /** Queues an update for gossip, replacing any that it overrides. `bytes` is its encoded size. */
   put(update: Update, bytes: number): void {
     for (const entry of this.#byName.get(update.name) ?? []) {
       const order = precedence(update, entry.update);
@@ -54,7 +54,7 @@ export class GossipQueue {
         taken.push(entry);
       }
     }
-    // Reinsert the oldest first, to preserve the order.
+    // Requeue the chosen updates oldest first, so that they keep their relative order.
     for (const entry of taken.toReversed()) {
       this.#remove(entry);
       entry.transmits += 1;

@@ -5,7 +5,7 @@ const PATHS = ['udp', 'tcp'] as const;
 export type Path = (typeof PATHS)[number];
 
 interface Common {
-  /** The sender's incarnation. Every message implies that its sender is alive. */
+  /** The sender's SWIM incarnation number. Every message implies that its sender is alive at that incarnation. */
   incarnation: number;
   /** Piggybacked gossip. */
   updates: Update[];
@@ -18,7 +18,7 @@ export type SwimMessage = Common &
     | { type: 'ack'; sequence: number }
     /** Asks a third member to ping the target. */
     | { type: 'pingReq'; sequence: number; target: string }
-    /** Answers a pingReq whose target timed out, which shows the requester that it can at least reach its helpers (Lifeguard). */
+    /** Answers a pingReq whose target timed out. It shows the requester that its own network still works (Lifeguard). */
     | { type: 'nack'; sequence: number }
     | { type: 'gossip' }
     /** The full member table, or part of it. With isAsking, the receiver replies with its own. */

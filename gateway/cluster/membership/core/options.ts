@@ -16,7 +16,7 @@ export interface SwimOptions {
   suspicionMaxFactor: number;
   /** Confirmations that reduce a suspicion's timeout to the minimum; fewer in a small site. */
   confirmationsMax: number;
-  /** Average number of members that probe a suspected member on hearing the suspicion; the probe either alerts it or confirms it. */
+  /** How many members, on average, probe a member on hearing that it is suspected. A probe prompts a refutation or confirms it. */
   checksPerSuspicion: number;
   /** Suspicion timeout after the suspect's port refused a connection, meaning that its process is dead or restarting. */
   refusedTimeoutMs: number;

@@ -46,7 +46,7 @@ export class Outbox {
     this.#effects.push({ type: 'changed', change });
   }
 
-  /** Attaches `news` first, then as many queued updates as fit. */
+  /** Sends a message with piggybacked updates: `news` first, then as many queued gossip updates as fit. */
   send(to: string, path: Path, body: Body, news: readonly Update[] = []): void {
     const { updatesBytesMax, retransmitFactor } = this.#options;
     const updates: Update[] = [];
@@ -124,7 +124,7 @@ export class Outbox {
   }
 }
 
-/** `alive` and `left` claims always originate from the member itself. */
+/** Builds a gossip update that originates from `by`, except that `alive` and `left` always originate from the member itself. */
 export function updateOf({ name, incarnation, state }: Claim, by: string): Update {
   return { name, incarnation, state, by: state === 'alive' || state === 'left' ? name : by };
 }

@@ -19,8 +19,8 @@ export function answers(probe: Probe | undefined, from: string, sequence: number
 }
 
 /**
- * The local health penalty for a failed probe. Helpers that cannot reach the target send a nack, so each missing nack suggests
- * that this gateway is the one that cannot hear (Lifeguard, section IV-A).
+ * How much a failed probe worsens this gateway's own health score. Members asked to ping indirectly send a nack if the target is
+ * silent, so each missing nack suggests that the fault is here (Lifeguard, section IV-A).
  */
 export function healthOfFailure({ helpers, nacks }: Probe): number {
   if (helpers === undefined || helpers.size === 0) return 1;
@@ -49,7 +49,7 @@ export class Relays {
     return first?.untilMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Returns false if full. */
+  /** Records an indirect ping made for another member. Returns false if too many are pending. */
   add(sequence: number, relay: Relay): boolean {
     if (this.#waiting.size >= this.#max) return false;
     this.#waiting.set(sequence, relay);

@@ -38,7 +38,7 @@ export class Prober {
     this.#onUnanswered = onUnanswered;
     this.#order = new ProbeOrder(options.random);
     this.#relays = new Relays(options.relaysMax);
-    // Start at random, so that acks to a previous run are not mistaken for ours.
+    // Start the ping sequence at a random number, so that acks meant for a previous run are not mistaken for ours.
     this.#sequence = options.random.below(SEQUENCE_END);
   }
 

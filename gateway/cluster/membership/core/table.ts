@@ -30,7 +30,7 @@ export class MemberTable {
     this.#forgetMs = forgetMs;
   }
 
-  /** In the order of the cluster's member list. */
+  /** The other members' names, in the order of the cluster's member list. */
   get names(): readonly string[] {
     return this.#names;
   }

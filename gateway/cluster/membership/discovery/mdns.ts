@@ -5,14 +5,14 @@ import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
 
 /** The mDNS service type, announced as `_lattice-gw._tcp` (RFC 6763, section 4). */
 const TYPE = 'lattice-gw';
-/** Restart browsing at this interval and discard its cache, so that a flood cannot exhaust memory. */
+/** Restart mDNS discovery at this interval to discard its cache, so that a flood of announcements cannot exhaust memory. */
 const POLL_INTERVAL_MS = 60_000;
 const LABEL_CHARS_MAX = 40;
 const PORT_MAX = 65_535;
 
 export interface MdnsOptions {
   own: { site: string; name: string };
-  /** This gateway's host:port. Without it, the gateway only browses. */
+  /** This gateway's host:port. Without it, the gateway discovers others but does not announce itself. */
   address: string | undefined;
   /** Address of the network interface. Default: the system's choice. */
   interface?: string;

@@ -19,9 +19,9 @@ export interface DatagramSocket {
   start(): Promise<void>;
   /** Resolves once pending sends are done. Idempotent. */
   stop(): Promise<void>;
-  /** False when nothing was sent. */
+  /** Sends a datagram. Returns false if it could not be sent. */
   send(bytes: Uint8Array, to: SocketAddress): boolean;
-  /** An address that the socket can send to. */
+  /** Resolves a host name to an IP address that this socket can send to. */
   resolve(host: string): Promise<string>;
 }
 
@@ -90,7 +90,7 @@ export class UdpSocket implements DatagramSocket {
     return true;
   }
 
-  /** On an IPv6 socket IPv4 addresses are written as ::ffff:a.b.c.d. */
+  /** Resolves a host name to an IP address. For an IPv6 socket, an IPv4 address is returned as ::ffff:a.b.c.d. */
   async resolve(host: string): Promise<string> {
     const family = this.#family;
     const { address } = await lookup(host, family === 4 ? { family } : { family, hints: V4MAPPED });

@@ -27,9 +27,9 @@ const COUNTER_END = 2 ** (8 * COUNTER_BYTES);
 
 interface Packet {
   from: string;
-  /** Empty means any receiver. */
+  /** The receiver's name; empty means any gateway. */
   to: string;
-  /** 8 bytes in hex. */
+  /** Random id of the sender's current run: 8 bytes in hex. */
   session: string;
   counter: number;
   /** A view of the packet's bytes. */
@@ -38,7 +38,7 @@ interface Packet {
 
 type PacketFault = 'length' | 'magic' | 'version' | 'name' | 'tag';
 
-/** A fault includes the claimed sender if parsing got that far. */
+/** A parsed packet, or the reason it is invalid, with its claimed sender if parsing got that far. */
 export type Opened = { packet: Packet } | { fault: PacketFault; from?: string };
 
 /** HKDF-SHA256 (RFC 5869) of the site key. Returns a KeyObject, with which an HMAC initialises several times faster than with bytes. */
@@ -79,7 +79,7 @@ export class PacketSealer {
   }
 }
 
-/** Never throws. The `from` of a faulty packet is not to be trusted. */
+/** Parses and authenticates a packet. Never throws. The `from` of an invalid packet is unauthenticated. */
 export function openPacket(key: KeyObject, bytes: Buffer): Opened {
   if (bytes.length < BYTES_MIN || bytes.length > PACKET_BYTES_MAX) return { fault: 'length' };
   if (!MAGIC.equals(bytes.subarray(0, MAGIC.length))) return { fault: 'magic' };

@@ -22,7 +22,7 @@ export interface Refusal {
   claims: string | undefined;
 }
 
-/** Minimum interval between reports for one address; counters cover the rest. */
+/** Minimum interval between log reports of rejected packets from one address. Rejections in between are only counted. */
 const NOTIFY_INTERVAL_MS = 60_000;
 const ADDRESSES_MAX = 256;
 
@@ -31,7 +31,7 @@ export class Refusals {
   readonly counts = Object.fromEntries(REFUSAL_REASONS.map((reason) => [reason, 0])) as Record<RefusalReason, number>;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #notify: (refusal: Refusal) => void;
-  /** Time of the last report per key, oldest first. */
+  /** When a rejection was last reported, by reason and host, oldest first. */
   readonly #reportedAtMs = new Map<string, number>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, tell: (refusal: Refusal) => void) {

@@ -21,7 +21,7 @@ export interface PaxosState {
   id: string;
   acceptors: string[];
   participants: string[];
-  /** Unique to this proposal. */
+  /** The proposer's id, unique to this proposal. It breaks ties between ballots of the same round. */
   proposer: string;
   round: number;
   phase: 'promise' | 'accept';
@@ -41,7 +41,7 @@ export interface Proposal {
   outcome: Outcome;
 }
 
-/** ownsRoundZero skips phase 1. Only the transaction's coordinator may use it, once. */
+/** Starts a Paxos proposal. `ownsRoundZero` skips phase 1; only the transaction's coordinator may set it, and only once. */
 export function proposePaxos(proposal: Proposal, ownsRoundZero: boolean): DecisionStep<PaxosState> {
   const { outcome, ...rest } = proposal;
   return begin({
@@ -68,7 +68,7 @@ export function stepPaxos(state: PaxosState, ask: Ask, result: TransactionResult
   const register = readRegister(found);
   const order = compareBallots(register.promised, ballot);
   if (order > 0) return begin(overtaken(state, register.promised.round + 1));
-  // An earlier copy of the request was applied, but its response was lost.
+  // The acceptor already has our ballot: an earlier copy of the request was applied but its response was lost, so count it.
   if (order === 0 && state.phase === 'promise') return promised(state, site, register.accepted);
   if (order === 0 && isAcceptedAt(register, ballot)) return accepted(state, site);
   return { state, asks: [acceptorAsk(state, site, found)] };

@@ -28,7 +28,7 @@ export const preparedSchema = z.object({
   lockedKeys: z.array(z.string()),
 });
 
-/** The value of a decision key and of a site's done marker. */
+/** A transaction's outcome, as stored both in the coordinator's decision key and in each site's marker that it has finished. */
 export const outcomeRecordSchema = z.object({ outcome: outcomeSchema, participants: participantsSchema });
 
 /** Ballots are ordered by round, then by proposer; a proposer never uses one twice. */

@@ -11,7 +11,7 @@ export interface SweepWork {
   seen: Seen;
   /** Transactions prepared here and undecided past their decideWithinMs. */
   recover: { id: string; prepared: Prepared }[];
-  /** Transactions that ended so long ago that no request for them can still be in flight. */
+  /** Transactions whose records can be deleted: they ended so long ago that no request for them can still be in flight. */
   forget: { id: string; participants: string[]; keys: string[] }[];
   /** Keys whose values are not valid records. */
   damaged: string[];
@@ -20,7 +20,7 @@ export interface SweepWork {
 const remnantSchema = z.union([outcomeRecordSchema, registerSchema]);
 const REMNANTS = [decisionKey(''), doneKey(''), registerKey('')];
 
-/** Determines the work that is due for one site's records. Ignores keys under other prefixes. */
+/** Finds which of a site's transaction records need recovery or deletion. Ignores keys under other prefixes. */
 export function sweep(seen: Seen, keyValues: KeyValue[], nowMs: number, retainMs: number): SweepWork {
   const present = new Map(keyValues.map(({ key }) => [key, seen.get(key) ?? nowMs]));
   const work: SweepWork = { seen: present, recover: [], forget: [], damaged: [] };

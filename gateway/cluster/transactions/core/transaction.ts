@@ -31,7 +31,7 @@ export interface Plan {
   /** Each participant's operations on commit. The coordinator knows them; recovery reads them from the site. */
   parts: ReadonlyMap<string, Part | undefined>;
   decision: DecisionPlace;
-  /** Unique to this run. */
+  /** Id of this attempt as a Paxos proposer; unique to each run of the coordinator or of recovery. */
   proposer: string;
 }
 

@@ -37,7 +37,7 @@ interface Call {
   deadlineAtMs: number;
   wasSent: boolean;
   attempts: number;
-  /** The peer's message, if its last response was `busy`. */
+  /** The reason that the peer gave, if it rejected the last attempt with a `busy` response. */
   busy: string | undefined;
   retry: Timer | undefined;
   resolve: (reply: unknown) => void;

@@ -14,7 +14,7 @@ interface Kept {
 export class ResponseCache {
   readonly #clock: Clock;
   readonly #limits: RpcLimits;
-  /** In order of completion. */
+  /** Cached responses by request id, oldest first. */
   readonly #kept = new Map<string, Kept>();
   #bytes = 0;
 

@@ -113,7 +113,7 @@ export class RpcServer {
     const answer = await this.#answer(frame, { peer, requestId: id, remainingMs, signal: abort.signal });
     deadline.cancel();
     caller.running.delete(id);
-    // The caller is gone. Do not cache the error, so that a retry runs again.
+    // The call was cancelled or timed out, so do not cache its error; a retry then runs the handler again.
     if (abort.signal.aborted && answer.type === 'error') return;
     const bytes = encoded(answer);
     caller.answers.keep(id, method, bytes);

@@ -20,7 +20,7 @@ export class IncomingStreams {
     this.#options = options;
   }
 
-  /** `stampMs` is undefined if the timestamp was rejected. */
+  /** Starts receiving a stream. `stampMs` is its send time on the hybrid logical clock, or undefined if that was rejected. */
   begin(
     { stream: id, channel, body: meta }: Extract<Frame, { kind: 'streamBegin' }>,
     stampMs: number | undefined,
@@ -42,7 +42,7 @@ export class IncomingStreams {
     void this.#serve(id, stream, () => listener(peer, meta, stream.chunks(), stampMs));
   }
 
-  /** Ignores chunks of a rejected or failed stream, whose sender is about to learn of it. */
+  /** Buffers a chunk of a stream. Chunks of a rejected or failed stream are ignored: the sender has yet to receive the failure. */
   chunk({ stream: id, body }: Extract<Frame, { kind: 'streamChunk' }>): void {
     if (body.length === 0 || body.length > CHUNK_BYTES_MAX)
       throw frameFault(`Invalid chunk length: ${body.length} bytes.`);
@@ -57,7 +57,7 @@ export class IncomingStreams {
     this.#streams.get(id)?.breakOff('The sender aborted it.');
   }
 
-  /** Call when the connection has ended. */
+  /** Fails all incoming streams. Call it when the connection has ended. */
   abortAll(): void {
     for (const stream of this.#streams.values()) stream.breakOff('The connection ended.');
   }

@@ -43,7 +43,7 @@ export class OutgoingStreams {
     for (const stream of this.#streams.values()) stream.wake();
   }
 
-  /** Call when the connection has ended. */
+  /** Fails all outgoing streams. Call it when the connection has ended. */
   failAll(error: LatticeError): void {
     for (const stream of this.#streams.values()) {
       stream.fail(new LatticeError('RPC_UNREACHABLE', 'The connection closed during a stream.', { cause: error }));

@@ -55,7 +55,7 @@ export class PeerLink {
   #dialling: Connection | undefined;
   #retry: Timer | undefined;
   #failures = 0;
-  /** Set between losing a connection and calling onDown. */
+  /** Set from losing a connection until onDown is called, while redials determine whether the peer's process is dead. */
   #verdict: { byRemote: boolean; timer: Timer } | undefined;
   #lastError: LatticeError | undefined;
   #isStopped = false;
@@ -68,7 +68,7 @@ export class PeerLink {
     this.#dial();
   }
 
-  /** No callbacks fire afterwards. Returns whether the peer was last reported as up. Idempotent. */
+  /** Closes the link; no callbacks fire afterwards. Returns whether the peer was last reported as up. Idempotent. */
   stop(): boolean {
     const wasUp = this.#session !== undefined || this.#verdict !== undefined;
     this.#isStopped = true;

@@ -15,7 +15,7 @@ export class RoundTrip {
     return this.#lastId;
   }
 
-  /** Returns false for an unknown ping id. */
+  /** Updates the round-trip time from a ping's reply. Returns false for an unknown ping id. */
   pong(id: number, nowMs: number): boolean {
     const sentAtMs = this.#sentAtMs.get(id);
     if (sentAtMs === undefined) return false;

@@ -62,7 +62,7 @@ export class ServedPeer {
     };
   }
 
-  /** onEnded is not called. Idempotent. */
+  /** Closes the connection without calling onEnded. Idempotent. */
   close(): void {
     this.#options.connection.close();
     this.#release();

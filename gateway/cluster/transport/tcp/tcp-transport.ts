@@ -40,7 +40,7 @@ export interface TcpTransportOptions {
   /** Port 0 picks a free one; see `address`. */
   listen: { host: string; port: number };
   clock: Clock;
-  /** For a gateway that shares its HLC with other components. Default: a private one on `clock`, whose rejections are logged. */
+  /** The hybrid logical clock, if the gateway shares it with other components. Default: a private one that logs rejected timestamps. */
   hlc?: HlcClock;
   random: Random;
   log: Logger;
@@ -91,7 +91,7 @@ export class TcpTransport implements Transport {
     );
     server.on('tlsClientError', (error, socket) => {
       this.#noteRejected(socket.remoteAddress, socketError(error, false));
-      // Node leaves the socket open after a handshake timeout.
+      // Destroy the socket, which Node leaves open after a handshake timeout.
       socket.destroy();
     });
     this.#pending = new PendingSockets(server, this.#limits.unauthenticatedMax, () => {

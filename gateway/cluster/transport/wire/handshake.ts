@@ -54,7 +54,7 @@ export function hello(
   return { type: 'hello', version: versions.min, versionMax: versions.max, ...own, to };
 }
 
-/** The listener's side. `objection` returns the reason why this connection may not act as the gateway it names. */
+/** Validates HELLO at the accepting end. `objection` returns why the peer may not use the identity that it claims, if it may not. */
 export function onHello(
   frame: HandshakeFrame,
   own: GatewayIdentity,
