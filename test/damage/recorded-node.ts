@@ -95,7 +95,7 @@ const publishReadings = (node: TestMesh, login: Login): Promise<void> =>
     LEVELS.map((level, at) => JSON.stringify({ level, ts: Date.now() - 600_000 + at * 1_000 })),
   );
 
-/** Publishes until the journal drops its first segment, so that accounts survive only in checkpoints and backup copies. */
+/** Publishes until the journal drops its first segment, so that accounts survive only in checkpoints and accounts.json. */
 async function rollJournalOver(node: TestMesh): Promise<void> {
   const { username, password } = node.endpoints;
   const { client } = await connectTo(node, { username, password });

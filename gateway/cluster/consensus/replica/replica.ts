@@ -85,7 +85,7 @@ export class Replica {
   #isActiveLeader = false;
   /** Whether a leadership transfer began in this term. If so, lease reads are unsafe: the target may be elected at any later time. */
   #mayBeSucceeded = false;
-  /** Term of the last known leader. Each later term counts as one failed election, for the election backoff. */
+  /** Term of the last known leader. The terms between it and the current one count as failed elections. */
   #settledTerm: number;
 
   /** `recovered` is the state read from disk. For a new group, it is a snapshot that lists the initial members. */
