@@ -23,7 +23,7 @@ export interface AccountSite {
   brokers: readonly { host: string; port: number }[];
 }
 
-/** Reads from the brokers, since the gateway's own directory can lag behind a change. */
+/** Lists the accounts as the brokers have them, since the gateway's own copy can lag behind a change. */
 export async function listAccounts(site: AccountSite): Promise<Output<typeof ADMIN.accounts, 'response'>> {
   const directory = new AccountDirectory(site.accounts);
   await withBrokers(site, (clients) =>

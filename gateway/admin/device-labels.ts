@@ -4,7 +4,7 @@ import { type DeviceLabel, type DeviceLabels, deviceLabelSchema } from '../../co
 import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 
-/** One key for each device of the site. */
+/** The KV key prefix for device labels, with one key for each device of the site. */
 const PREFIX = 'lattice/labels/devices/';
 /** The exclusive end of the PREFIX key range: '0' follows '/' in ASCII. */
 const END = 'lattice/labels/devices0';

@@ -27,7 +27,7 @@ export interface SiteInputsOptions {
   feed: Pick<FeedClient, 'request'>;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
-  /** Asks each gateway for the undecoded topics of its shards. Brokers cannot tell, for accounts that announce topics by discovery. */
+  /** Asks each gateway for the undecoded topics of its shards. Brokers cannot identify these for accounts that use discovery. */
   unreadAtGateways: (sampled: string | undefined) => Promise<UnreadList[]>;
   fieldsOf: DraftContext['fieldsOf'];
   explain: (message: { topic: string; payload: Buffer; account: string }, added: readonly InputRule[]) => Explanation;

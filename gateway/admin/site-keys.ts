@@ -14,7 +14,7 @@ import type { ADMIN } from './operations.ts';
 /** The operations that need the site key. A gateway performs them for a client that does not have the key. */
 export interface SiteKeys {
   publicKeys(): Promise<Output<typeof ADMIN.publicKeys, 'response'>>;
-  /** Without an issue number, the plain derived password. */
+  /** Derives a device's password. `issue` is the credential generation; without it, the result is the device's base password. */
   devicePassword(device: string, issue?: number): Promise<string>;
   signRelease(release: Output<typeof ADMIN.sign, 'body'>): Promise<Release>;
 }

@@ -3,7 +3,7 @@ import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { decryptDestinations } from './channels/index.ts';
 import { isSilenced, matches, type Report, type Rule } from './core/index.ts';
 
-/** After the outage, devices get their rule's duration to report again, but no longer than this. */
+/** After a broker outage, devices get their `silent` rule's duration to report again, but no longer than this. */
 const GRACE_MS_MAX = 900_000;
 
 /** Suppresses `silent` alerts while every broker is down, if `node down` rules already notify the same destinations. */

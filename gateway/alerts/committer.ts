@@ -3,7 +3,7 @@ import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
 import type { Mirror } from './mirror.ts';
 import { HEAD_KEY, type Head, put } from './records.ts';
 
-/** Computes KV writes from the local copy of the alert state (Mirror). It may modify `head`, which is committed with them. */
+/** Computes KV writes from the local copy of the alert state. It may modify `head`, the counters that are committed with them. */
 export type Change = (head: Head) => Operation[];
 
 /** Commits the leader's changes one at a time, each only if the state that it was computed from is still current. */

@@ -71,7 +71,7 @@ export class Engine {
   #isReporting = false;
   /** Callbacks that resume the idle loops. */
   readonly #sleepers: (() => void)[] = [];
-  /** End of the warm-up (monotonic), during which site conditions are not evaluated. */
+  /** The end of the warm-up (monotonic time), during which conditions such as `silent` and `node down` are not evaluated. */
   #warmMs = 0;
   #fullRoundMs = Number.NEGATIVE_INFINITY;
 
@@ -121,7 +121,7 @@ export class Engine {
     const isInUse = (): boolean => this.#isInUse();
     const hasUnsent = (): boolean => this.#writer.unsent > 0;
     const canLead = (): boolean => this.#isReporting && isInUse();
-    // Reports even without rules if there are peers, since a peer needs the report as soon as it sees the first rule.
+    // Sends status reports to peers even without rules, since a peer needs one as soon as it sees the first rule.
     const needsReport = (): boolean => {
       const isNeeded = isInUse() || this.gateways.length > 1;
       this.#isReporting &&= isNeeded;
@@ -180,7 +180,7 @@ export class Engine {
 
   #onMirrored(): void {
     this.#writer.forgetApplied();
-    // The watcher needs the current time before it evaluates the first rule.
+    // Ticks after a rule change, since the watcher needs the current time before it evaluates its first rule.
     if (this.#rulesVersion !== this.mirror.rulesVersion) this.#tick();
     this.#rulesVersion = this.mirror.rulesVersion;
     this.#wake();
@@ -237,7 +237,7 @@ export class Engine {
     const isFull = clock.monotonicMs() - this.#fullRoundMs >= INTERVAL_MS.fullRound;
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
     await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal).catch((error: unknown) => {
-      // Delivers only if the write itself was invalid. After any other error this gateway may no longer be the leader.
+      // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.
       if (codeOf(error) === 'COORDINATION_REJECTED') this.#dispatcher.poll(signal);
       throw error;
     });
@@ -248,7 +248,7 @@ export class Engine {
     const { clock, seenLagMs } = this.#options;
     if (step.cause === 'suspend' || Math.abs(step.byMs) < CLOCK_STEP_MS) return;
     this.#evaluator.clockStep = step;
-    // Pauses site conditions until the gateways have shifted their devices' last-seen times by the clock step.
+    // Pauses conditions such as `silent` until the gateways have shifted their devices' last-seen times by the clock step.
     this.#warmMs = Math.max(this.#warmMs, clock.monotonicMs() + STEP_SPREAD_MS + seenLagMs);
     this.#seenMs.clear();
   }

@@ -40,7 +40,7 @@ export interface EvaluatorOptions {
   nowMs: () => number;
 }
 
-/** The leader's round: steps each rule, and commits its new state together with the notifications that follow from it. */
+/** Runs on the leader: advances each rule's alerts, and commits the new state together with the resulting notifications. */
 export class Evaluator {
   /** Counts the breaches that were ignored because their rule already had ALERTS_PER_RULE_MAX alerts. */
   untracked = 0;

@@ -30,7 +30,7 @@ export class Mirror {
   readonly inbox = new Map<string, Map<string, InboxEntry>>();
   /** By device: the names of the rules for which it has a pending or firing alert. */
   readonly open = new Map<string, Set<string>>();
-  /** By key, oldest first. */
+  /** The alert history's events by KV key, oldest first. */
   readonly events = new Map<string, EventRecord>();
   /** The events that have not yet been delivered to all of their targets. */
   readonly queue = new Map<string, EventRecord>();

@@ -27,7 +27,7 @@ export interface QuorumAlarmOptions {
 export class QuorumAlarm {
   readonly #options: QuorumAlarmOptions;
   #lost: { atMs: number; sinceMs: number } | undefined;
-  /** By rule and target. */
+  /** The `firing` notifications already sent, by rule and destination. */
   readonly #sent = new Map<string, { firing: AlertNotification; target: Target }>();
   readonly #retryMs = new Map<string, number>();
 

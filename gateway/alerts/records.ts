@@ -6,7 +6,7 @@ import type { Alert, Alerts, Observation, Rule } from './core/index.ts';
 
 export const PREFIX = 'lattice/alerts/v1/';
 export const HEAD_KEY = `${PREFIX}head`;
-/** A rule's alerts are spread over this many values, so that each fits and all can change in one transaction. */
+/** A rule's alerts are spread over this many KV values, so that each fits the size limit and all fit in one transaction. */
 const BUCKETS = 16;
 
 export const ruleKey = (name: string): string => `${PREFIX}rules/${name}`;

@@ -7,10 +7,10 @@ import { type Report, reportSchema } from './core/index.ts';
 const CHANNEL = 'alert-reports';
 /** A gateway without a report this recent counts as down. */
 const FRESH_MS = 5_000;
-/** After a failover, pending alerts wait for the new shard owner: `afterCovered` once it has caught up, and `max` at most. */
+/** After a failover, pending alerts wait for the new shard owner: for `afterCovered` ms after it has caught up, and `max` at most. */
 const SETTLE_MS = { afterCovered: 3_000, max: 30_000 };
 
-/** The gateways' reports, exchanged on their own connections so that they arrive while the brokers are down. */
+/** The gateways' status reports for alerting. They use direct connections, so that they arrive while the brokers are down. */
 export class Reports {
   readonly #transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
   readonly #clock: Clock;

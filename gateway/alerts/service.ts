@@ -25,7 +25,7 @@ export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
 }
 
-/** `by` is the user, for the audit log. */
+/** The alert operations of the API. In each method, `by` is the user to record in the audit log. */
 export class AlertService {
   readonly engine: Engine;
   readonly #options: AlertServiceOptions;

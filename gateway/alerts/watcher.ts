@@ -29,7 +29,7 @@ type Metrics = Record<string, MetricValue>;
 interface Watched {
   rules: DeviceRules;
   index: RuleIndex;
-  /** The timestamp of its newest reading. */
+  /** The timestamp of the device's newest reading. */
   newestMs: number;
   /** The time of the device's last observation; strictly increasing. */
   observedMs: number;
@@ -51,7 +51,7 @@ export interface WatcherOptions {
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
 
-/** Evaluates the readings that this gateway ingests, and reports each level that differs from the site's alert state. */
+/** Evaluates the readings that this gateway ingests, and reports each breach or recovery that the site's alert state lacks. */
 export class Watcher {
   /** Devices whose latest live reading was too old to be evaluated. */
   readonly lagging = new Set<string>();
@@ -188,7 +188,7 @@ export class Watcher {
       if (value === undefined || (typeof value === 'number' && value > low && value < high)) continue;
       for (const rule of rules) this.#check(rule, device, watched, metrics, atMs, isLate);
     }
-    // A normal value matters only to the rules under which the device has an alert.
+    // Checks a normal value only against the rules under which the device has an alert, since it can only resolve those.
     if (mirror.open.size === 0 && writer.inFlight.size === 0) return;
     for (const names of [mirror.open.get(device), writer.inFlight.get(device)]) {
       for (const name of names?.keys() ?? []) {

@@ -32,7 +32,7 @@ export async function beginAudit(parts: AuditParts, request: FastifyRequest, det
   if (!entered.succeeded) throw new LatticeError('COORDINATION_REJECTED', 'The audit entry could not be written.');
   return async (error: unknown): Promise<void> => {
     const failure = { sequence: entered.entry.sequence, code: codeOf(error), reason: messageOf(error).slice(0, 500) };
-    // The user needs the original error, even if the audit write fails.
+    // Ignores a failed audit write, so that the user still gets the original error.
     await auditedTransaction(log, { act: `${act}.failed`, details: { ...failure, ...who } }).catch(() => {});
   };
 }

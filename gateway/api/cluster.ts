@@ -23,7 +23,7 @@ interface JobsApi {
   runNow(name: string): { startedAtMs: number };
 }
 
-/** Each is undefined on a gateway that does not run it. */
+/** The cluster services behind the API. Each is undefined on a gateway that does not run it. */
 export interface ClusterApi {
   time?: TimeService | undefined;
   shards?: ShardsApi | undefined;

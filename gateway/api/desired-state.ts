@@ -42,7 +42,7 @@ export function shadowRoutes(app: FastifyInstance, shadows: ShadowsApi): void {
       throw new LatticeError('SHADOW_UNKNOWN', `${site}/${device} has no shadow.`);
     });
     route(SHADOWS.update, async ({ params, user }, { body }) => {
-      // This also checks the limits that the schema cannot express.
+      // Parses the body again, to check the limits that the route's schema cannot express.
       const asked = parseShadowRequest(body);
       const document = await shadows.desire(params.site, params.device, asked, user);
       return asked.clientToken === undefined ? document : { ...document, clientToken: asked.clientToken };
@@ -51,6 +51,6 @@ export function shadowRoutes(app: FastifyInstance, shadows: ShadowsApi): void {
       shadows.settle(params.site, params.device, body.setting, body.value, user),
     );
   };
-  // Under a prefix, Fastify also accepts the path with a trailing slash.
+  // Registers the routes under a prefix, so that Fastify also accepts the path with a trailing slash.
   void app.register(plugin, { prefix: SHADOWS.get.path });
 }

@@ -31,7 +31,7 @@ export function keepSessions(app: FastifyInstance, state: SessionState): void {
     }
   });
   app.addHook('onSend', async (request, reply) => {
-    // The version names the gateways, so it is only for authenticated clients.
+    // Sends the version header only to authenticated clients, since it reveals the gateways' names.
     if (request.identity !== undefined) reply.header(VERSION_HEADER, state.version());
   });
 }

@@ -9,7 +9,7 @@ const FORMAT_BY_HOST = new Map<string, WebhookFormat>([
   ['hooks.slack.com', 'slack'],
   ['ntfy.sh', 'ntfy'],
 ]);
-/** Other 4xx statuses and redirects are permanent. */
+/** The 4xx statuses that are retried. Other 4xx statuses and redirects are permanent failures. */
 const RETRIED_STATUSES = [408, 425, 429];
 /** https://docs.ntfy.sh/publish/: tags that name an emoji are shown as one. */
 const NTFY = {

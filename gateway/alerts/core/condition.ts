@@ -84,7 +84,7 @@ export function isEquality(operator: Operator): boolean {
   return operator === '==' || operator === '!=';
 }
 
-/** Undefined if the value says nothing about the condition, as text does for `>`. */
+/** Compares a value with a rule's limit. Undefined if the two cannot be compared, such as text with `>`. */
 export function levelOf({ operator, limit }: Comparison, hysteresis: number, raw: MetricValue): Level | undefined {
   const value = comparable(raw);
   if (value === undefined) return undefined;
@@ -92,7 +92,7 @@ export function levelOf({ operator, limit }: Comparison, hysteresis: number, raw
   if (typeof value !== 'number' || typeof limit !== 'number') return undefined;
   const excess = operator.startsWith('>') ? value - limit : limit - value;
   if (excess > 0 || (excess === 0 && operator.endsWith('='))) return 'breach';
-  // The margin absorbs rounding, as in 0.3 - 0.1.
+  // Shrinks the hysteresis by a tiny margin to absorb floating-point rounding, as in 0.3 - 0.1.
   return -excess < hysteresis * (1 - 1e-9) ? 'band' : 'clear';
 }
 

@@ -11,7 +11,7 @@ import { CLOCK_STEP_MS, isSilenced, type Rule } from './rule.ts';
  * Devices that fire together form a group with one notification.
  */
 
-/** A change in the level of one device or node. */
+/** A change in whether a device or node breaches a rule's condition. */
 export interface Observation {
   device: string;
   /** `gone`: the device was removed. */
@@ -51,7 +51,7 @@ export interface Transition {
   /** Members of the group that are still firing. */
   remaining: number;
   isSilenced: boolean;
-  /** Sent because a silence ended; the history has this firing already. */
+  /** True if sent because a silence ended while the alert was firing. The history already has that firing. */
   isReminder: boolean;
 }
 
@@ -67,10 +67,10 @@ export interface Step {
 type Member = [device: string, alert: Alert];
 
 export const ALERTS_PER_RULE_MAX = 10_000;
-/** Limits one step's deferrable transitions, so that they fit one KV transaction together with the urgent ones. */
+/** Limit on the transitions in one step that can wait for the next, so that the whole step fits in one KV transaction. */
 const TRANSITIONS_MAX = 25;
 const GROUP_MIN = { silent: 3, other: 10 };
-/** A group stays open this long for devices that fire late, and waits this long for further recoveries. */
+/** For this long, devices that fire late still join an alert group, and a group waits for further recoveries before it notifies. */
 const GROUP_WINDOW_MS = 60_000;
 const OVER_KEPT_MS = 300_000;
 
@@ -106,7 +106,7 @@ function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
     ...alert,
     sinceMs: Math.min(sinceMs, nowMs),
     ...(firedAtMs !== undefined && { firedAtMs: Math.min(firedAtMs, nowMs) }),
-    // Closes the group's window, so that no new alert joins it.
+    // Backdates the alert's group beyond GROUP_WINDOW_MS, so that no new alert joins it.
     ...(group !== undefined && isFuture(group) && { group: Math.sign(group) * (nowMs - GROUP_WINDOW_MS - 1) }),
     ...(end !== undefined && { end: { ...end, atMs: Math.min(end.atMs, nowMs) } }),
   };

@@ -23,7 +23,7 @@ const FOR_MS: Partial<Record<Condition['kind'], number>> = {
 const HYSTERESIS = new Map(Object.entries({ temperature: 0.5, humidity: 2, pressure: 1, co2: 50 }));
 const DISK_HYSTERESIS = 2;
 const SILENT_MS_MIN = 1_000;
-/** A timestamp this far ahead was made before mesh time was set back. */
+/** A timestamp more than this far in the future is assumed to date from before mesh time was set back. */
 export const CLOCK_STEP_MS = 60_000;
 
 /** Fills in defaults. Throws ALERT_RULE_INVALID. */

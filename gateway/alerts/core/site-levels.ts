@@ -5,7 +5,7 @@ import { isAboutDevices, matches, type Rule } from './rule.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
 
-/** What each gateway sends the others every second. */
+/** The status report that each gateway sends to the others every second. */
 export const reportSchema = z.object({
   gateway: z.string(),
   /** The shards that this gateway owns and whose readings it has evaluated up to the present. */
@@ -26,11 +26,11 @@ export interface SiteView {
   reports: readonly Report[];
   /** When each device last sent a reading. */
   seenMs: ReadonlyMap<string, number>;
-  /** How far `seenMs` may be behind. */
+  /** The most by which the times in `seenMs` may lag behind the devices' latest readings. */
   seenLagMs: number;
   /** False just after a start, when gateways and devices have yet to connect. */
   isWarm: boolean;
-  /** Whether another rule reports the outage that silences this rule's devices. */
+  /** Whether a `silent` rule is suppressed, because a `node down` rule already reports the broker outage behind the silence. */
   isCovered: (rule: Rule) => boolean;
 }
 
@@ -94,7 +94,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
   return isWaiting ? recovered : [...recovered, ...due];
 }
 
-/** The level of each node that the condition applies to. A node with an undefined level keeps its alert state. */
+/** Evaluates a node condition such as `node down` for each node. A node whose level is undefined keeps its alert state. */
 export function nodeLevels(
   { condition, hysteresis }: Rule,
   { gateways, reports }: Pick<SiteView, 'gateways' | 'reports'>,

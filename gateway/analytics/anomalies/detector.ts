@@ -21,7 +21,7 @@ interface Watched {
 }
 
 const WATCHED = new Column<DeviceRow, Watched>(DeviceRow);
-/** Null for a metric that is not monitored. */
+/** Caches each series row's detector state; null for a metric that is not monitored. */
 const SERIES = new Column<SeriesRow, Series | null>(SeriesRow);
 
 const SERIES_PER_DEVICE_MAX = 256;
@@ -36,7 +36,7 @@ export class Detector {
   /** The per-device state lives here and series table rows only cache it, since `devicesMax` may exceed the table's size. */
   readonly #devices = new Map<string, Watched>();
   readonly #recorded = new SeriesTable();
-  /** Readings of devices beyond `devicesMax`. */
+  /** Counts the readings skipped because `devicesMax` devices were already monitored. */
   unwatched = 0;
   alerts = 0;
 

@@ -1,14 +1,14 @@
 import { type Forecast, isWarm, learn } from './forecast.ts';
 
 /**
- * Deviations from the forecast, in scales, that open an alert and that count as normal again. They are high because real sensor
- * noise has heavy tails.
+ * Distances from the forecast, in standard deviations, that open an alert and that count as normal again. They are high because
+ * real sensor noise has heavy tails.
  */
 const OPEN_DEVIATIONS = 12;
 const USUAL_DEVIATIONS = 6;
 /** Consecutive normal values that end an alert. */
 const USUAL_VALUES = 12;
-/** After this many values, the anomaly is accepted as the new normal. */
+/** After an alert has lasted this many values, the anomaly is accepted as the new normal. */
 const ALERT_VALUES_MAX = 240;
 
 export interface Series extends Forecast {

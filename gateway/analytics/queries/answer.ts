@@ -27,7 +27,7 @@ export type Row = Partial<Record<Group, string>> & {
 
 export interface Answer {
   rows: Row[];
-  /** Rows beyond ROWS_MAX. */
+  /** The number of rows omitted because of ROWS_MAX. */
   omitted: number;
   /** Mesh time of the query. */
   atMs: number;

@@ -15,7 +15,7 @@ export interface SummaryKind<T> {
   decode(bytes: unknown): T | undefined;
 }
 
-/** Undefined for an invalid cell. */
+/** The time window that a CRDT cell holds; undefined if the cell is invalid. */
 export function windowOfCell({ window: place, value }: Pick<WindowCell, 'window' | 'value'>): Window | undefined {
   const cell = split(value);
   return cell && windowAt(place, cell.nth);
@@ -25,7 +25,7 @@ export function summaryOfCell<T>(kind: SummaryKind<T>, { value }: Pick<WindowCel
   return kind.decode(split(value)?.summary);
 }
 
-/** Merges a summary into this replica's cell for the window. Mutates `summary`. */
+/** Merges a summary into this replica's CRDT entry for the time window. Mutates `summary`. */
 export function addToCell<T extends Summary<T>>(
   kind: SummaryKind<T>,
   cells: WindowCells,

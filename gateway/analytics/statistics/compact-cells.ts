@@ -4,7 +4,7 @@ import { ALL_READINGS, changeCells, countedCells, SERIES, seriesOf, windowCells 
 import { Devices, Numbers, type Summary } from './summaries.ts';
 import { COARSE_KEPT_MS, COARSE_MS, coarserOf, isExpired } from './windows.ts';
 
-/** Merges this replica's aged cells into coarser ones and deletes expired cells, so that the state does not grow over time. */
+/** Merges this replica's old one-minute windows into ten-minute ones and deletes expired ones, so that the CRDT state stays bounded. */
 export function compactCells(shared: Pick<SharedState, 'doc' | 'state'>, nowMs: number): void {
   const { replica } = shared.state;
   for (const { key } of [...shared.state.docs(SERIES)]) {

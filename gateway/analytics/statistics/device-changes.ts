@@ -32,7 +32,7 @@ export class DeviceChanges {
   readonly #free: number[] = [];
   /** Oldest first. */
   #snapshots: Snapshot[] = [];
-  /** Values skipped because of FOLLOWED_MAX. */
+  /** Counts the values skipped because FOLLOWED_MAX device metrics were already tracked. */
   unfollowed = 0;
 
   note(row: SeriesRow, shard: number, value: number, nowMs: number): void {

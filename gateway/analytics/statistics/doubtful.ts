@@ -1,11 +1,11 @@
 import type { Shape } from '../../series/index.ts';
 
-/** Limit on held readings. Beyond it, the oldest is counted or discarded without waiting for the other gateways' progress. */
+/** Limit on readings held back because another gateway may have counted them. Beyond it, the oldest is decided without waiting. */
 const DOUBTFUL_MAX = 20_000;
 /** Allows for clock skew and different delivery delays between gateways. */
 const SLACK_MS = 100;
 
-/** A reading's receive time, or `recovered` if it was buffered before this gateway restarted. */
+/** Why a reading may be counted twice: it arrived at `receivedMs` around a shard move, or was `recovered` after a restart. */
 export type Doubt = { receivedMs: number } | 'recovered';
 
 /** The part of a reading that statistics need, copied out of its batch. */
@@ -30,7 +30,7 @@ export interface DoubtfulOptions {
   othersMs: (shard: number) => number;
   /** The receive time of the shard's newest reading that this gateway had counted before its restart. */
   ownMs: (shard: number) => number;
-  /** `receivedMs` is 0 for a recovered reading. */
+  /** Adds a reading to the statistics. `receivedMs` is 0 for a reading that was recovered from the buffer after a restart. */
   count: (reading: HeldReading, receivedMs: number) => void;
 }
 

@@ -29,7 +29,7 @@ import { type Window, windowOf } from './windows.ts';
 /** How often statistics are written to the CRDT state. After a crash, up to this interval is left for other gateways to count. */
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
-/** A progress mark this far ahead of a new receive time dates from before mesh time was set back, and is replaced. */
+/** If a shard's counted-up-to time is this far ahead of a new receive time, mesh time was set back, and that time is replaced. */
 const SET_BACK_MS = 3_600_000;
 /** An idle gateway still flushes this often, so that its saved buffer position does not expire. */
 const IDLE_FLUSH_MS = 3_600_000;
@@ -51,7 +51,7 @@ export interface GathererOptions {
   position: () => number;
   /** True if the site has no other gateway. Stall detection is then off, since no shard can move. */
   isAlone?: boolean;
-  /** True if no other gateway reads these statistics. Flushes are then skipped while idle, since none would suspect an outage. */
+  /** True if no other gateway reads these statistics. Idle flushes, which only show that this gateway is alive, are then skipped. */
   isUnobserved?: boolean;
 }
 
@@ -159,7 +159,7 @@ export class Gatherer {
     if (readings > 0) this.add(site, 'readings', readings);
   }
 
-  /** Advances the shard's progress mark, which other gateways read to avoid double counting. */
+  /** Advances the receive time up to which the shard is counted, which other gateways read to avoid double counting. */
   #noteThrough(shard: number, receivedMs: number): void {
     const { throughMs } = this.#counted;
     const knownMs = throughMs[shard] as number;
@@ -181,7 +181,7 @@ export class Gatherer {
     this.#changes.forget(shards);
   }
 
-  /** Writes this replica's cells. Skipped while the state is merging a large delta, which forbids writes. */
+  /** Writes this gateway's statistics to the CRDT state. Skipped while that state is merging a large delta, which forbids writes. */
   flush(): void {
     const { shared, clock, position } = this.#options;
     if (!shared.isWhole) return;
@@ -224,7 +224,7 @@ export class Gatherer {
     compactCells(shared, nowMs);
   }
 
-  /** The reading's values begin at `values[at]`. */
+  /** Adds one reading to the statistics. Its values begin at `values[at]`. */
   #count(shape: Shape, shard: number, tsMs: number, values: Float64Array, at: number, nowMs: number): void {
     const window = windowOf(tsMs, nowMs, this.#window);
     if (window === undefined) {
@@ -276,7 +276,7 @@ export class Gatherer {
     else this.#write(write);
   }
 
-  /** A refused write affects only the statistics; the readings are still stored. */
+  /** Runs a CRDT write and logs the first of consecutive failures. Only the statistics are affected; readings are still stored. */
   #write(write: () => void): void {
     try {
       write();

@@ -20,7 +20,7 @@ type Shared = Pick<SharedState, 'doc'>;
 
 export const seriesKey = (site: string, metric: string): string => `${site}/${metric}`;
 
-/** Undefined for the gateways' progress document. */
+/** Splits a statistics document's key into site and metric. Undefined for the document that holds the gateways' progress. */
 export function seriesOf(key: string): { site: string; metric: string } | undefined {
   const slash = key.indexOf('/');
   return slash < 0 ? undefined : { site: key.slice(0, slash), metric: key.slice(slash + 1) };

@@ -57,7 +57,7 @@ export class Numbers implements Summary<Numbers> {
   }
 
   #addAll(sum: number, min: number, max: number): void {
-    // Clamped, since Infinity cannot be encoded.
+    // Clamps the sum, since Infinity cannot be encoded.
     this.sum = Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, this.sum + sum));
     this.min = Math.min(this.min, min);
     this.max = Math.max(this.max, max);

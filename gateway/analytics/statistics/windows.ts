@@ -32,7 +32,7 @@ export function isExpired({ startMs, spanMs }: Window, nowMs: number): boolean {
   return startMs + spanMs <= nowMs - COARSE_KEPT_MS;
 }
 
-/** Ring sizes, each larger than the number of windows kept. */
+/** The ring of reusable CRDT keys for each window size. Each ring has more keys than the number of windows kept. */
 const PLACES = { m: { spanMs: FINE_MS, count: 128 }, t: { spanMs: COARSE_MS, count: 256 } } as const;
 
 /** The window's number since 1970. */

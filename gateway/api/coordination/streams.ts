@@ -27,7 +27,7 @@ export async function* watchLines(
   const ended = new AbortController();
   const any = AbortSignal.any([signal, ended.signal]);
   try {
-    // A linearizable read, so that the watch starts after every acknowledged change.
+    // Finds the start revision with a linearizable read, so that the watch starts after every acknowledged change.
     const first = fromRevision ?? (await coordinator.range({ key: ' ' }, { signal: any })).revision + 1;
     const batches = coordinator.watch(range, { fromRevision: first, signal: any })[Symbol.asyncIterator]();
     yield { type: 'watching', fromRevision: first };

@@ -97,7 +97,7 @@ export class Artifacts {
     return this.#catalogue.get(name, version);
   }
 
-  /** The under-replicated chunks, which an upload must send. */
+  /** Returns those of the chunks that have too few replicas, which an upload must therefore send. */
   async lacking(chunks: readonly string[]): Promise<string[]> {
     this.#reconciler.noteAsked(chunks);
     const { gateways, config, own } = this.#options;
@@ -203,7 +203,7 @@ export class Artifacts {
     return (await Promise.all(asked)).flat();
   }
 
-  /** The likeliest holders first, other sites last. */
+  /** The peers to ask for a chunk: its likeliest holders first, and other sites' gateways last. */
   #inOrder(chunk: string): PeerId[] {
     const peers = rendezvousOrder(chunk, this.#exchange.peersUp());
     return [...peers.filter((peer) => !peer.includes('/')), ...peers.filter((peer) => peer.includes('/'))];

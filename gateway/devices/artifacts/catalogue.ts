@@ -12,7 +12,7 @@ import { readCommitted, type SiteGroup, unlocked } from '../../cluster/transacti
 import { RELEASES_PREFIX, unchanged } from '../desired-config/index.ts';
 
 const VERSION_DIGITS = 10;
-/** Per site. Every gateway keeps each artifact's chunk hashes in memory. */
+/** Limit on artifacts per site, since every gateway keeps each artifact's chunk hashes in memory. */
 const ARTIFACTS_MAX = 100;
 
 const prefixOf = (site: string): string => `${RELEASES_PREFIX}artifacts/${site}/`;

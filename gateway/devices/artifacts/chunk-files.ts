@@ -40,7 +40,7 @@ export class ChunkFiles {
     await makePrivateDirectory(directory);
     const sizes = new Map<string, number>();
     for (const name of await readdir(directory)) {
-      // Left by an interrupted write.
+      // Deletes temporary files left by an interrupted write.
       if (name.endsWith('.tmp')) await removeIfThere(join(directory, name));
       else if (CHUNK_NAME.test(name)) sizes.set(name, (await stat(join(directory, name))).size);
     }

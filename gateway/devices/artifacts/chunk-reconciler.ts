@@ -31,7 +31,7 @@ export class ChunkReconciler {
   readonly #options: ChunkReconcilerOptions;
   /** Unreferenced chunks, and when each was first seen. */
   readonly #orphans = new Map<string, number>();
-  /** The inputs of the last pass that had no work. Saves planning, which costs a hash per chunk and gateway. */
+  /** A fingerprint of the inputs of the last pass that had no work, used to skip planning, which hashes each chunk and gateway. */
   #settled: string | undefined;
   #timer: Timer | undefined;
   #looking: Promise<void> | undefined;

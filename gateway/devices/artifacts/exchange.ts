@@ -12,11 +12,11 @@ import { PeerQueues } from './peer-queues.ts';
 /* Chunk transfer between gateways. Requests are RPCs; chunks are streamed, so that they do not block other frames. */
 
 const CHANNEL = ARTIFACT_CHANNELS.chunks;
-/** Chunks per request. */
+/** Limit on the chunk hashes in one request. */
 const ASKED_MAX = 512;
 const ASK_TIMEOUT_MS = 10_000;
 const SEND_TIMEOUT_MS = 30_000;
-/** A connection allows four concurrent streams, which other services need too. */
+/** Limit on concurrent chunk transfers per peer. A connection allows four streams, which other services need too. */
 const IN_FLIGHT_PER_PEER_MAX = 2;
 
 /** Asks which chunks the peer has. With `isRead`, it verifies them first. */

@@ -21,7 +21,7 @@ export class PeerQueues {
     try {
       return await work();
     } finally {
-      // The next waiter inherits the slot.
+      // Passes the permit directly to the next waiter, if there is one.
       const next = this.#waiting.get(peer)?.shift();
       if (next !== undefined) next();
       else this.#busy.set(peer, (this.#busy.get(peer) ?? 1) - 1);

@@ -16,7 +16,7 @@ export interface ChunkPlanInput {
 
 export interface ChunkPlan {
   missing: string[];
-  /** Can be deleted once all `holders` have them. */
+  /** Chunks that this gateway holds but is not assigned. Each can be deleted once all its `holders` have it. */
   surplus: { chunk: string; holders: string[] }[];
   /** Chunks of no artifact: it was removed, or is still being uploaded. */
   orphans: string[];

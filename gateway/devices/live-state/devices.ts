@@ -65,7 +65,7 @@ export class SharedDevices {
     }
   }
 
-  /** The entry's values and last-seen time may lag behind the registry's; see `complete`. */
+  /** A device's entry in the CRDT state. Its values and last-seen time may lag behind the local registry's; `complete` merges both. */
   get(site: string, device: string): DeviceEntry | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
     return doc && entryOf(doc);

@@ -2,10 +2,10 @@ import { type CountedIssue, countedIssueSchema, type NormalReading } from '../..
 import type { StateValue } from '../../cluster/crdt/index.ts';
 import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, ROLE_PREFIX, UNIT_PREFIX } from './places.ts';
 
-/** Per device; at the limit the least recent field is dropped. */
+/** Limit on the field issues kept per device; at the limit, the least recent is dropped. */
 const ISSUES_MAX = 20;
 const TEXT_LENGTH_MAX = 200;
-/** Pending field notes are written immediately when this many devices have them. */
+/** Pending units, labels and issues are written to the CRDT state immediately once this many devices have some. */
 const PENDING_MAX = 10_000;
 const issuesSchema = countedIssueSchema.array();
 

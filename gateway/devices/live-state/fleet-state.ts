@@ -267,7 +267,7 @@ export class FleetState {
   #tellPeers(): void {
     const { name, otherSites } = this.#options;
     const others = this.#members.filter((member) => member !== name);
-    // The peers that must acknowledge changes are unknown until the membership has loaded.
+    // Sets the peers only once the membership has loaded; until then it is unknown who must acknowledge changes.
     if (this.#members.length > 0) this.shared.setPeers(this.#peers(), [...others, ...otherSites.map(siteName)]);
   }
 

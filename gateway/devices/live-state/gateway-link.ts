@@ -21,7 +21,7 @@ export interface GatewayLinkOptions {
 export class GatewayLink {
   readonly #options: GatewayLinkOptions;
   readonly #stops: (() => void)[] = [];
-  /** Peers with a stream in progress. A further large message waits for the peer's next request. */
+  /** Peers to which a large message is being streamed. Another large message is not sent until the peer requests it again. */
   readonly #streaming = new Set<string>();
 
   constructor(options: GatewayLinkOptions) {

@@ -3,9 +3,9 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { DEVICES, metricOf } from './places.ts';
 
-/** Only devices with fewer names than this may use the second half of the fleet's budget. */
+/** Only devices with fewer metric names than this may add names once the fleet has used half of its limit on names. */
 const SMALL_DEVICE_NAMES = 64;
-/** Names that other gateways add or remove are noticed after this time. */
+/** The fleet's metric names are recounted this often, to notice those that other gateways add or remove. */
 const RECOUNT_MS = 10_000;
 
 type Doc = ReturnType<SharedState['state']['doc']>;

@@ -9,7 +9,7 @@ export const AVAILABILITY_LEAF = '=availability';
 export const SEEN_LEAF = '=seen';
 export const INPUT_LEAF = '=input';
 export const ISSUES_LEAF = '=issues';
-/** Which sensor has which field; see core/inputs/names.ts. */
+/** Maps each of the device's sensors to its assigned field name; see core/inputs/names.ts. */
 export const NAMES_LEAF = '=names';
 export const UNIT_PREFIX = '=u.';
 export const LABEL_PREFIX = '=l.';

@@ -9,7 +9,7 @@ const COLLECTION = 'input';
 /** Limit on declarations per device or hub. Each takes two CRDT fields: its value and its history. */
 const DECLARATIONS_PER_SCOPE_MAX = 8_192;
 const HISTORY_LEAF = `=${HISTORY_PREFIX}`;
-/** After these timeouts ingestion continues, so that a failing disk or hung peer does not block readings. */
+/** How long ingestion waits for declarations to reach the disk and the peers, so that a failing disk or hung peer blocks no readings. */
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 
 function placeOf(scope: string, name: string): Place {
@@ -18,7 +18,7 @@ function placeOf(scope: string, name: string): Place {
   return { collection: isOfDevice ? DEVICES : COLLECTION, key, leaf: `=${name}` };
 }
 
-/** Keeps declarations in the gateways' CRDT state, so that they survive a restart and follow a shard to its next owner. */
+/** Keeps what devices declare (units, discovery data) in the CRDT state, so that it survives restarts and shard moves. */
 export class SharedStore implements DeclarationStore {
   revision = 0;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -71,7 +71,7 @@ export class SharedStore implements DeclarationStore {
     this.#isUnsaved = true;
   }
 
-  /** A gateway that was down lacks declarations. Returns a promise if decoding must wait for it to catch up. */
+  /** Returns a promise if decoding third-party messages must wait for declarations that this gateway missed while it was down. */
   ready(messages: FeedMessages): Promise<void> | undefined {
     if (this.#opened?.isCatchingUp !== true) return undefined;
     return [...messages].every(({ topic }) => topic.startsWith('mesh/')) ? undefined : this.#opened.caughtUp();
@@ -93,7 +93,7 @@ export class SharedStore implements DeclarationStore {
     return this.#shared.flushed(TIMEOUT_MS.disk).catch(() => {});
   }
 
-  /** At the limit, first deletes the histories of deleted declarations. */
+  /** At the limit on declarations, deletes the histories of deleted ones. Throws STATE_FULL if the limit is still reached. */
   #makeRoom(key: string): void {
     const doc = this.#shared.state.doc(COLLECTION, key);
     if (doc === undefined || doc.size < 2 * DECLARATIONS_PER_SCOPE_MAX) return;

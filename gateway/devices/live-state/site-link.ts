@@ -33,8 +33,8 @@ interface Other {
   /** The outgoing multi-part message; one at a time. */
   transfer: { id: Buffer; parts: Transfer } | undefined;
   /**
-   * The site sent a request during the transfer. The next multi-part message must answer a new request, since any other may
-   * depend on deltas that the site lacks.
+   * Whether the other site requested a sync during the transfer. The next multi-part message must answer a new request, since any
+   * other may depend on deltas that the site lacks.
    */
   hasAsked: boolean;
   /** An oversized delta was logged already; the site keeps requesting it. */
@@ -164,7 +164,7 @@ export class SiteLink {
     this.#options.publish(topic, seal(key, direction, Buffer.concat([head, bytes])));
   }
 
-  /** Whether this is a request during a transfer, whose large response would be built only to be skipped. */
+  /** Whether this sync request arrived during a transfer. It is then ignored, as its large response could not be sent yet. */
   #isTooEarly(other: Other, message: SyncMessage): boolean {
     if (message.type !== 'digest' || !message.wantsReply) return false;
     other.hasAsked = other.transfer !== undefined;

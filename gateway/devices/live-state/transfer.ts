@@ -60,7 +60,8 @@ export class Transfer {
   acknowledge(part: number, there: number): void {
     const sent = this.#inFlight.get(part);
     if (sent !== undefined) {
-      // The site has a new leader, which lacks the earlier parts and will request the message itself.
+      // Aborts if the receiver's count has not grown: the site has a new leader, which lacks the earlier parts and will ask
+      // again.
       if (there <= sent.arrivedBefore) {
         this.#end(false);
         return;
@@ -79,7 +80,7 @@ export class Transfer {
     this.#inFlight.delete(part);
     this.#arrived++;
     this.#arrivedMs = this.#options.clock.monotonicMs();
-    // Karn's rule: the round trip of a retransmitted part is ambiguous.
+    // Takes no round-trip sample from a retransmitted part, since it would be ambiguous (Karn's rule).
     if (isAgain) return;
     this.#timeoutMs = Math.min(Math.max(2 * (this.#arrivedMs - atMs), TIMEOUT_MS_MIN), TIMEOUT_MS_MAX);
     const overtaken = [...this.#inFlight].filter(([, other]) => other.nth + OVERTAKEN_MAX < nth);

@@ -44,7 +44,7 @@ export interface AuditNotesOptions {
   log: Logger;
 }
 
-/** Turns a site's notes into audit entries. Runs on the leader; concurrent instances are safe. */
+/** Turns the outbox records of multi-site changes into audit entries. Runs on the leader; concurrent instances are safe. */
 export class AuditNotes {
   readonly #options: AuditNotesOptions;
   #timer: Timer | undefined;

@@ -4,7 +4,7 @@ import { defineMethod } from '../../cluster/transport/rpc/index.ts';
 
 /* RPC methods for multi-site changes. Any gateway of a site can serve them. */
 
-/** Keys per read. A value has at most 256 KiB, and a frame 8 MiB. */
+/** Limit on keys per remote read. A value has at most 256 KiB, and a frame 8 MiB. */
 export const RANGE_LIMIT_MAX = 100;
 
 const keyValueSchema = z.object({

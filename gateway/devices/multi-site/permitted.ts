@@ -19,9 +19,9 @@ const LOCKS = lockKey('');
 /** Throws COORDINATION_REJECTED if another site may not access the range. */
 export function checkRange(range: KeyRange, prefixes: readonly string[] = READABLE): void {
   const ends = 'key' in range ? [range.key] : 'prefix' in range ? [range.prefix] : [range.from, range.to];
-  // Every key between two keys with a common prefix has that prefix too.
+  // Checks only the range's ends, since every key between two keys with a common prefix has that prefix too.
   if (!prefixes.some((prefix) => ends.every((end) => end.startsWith(prefix)))) refuse(ends.join(' to '));
-  // A lock blocks local writes, so the locked key must be permitted too.
+  // For a lock's key, also checks the key that it locks, since a lock blocks local writes.
   for (const end of ends) if (end.startsWith(LOCKS)) checkChanged(end.slice(LOCKS.length));
 }
 

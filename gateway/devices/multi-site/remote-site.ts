@@ -114,7 +114,7 @@ export class RemoteSite implements SiteGroup {
     }
   }
 
-  /** Aborts as soon as the gateway disconnects. */
+  /** Calls one gateway of the remote site, and aborts as soon as that gateway disconnects. */
   async #askOne<Request extends z.ZodType, Reply extends z.ZodType>(
     at: number,
     method: Method<Request, Reply>,

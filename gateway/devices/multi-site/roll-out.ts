@@ -96,7 +96,8 @@ async function overSites(options: RollOutOptions, changes: readonly DeviceChange
       const devices = planned.flatMap((one) => one.devices);
       if (planned.every(({ change: { operations } }) => operations.length === 0)) return { devices, pendingSites: [] };
       if (!isEntered) {
-        // Audited only now: a rollout retries every few seconds while a site is down, and would flood the audit log.
+        // Writes the audit entry only after all sites have responded: a rollout retries while a site is down, and would flood the
+        // log.
         await enter(options, changes);
         isEntered = true;
         retryUntilMs = clock.monotonicMs() + RETRY_WITHIN_MS;
@@ -162,7 +163,7 @@ async function plan(
   };
 }
 
-/** The first site decides a two-phase commit, so it should be the local one. */
+/** Sorts the local site's changes first, since the first site decides a two-phase commit. */
 function ownSiteFirst(changes: readonly DeviceChange[], ownSite: string): DeviceChange[] {
   return changes.toSorted((a, b) => Number(b.site === ownSite) - Number(a.site === ownSite));
 }

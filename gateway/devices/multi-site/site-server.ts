@@ -30,7 +30,7 @@ export function serveSite(rpc: Rpc, group: SiteGroup, callers: ReadonlySet<PeerI
   };
 }
 
-/** Includes the peer's name, so that no peer can use another's request ids. At most 64 characters. */
+/** The client id for deduplication, at most 64 characters. It covers the peer's name, so no peer can use another's request ids. */
 function clientOf(peer: PeerId, client: string): string {
   return `site-${createHash('sha256').update(`${peer} ${client}`).digest('base64url')}`;
 }

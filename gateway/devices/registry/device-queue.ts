@@ -2,7 +2,7 @@ import type { LiveDevice } from './live-device.ts';
 
 /** Each queue's bit in `LiveDevice.queues`. */
 const BITS = { announce: 1, state: 2, stale: 4, save: 8, deferred: 16 } as const;
-/** Twice the registry's limit. At this length, devices that have left the registry are dropped. */
+/** At this queue length (twice the registry's limit), devices that have left the registry are dropped from the queue. */
 const LENGTH_MAX = 40_000;
 
 /** Changed devices, first in, first out, each at most once. Adding one that already waits costs a bit test. */

@@ -2,7 +2,7 @@ import type { DeviceMeta, NormalReading } from '../../../core/protocol/index.ts'
 import { Column, DeviceRow, FLAGS, type ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
 import { CHANGE, type DeviceEntry, LiveDevice } from './live-device.ts';
 
-/** Device names are unbounded input. Beyond this limit, the longest-silent devices are evicted. */
+/** Limit on tracked devices, since clients can invent any number of names. Beyond it, the longest-silent devices are evicted. */
 const DEVICES_MAX = 20_000;
 const EVICTED_AT_ONCE = 1_000;
 
@@ -82,7 +82,7 @@ export class DeviceRegistry {
     this.#limit();
   }
 
-  /** Whether the device has used all of the reading's names before. */
+  /** Whether the device has already reported all of the reading's metric names. */
   knowsNames(site: string, device: string, { metrics, unavailable, texts }: NormalReading): boolean {
     const known = this.find(site, device);
     if (known === undefined || unavailable !== undefined || texts !== undefined) return false;
@@ -141,7 +141,7 @@ export class DeviceRegistry {
     this.#table.delete(row);
   }
 
-  /** Evicts many at once: with more devices than there is room for, each reading would otherwise sort the table. */
+  /** Evicts the longest-silent devices beyond the limit, many at once so that the table is not sorted for every new device. */
   #limit(): void {
     const excess = this.#table.size - DEVICES_MAX;
     if (excess <= 0) return;

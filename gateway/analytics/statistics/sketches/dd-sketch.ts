@@ -19,7 +19,7 @@ const NEAR = { afterValues: 256, bins: 512 };
  */
 export class DdSketch {
   readonly #bins = new Map<number, number>();
-  /** Counts that are not in `#bins` yet, from bin `#nearFrom` on. */
+  /** Counts for consecutive bins starting at `#nearFrom`, which are not yet merged into `#bins`. */
   #near: Uint32Array | undefined;
   #nearFrom = 0;
   #count = 0;
