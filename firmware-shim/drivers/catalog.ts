@@ -182,7 +182,7 @@ export function overlayOf(name: string): string | undefined {
   return overlay === null ? undefined : (overlay ?? `i2c-sensor,${name}`);
 }
 
-/** The model with this sysfs `name`. hdc100x and si7020 use their bus address as the name; both follow the ABI. */
+/** The model with this sysfs `name`. hdc100x and si7020 use their bus address as the name, so they are not found; both follow the kernel's IIO ABI. */
 export function findModel(subsystem: SensorModel['subsystem'], sysfsName: string): SensorModel | undefined {
   const name = sysfsName.replace(/@.*/, '');
   return Object.entries(SENSOR_MODELS).find(

@@ -11,7 +11,7 @@ export function offsetTo1970Ms(): number {
 }
 
 /**
- * The system clock of one simulated machine, by libfaketime (the `faketime` peer). Processes that run with `env` see the real time
+ * The system clock of one simulated machine, by libfaketime (Debian's `faketime`). Processes that run with `env` see the real time
  * plus an offset, and a new offset within 2 s. Their monotonic clock stays real.
  *
  *     const clock = new FakeClock(-3 * HOUR_MS);

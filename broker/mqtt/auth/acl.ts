@@ -211,7 +211,7 @@ function expand(pattern: string, { identity, clientId }: AclSources, isDeny: boo
   return isVoid || entersMesh ? [] : [filter];
 }
 
-/** Grants cover control topics only explicitly: a read filter must begin with mesh/v1/, and a publish filter must name the kind. */
+/** Grants cover control topics only explicitly: a read filter must begin with mesh/v1/, and a publish filter must name the last level, such as `cmd`. */
 function granted(filter: string, access: Access): Entry {
   const reachesControl = access === 'publish' ? CONTROL_TOPIC.test(filter) : filter.startsWith(MESH_PREFIX);
   const reachesAlerts = access === 'subscribe' && filter.startsWith(ALERT_TOPIC_PREFIX);

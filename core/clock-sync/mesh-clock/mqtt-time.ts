@@ -2,7 +2,7 @@ import { decodeTimeAnswer, encodeTimeQuestion } from '../mesh-time/index.ts';
 import { FollowedClock, type FollowedClockOptions } from './followed-clock.ts';
 
 export interface MqttTimeOptions extends Omit<FollowedClockOptions, 'ask'> {
-  /** Publishes at QoS 0 to the `time` topic of the device named in `servers`. */
+  /** Publishes a request at QoS 0. `server` is an entry of `servers`: the id of the requesting device, whose `time` topic is used. */
   publish: (server: string, payload: string) => void;
 }
 

@@ -297,7 +297,7 @@ function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
   }
 }
 
-/** Commits the changes in one durable transaction, and renews the copy if possible. If it throws, nothing has changed. */
+/** Commits the changes in one durable transaction, and refreshes the mirror file if possible. If it throws, nothing has changed. */
 export function changeCatalogue(path: string, changes: readonly CatalogueChange[]): void {
   if (changes.length === 0) return;
   const key = keyFor(path);

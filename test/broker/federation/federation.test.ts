@@ -22,7 +22,7 @@ describe('two brokers', () => {
     expect(a.deliveries).toEqual([{ topic: 'cmd/d1', payload: 'restart', qos: 2, origin: 'b' }]);
     expect(linkOf(fa, 'b')).toMatchObject({ state: 'up', backlogMessages: 0, dropped: 0, duplicates: 0, sent: 50 });
     expect(linkOf(fb, 'a')).toMatchObject({ received: 50, sent: 1 });
-    // A loopback round trip can fit into one step of the clock. neighbour.test.ts checks the exact value.
+    // A loopback round trip can be shorter than the clock's resolution, and read 0. neighbour.test.ts checks the exact value.
     await eventually(() => expect(linkOf(fa, 'b').roundTripMs).toBeTypeOf('number'));
     expect(a.journal.nextPosition).toBe((await a.journal.cursor('to-b')).position);
   });
