@@ -28,7 +28,10 @@ import {
 
 /** Limit on undelivered events, which are kept even beyond the history's limit. Above it, the oldest is dropped. */
 const QUEUE_MAX = 5_000;
-/** Limits per commit. With at most 16 state buckets and 52 transitions, a commit stays within the 128-operation limit. */
+/**
+ * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 52 alert transitions,
+ * a commit stays within the KV store's limit of 128 operations.
+ */
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
 
 export interface EvaluatorOptions {
@@ -51,7 +54,10 @@ export class Evaluator {
     this.#options = options;
   }
 
-  /** Without `site`, evaluates only the rules with new observations. Rejects with the committer's errors. */
+  /**
+   * Evaluates the alert rules once; without `site` (gateway reports and devices' last-seen times), only the rules with new
+   * observations. Rejects if a commit fails.
+   */
   async round(site: SiteView | undefined, isSettled: boolean, signal: AbortSignal): Promise<void> {
     const { mirror, committer } = this.#options;
     const names = new Set(mirror.inbox.keys());

@@ -18,7 +18,7 @@ import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } fr
 import { type WarningSources, warningsOf } from './warnings.ts';
 
 const NO_QUORUM = 'The gateways have no quorum: the state shown may be outdated, and notifications are delayed.';
-/** A new rule is checked against the latest values of devices that have reported this recently. */
+/** A new rule is checked against a device's latest values only if the device was last seen within this time. */
 const LATEST_AGE_MS_MAX = 300_000;
 
 export interface AlertServiceOptions extends EngineOptions {

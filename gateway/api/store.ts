@@ -15,7 +15,7 @@ import { router } from './router.ts';
 const DAY_MS = 86_400_000;
 /** VictoriaMetrics' default, for a store that does not report its retention. */
 const ASSUMED_RETENTION_MS = 31 * DAY_MS;
-/** How far around the present to search for probes: longer than a probe's timeout plus the expected clock skew. */
+/** How far around now to search for readings of synthetic test devices: longer than a test's timeout plus the expected clock skew. */
 const PROBE_WINDOW_MS = 15 * 60_000;
 
 /** Store queries for `status` and `doctor`, which then need neither the store's credentials nor its query language. */

@@ -37,7 +37,7 @@ export interface TimeSeriesStore {
   ensureDatabase(): Promise<void>;
 
   close(): Promise<void>;
-  /** Whether a point that was rejected for this reason must not be written again, although `write` might accept it. */
+  /** Whether a dead letter that was rejected for this reason must not be replayed, even though `write` might now accept it. */
   stillRejects?(reason: string): Promise<boolean>;
 }
 
@@ -61,10 +61,10 @@ export interface FlushState {
 export type Rewrites = 'overwrites' | 'keeps-both' | 'unknown';
 
 export interface FencedStore extends TimeSeriesStore {
-  /** Like write(), but stores nothing and rejects with FENCED once the store has seen a higher token of the scope. */
+  /** Like write(), but stores nothing and rejects with FENCED once the store has seen a higher fencing token for `fence.scope`. */
   writeFenced(fence: FencingToken, points: readonly Point[], options?: FencedWriteOptions): Promise<WriteResult>;
 
-  /** Rejects with STORE_UNREACHABLE, or QUERY_UNSUPPORTED for another engine. */
+  /** The store's size and write count. Rejects with STORE_UNREACHABLE, or QUERY_UNSUPPORTED if it is not the embedded store. */
   usage(signal?: AbortSignal): Promise<StoreUsage>;
 }
 
@@ -79,7 +79,7 @@ export interface StoreUsage {
   measurements: number;
   /** Size on disk. */
   bytes: number;
-  /** Since the store started. */
+  /** Points written since the store started. */
   pointsWritten: number;
 }
 

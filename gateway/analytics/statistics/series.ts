@@ -10,7 +10,7 @@ const KNOWN_MAX = 10_000;
 export class Pending<T extends Summary<T>> {
   readonly key: string;
   readonly #all: PendingSeries<T>;
-  /** By the start of the window. */
+  /** Each time window's summary, keyed by the window's start time in epoch ms. */
   readonly #windows = new Map<number, { window: Window; summary: T }>();
   #lastWindow: Window | undefined;
   #lastSummary: T | undefined;
@@ -39,8 +39,8 @@ export class Pending<T extends Summary<T>> {
 }
 
 /**
- * Summaries since the last flush, by series and window. They are merged into this replica's cells in the shared state, so a
- * restarted or renamed replica needs no other state.
+ * Statistics accumulated since the last flush, by series and time window. A flush merges them into this replica's own entries in
+ * the CRDT state, so a replica that restarts or changes its id needs no other state.
  */
 export class PendingSeries<T extends Summary<T>> {
   readonly kind: SummaryKind<T>;
@@ -58,7 +58,7 @@ export class PendingSeries<T extends Summary<T>> {
     return pending;
   }
 
-  /** Hands each changed series to `put`, which calls `add` to merge it into the CRDT cells, or drops it by not calling `add`. */
+  /** Passes each changed series to `put`, which calls `add` to merge its summaries into the CRDT state, or else discards them. */
   flush(put: (key: string, add: (cells: WindowCells) => void) => void): void {
     for (const pending of this.changed.splice(0)) {
       const windows = pending.take();

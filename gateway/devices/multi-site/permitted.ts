@@ -26,8 +26,8 @@ export function checkRange(range: KeyRange, prefixes: readonly string[] = READAB
 }
 
 /**
- * Throws COORDINATION_REJECTED if the transaction touches a private key. Prepared records are checked too, since local recovery
- * applies them.
+ * Throws COORDINATION_REJECTED if the transaction touches a key that other sites may not access. Also checks the writes inside
+ * two-phase commit prepare records, since local recovery applies them.
  */
 export function checkTransaction({ compare, success, failure }: Transaction): void {
   for (const { key } of compare) checkRange({ key });

@@ -56,7 +56,7 @@ export class DedupIndex {
     return isGivenUp;
   }
 
-  /** Marks a reading as buffered during a recount. `unsettle` also undoes an old checkpoint's assumption that it was stored. */
+  /** Marks a reading found in the buffer at recovery as buffered. `unsettle` also clears the stored mark assumed for old checkpoints. */
   noteBuffered(key: ReadingKey, { unsettle = false } = {}): void {
     const boot = this.#find(key);
     if (unsettle) boot?.unsettle(key.seq);
@@ -199,7 +199,7 @@ export class DedupIndex {
     return dedupIndex;
   }
 
-  /** Adds totals from an earlier format that had only counts. */
+  /** Adds totals from an older checkpoint format, which had only counts and no sequence numbers. */
   addEarlier(totals: DedupTotals): void {
     addTo(this.#earlier, totals);
   }

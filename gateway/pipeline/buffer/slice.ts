@@ -18,7 +18,7 @@ export interface Slice {
   span: Span;
   /** Shared between outputs, so it must not be changed. */
   batch: ReadingBatch;
-  /** The position of each reading in the batch. */
+  /** For each reading in `batch`, its position in the buffer's log. */
   positions: number[];
   others: LocatedRecord[];
 }

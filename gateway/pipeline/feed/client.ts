@@ -14,7 +14,7 @@ type WithoutId<T> = T extends unknown ? Omit<T, 'id'> : never;
 export class FeedClient {
   /** Called with each broker response before it is passed to the requester. */
   onResponse: ((origin: string, result: FeedResult) => void) | undefined;
-  /** Called when a broker in this process reports other origins or clock eras. */
+  /** Called when the broker in this process reports a change in the list of brokers to read from, or in its record of clock steps. */
   onChange: () => void = () => {};
   readonly #clock: Clock;
   readonly #publish: (payload: Buffer) => Promise<void>;
@@ -59,7 +59,7 @@ export class FeedClient {
     this.#send({ ...request, id: ++this.#id }).catch(() => {});
   }
 
-  /** Throws PACKET_MALFORMED. */
+  /** Passes a feed response to the request that awaits it. Throws PACKET_MALFORMED if it cannot be decoded. */
   deliver(payload: Uint8Array): void {
     const response = decodeFeedResponse(payload);
     this.#waiting.get(response.id)?.(response);

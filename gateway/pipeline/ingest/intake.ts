@@ -12,7 +12,10 @@ export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'ob
   knowsTime?: (() => boolean) | undefined;
   /** Saves an invalid message as a dead letter. The message is acknowledged once the result resolves. Never rejects. */
   onRefused: (refusal: Refusal) => unknown;
-  /** Called last for a feed batch received under an untrusted broker clock. Its acknowledgement awaits the result. Never rejects. */
+  /**
+   * Receives an ingested feed batch whose timestamps may need correcting, because the broker's clock was untrusted. The batch is
+   * acknowledged once the result resolves. Never rejects.
+   */
   onProvisional?: (origin: string, taken: Taken) => Promise<void>;
 }
 

@@ -12,11 +12,12 @@ import { Thinning } from './thinning.ts';
  * Space is freed by trimming the oldest segment, once all its records are stored, rejected or dropped.
  *
  *    log size   0 ......... softBytes ........... hardBytes ................... bytesMax
- *               accept all  | drop the oldest     | accept only gaps and copies | the log refuses
+ *               accept all  | drop the oldest     | pause ingestion             | the log refuses
  *
- * To drop a segment: append the gap records and the readings that `thin` keeps; once these are durable, update the accounting and
- * the replication progress together; checkpoint; trim. After a crash in between, the readings are still buffered, so the gap
- * records overstate the loss until the pass is repeated.
+ * To drop a segment: append gap records (which describe the loss) and copies of the readings that `thin` keeps, both of which are
+ * accepted above hardBytes; once these are durable, update the accounting and the replication progress together; checkpoint;
+ * trim. After a crash in between, the readings are still buffered, so the gap records overstate the loss until the pass is
+ * repeated.
  */
 export interface Bounds {
   bytesMax: number;
@@ -107,8 +108,8 @@ export class BufferLimits {
   async look(): Promise<void> {
     const { log, replicator, bounds, save, freeBytes, clock } = this.#options;
     this.#free = { bytes: await freeBytes(), logBytes: log.bytes };
-    // When disk is short, first drops records that only an offline store lacks, plus one segment since only whole ones are
-    // trimmed.
+    // When disk space is short, first drops records kept only for an offline store (hinted handoff). Frees the shortfall plus one
+    // segment, since only whole segments are trimmed.
     const shortBytes = this.#shortBytes;
     replicator.limitHandoff(shortBytes > 0 ? log.bytes - shortBytes - bounds.segmentBytes : undefined);
     const isAgeDue = clock.monotonicMs() - this.#ageCheckMs >= AGE_CHECK_MS && bounds.ageMsMax > 0;
@@ -143,7 +144,7 @@ export class BufferLimits {
     return Math.max(this.#options.log.bytes - softBytes, this.#shortBytes);
   }
 
-  /** Drops the records below `end` that are not yet stored or rejected, stopping at the first that is not `isOld`. */
+  /** Drops unstored, unrejected records before buffer position `end`. Stops at the first one for which `isOld` returns false. */
   async #dropRecords(
     end: number,
     why: 'bytes' | 'disk' | 'age',
@@ -171,7 +172,7 @@ export class BufferLimits {
       await this.#append(kept.map(({ payload }) => payload));
       position = (records.at(-1)?.position ?? to - 1) + 1;
     }
-    // Stops if the expired range has only gap records, which are not worth rewriting.
+    // Stops if the expired range has only gap records (notes of earlier losses), which are not worth rewriting.
     if (why === 'age' && givenUp.readings.length + givenUp.others === 0) return;
     await this.#append(givenUp.gaps().map(encodeRecord));
     if (isThinned) this.#options.onMoved?.(to);
@@ -218,7 +219,7 @@ function stampOf(record: BufferRecord): number {
       return record.reading.tsMs;
     case 'health':
       return record.health.atMs;
-    // These get time 0, so they never stop an age-based pass. Gaps are not lost by that: they are merged into new gap records.
+    // Records of lost data get time 0, so they never stop age-based dropping. Dropped gap records are merged into new ones.
     case 'gap':
     case 'linkgap':
     case 'unreadable':

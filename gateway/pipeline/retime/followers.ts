@@ -7,9 +7,9 @@ const bootOf = ({ site, device, boot }: StampedReading): string => `${site}/${de
 /**
  * Decides which readings took their time from a broker's wrong clock, and so need correcting.
  *
- * `tq: sync` does not say which time server a device follows. A device whose timestamps match the wrong receive times follows the
- * mesh. A backlog with true timestamps can match them too, briefly, when the clock is behind; its next readings are then ahead of
- * their receive times.
+ * The time quality `tq: sync` does not say which time server a device uses. If its timestamps match the wrong receive times, it
+ * synchronizes to mesh time. A backlog with correct timestamps can also match them briefly when the broker's clock is behind, but
+ * that device's next readings are then ahead of their receive times.
  */
 export class Followers {
   readonly #era: ClockEra;
@@ -20,7 +20,7 @@ export class Followers {
     this.#era = era;
   }
 
-  /** Call for all entries of the era before `wrongReading`. */
+  /** Records how a reading's timestamp compares with its receive time. Call it for all entries before any `wrongReading` call. */
   note(entry: Entry): void {
     if (entry.kind !== 'synced') return;
     const { reading, leadMs } = entry;
@@ -28,13 +28,13 @@ export class Followers {
     const boot = this.#boots.get(bootOf(reading)) ?? { matching: 0, ahead: 0 };
     this.#boots.set(bootOf(reading), boot);
     if (Math.abs(leadMs) <= DISAGREEMENT_MS) boot.matching = Math.max(boot.matching, seq);
-    // Counts a timestamp as ahead only by less than half the clock step: a device that steps before the broker leads by all of
-    // it.
+    // Counts a timestamp as ahead only if it leads the receive time by less than half the clock correction. A device whose clock
+    // was corrected before the broker's leads by the whole correction.
     else if (leadMs > 0 && this.#era.offsetsMs.some((offsetMs) => leadMs < offsetMs / 2))
       boot.ahead = Math.max(boot.ahead, seq);
   }
 
-  /** The entry's reading, if its timestamp is as wrong as the era's clock. */
+  /** The entry's reading if its timestamp came from the broker's wrong clock and needs correcting; otherwise undefined. */
   wrongReading(entry: Entry): StampedReading | undefined {
     if (entry.kind === 'refused') return undefined;
     const { reading } = entry;

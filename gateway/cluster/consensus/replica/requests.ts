@@ -127,7 +127,7 @@ export class Requests {
     return this.#options.raft.offer(commands) === undefined;
   }
 
-  /** Returns whether Raft accepted the call. It rejects proposals without a leader, or with too much uncommitted. */
+  /** Returns whether Raft accepted the proposal. Raft refuses if there is no leader, or too much of its log is uncommitted. */
   raftTakes(propose: (raft: RawNode) => void): boolean {
     try {
       propose(this.#options.raft);

@@ -167,8 +167,8 @@ class DiskStorage implements RaftStorage {
 
   async checkpoint(snapshot: Snapshot): Promise<void> {
     await this.#writeSnapshot(snapshot);
-    // Trim first, or a full log would never have room for the next record. Skip this while the replacement of the log by a
-    // snapshot is unrecorded, since the old records show which entries are obsolete.
+    // Trim first, or a full log would never have room for the next record. Skip this until a record says that a received snapshot
+    // has replaced the log, since until then the old records show which entries are obsolete.
     if (this.#pendingReset === undefined) await this.#trim(snapshot.metadata.index);
     // Append the term and vote again, so that trimming the older records does not lose them.
     const hardState = { ...this.#hardState, commit: snapshot.metadata.index };
