@@ -27,7 +27,10 @@ export interface SiteInputsOptions {
   feed: Pick<FeedClient, 'request'>;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
-  /** Asks each gateway for the undecoded topics of its shards. Brokers cannot identify these for accounts that use discovery. */
+  /**
+   * Asks each gateway for the undecoded topics of its shards. Brokers cannot identify these for accounts that use Home Assistant
+   * discovery.
+   */
   unreadAtGateways: (sampled: string | undefined) => Promise<UnreadList[]>;
   fieldsOf: DraftContext['fieldsOf'];
   explain: (message: { topic: string; payload: Buffer; account: string }, added: readonly InputRule[]) => Explanation;

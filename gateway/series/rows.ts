@@ -28,7 +28,7 @@ export class SeriesRow implements Row {
   static columns = 0;
   readonly cells: unknown[] = new Array(SeriesRow.columns);
   readonly device: DeviceRow;
-  /** Its key in `storedMetrics`. */
+  /** The field's name, as a key of the object that `storedMetrics` returns. */
   readonly name: string;
 
   constructor(device: DeviceRow, name: string) {
@@ -46,7 +46,7 @@ export class Shape implements Row {
   readonly device: DeviceRow;
   readonly series: readonly SeriesRow[];
   readonly kinds: readonly ValueKind[];
-  /** The first `metricCount` fields are metrics; original strings and the list of unavailable metrics follow them. */
+  /** The first `metricCount` fields are metrics; the raw strings they were parsed from and the list of unavailable metrics follow. */
   readonly metricCount: number;
   readonly unavailable: readonly string[] | undefined;
   /** The units of metrics that are not in the built-in metric table, as the device last stated them. */
@@ -70,7 +70,7 @@ export class Shape implements Row {
   }
 }
 
-/** The result of `storedMetrics`. */
+/** A reading's fields as they are stored: its metrics, the raw strings they were parsed from, and the list of unavailable metrics. */
 export type StoredFields = Readonly<Record<string, MetricValue>>;
 
 const SHAPES_MAX = 16;

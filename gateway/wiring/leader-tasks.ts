@@ -193,7 +193,7 @@ export class LeaderTasks {
     while (!signal.aborted) {
       try {
         await author.enrol?.();
-        // The reconciler's writes are audited, so it starts only now.
+        // The shard map reconciler writes audit log entries, so it starts only after this gateway is enrolled as an author.
         if (!signal.aborted) this.#shards.start();
         return;
       } catch (error) {

@@ -1,15 +1,16 @@
 import { PnCounter, type SharedState, WindowCells } from '../../cluster/crdt/index.ts';
 
 /*
- * Layout of the statistics in the shared state. A series is one metric, or all readings, of a site. Its document has a cell per
- * window and replica, and a cell per replica for the largest changes. Totals are counters in one document per site.
+ * Layout of the statistics in the CRDT state. A series is one metric, or all readings, of a site. Its document has an entry
+ * (cell) per time window and replica, and one per replica for the devices whose values changed most. Totals are counters in one
+ * document per site.
  */
 
 export const SERIES = 'statistics';
 export const TOTALS = 'totals';
 /** Pseudo-metric for counts of readings and devices. It is not a valid metric name. */
 export const ALL_READINGS = '*';
-/** The window name used where a replica has only one cell. */
+/** The fixed window key of CRDT entries that hold only a replica's latest value, instead of one value per time window. */
 export const NEWEST = 'newest';
 
 /** Lifetime counters, per site. */

@@ -22,7 +22,7 @@ export function windowOf(tsMs: number, nowMs: number, last?: Window): Window | u
   return last?.startMs === startMs && last.spanMs === spanMs ? last : { startMs, spanMs };
 }
 
-/** The coarse window that a fine one is due to merge into; undefined if it is not due, or is already coarse. */
+/** The ten-minute window that a one-minute window is old enough to merge into; undefined if it is too recent or already ten minutes. */
 export function coarserOf({ startMs, spanMs }: Window, nowMs: number): Window | undefined {
   const coarse = { startMs: startOf(startMs, COARSE_MS), spanMs: COARSE_MS };
   return spanMs < COARSE_MS && isAged(coarse.startMs, nowMs) ? coarse : undefined;
@@ -40,13 +40,13 @@ export function nthOf({ startMs, spanMs }: Window): number {
   return startMs / spanMs;
 }
 
-/** The window's slot in its ring. */
+/** The window's slot in the ring buffer of reusable CRDT keys for its window size. */
 export function placeOf(window: Window): string {
   const kind = window.spanMs === FINE_MS ? 'm' : 't';
   return `${kind}${nthOf(window) % PLACES[kind].count}`;
 }
 
-/** Undefined if the nth window does not map to this slot. */
+/** The nth time window since 1970; undefined if it does not map to the ring buffer slot `place`. */
 export function windowAt(place: string, nth: number): Window | undefined {
   const spanMs = place.startsWith('m') ? FINE_MS : COARSE_MS;
   const window = { startMs: nth * spanMs, spanMs };

@@ -39,7 +39,7 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     }
     const { coordinator } = agreement;
     const optionsOf = ({ headers }: FastifyRequest) => changeOptions(coordinator, headers);
-    /** Audits a membership change, unless the caller refers to its own audit entry for it. */
+    /** Writes an audit log entry for a membership change, unless ENTRY_HEADER names an entry that the caller already wrote for it. */
     const audit = async (request: FastifyRequest, name: string, details: Act['details']): Promise<void> => {
       const [log, entry] = [auditLogOf(api), await entryAt(coordinator, Number(request.headers[ENTRY_HEADER]))];
       if (log === undefined || entry?.details['name'] === name) return;

@@ -97,9 +97,9 @@ export class Master {
   epoch: string | undefined;
   round = 0;
   #setInRound = Number.NEGATIVE_INFINITY;
-  /** Names of the clocks that the last average rejected. */
+  /** Names of the clocks that the last fault-tolerant average excluded as outliers. */
   rejected: string[] = [];
-  /** Rounds in which no majority agreed. */
+  /** The number of rounds in which no majority of clocks agreed closely enough to be averaged. */
   disagreements = 0;
 
   constructor(options: ClockNodeOptions, own: SlewedClock, reference: LineTracker, start: MasterStart) {
@@ -413,7 +413,10 @@ export class Master {
     return { kind: 'relative', uncertaintyMs: 0, growthPpm, wanderPpmPerS: RATE_WANDER_PPM_PER_S };
   }
 
-  /** Whether mesh time must be stepped to the reference. The threshold includes `gammaMs`, so that all members also exceed theirs. */
+  /**
+   * Whether mesh time must be stepped to the reference. The threshold adds `gammaMs`, the allowed spread between clocks, so that
+   * every member is also far enough off to step.
+   */
   #isFar({ line, uncertaintyMs }: Estimate, meshMs: number): boolean {
     return Math.abs(line.shownMs - meshMs) > SLEWED_MS_MAX + uncertaintyMs + this.#options.gammaMs;
   }

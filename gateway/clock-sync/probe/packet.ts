@@ -55,7 +55,7 @@ export const SEQUENCE_END = 2 ** 48;
 interface Head {
   sender: GatewayIdentity;
   receiver: GatewayIdentity;
-  /** 8 bytes in hex. */
+  /** Random id of the sender's current process run: 8 bytes in hex. */
   boot: string;
   /** 8 bytes in hex, unique per probe. */
   nonce: string;

@@ -13,7 +13,7 @@ export interface LastValuesOptions {
   intervalMs: number;
   /** Whether no other gateway or site reads the state. */
   isAlone: () => boolean;
-  /** `key`: site/device. */
+  /** Writes one field (`leaf`) of a device's CRDT document, whose `key` is `site/device`. */
   write: (key: string, leaf: string, value: MetricValue | null) => void;
   onWritten?: (device: LiveDevice) => void;
   onFlushed?: () => void;
@@ -42,7 +42,8 @@ export class LastValues {
 
   /** Queues a device's values for writing. `change` is a bit mask of CHANGE flags. */
   note(device: LiveDevice, change: number): void {
-    // Writes a state change at the next flush, since a switch or a mode may not be reported again for days.
+    // Writes a changed boolean, string or availability at the next flush, since a switch or a mode may not be reported again for
+    // days.
     if (change & CHANGE.state) device.savedMs = Number.NEGATIVE_INFINITY;
     this.#pending.add(device);
     this.#timer.arm();
@@ -60,7 +61,7 @@ export class LastValues {
     if (isAlone() && clock.monotonicMs() - this.#completeMs >= intervalMs) this.flush();
   }
 
-  /** By site/device: the last-seen times that the state may lack. */
+  /** The last-seen times that may not have been written to the CRDT state yet, by `site/device`. */
   unsavedSeenMs(): Map<string, number | undefined> {
     const devices = this.#options.isAlone() ? this.#pending.waiting : [];
     return new Map(devices.map(({ row, lastSeenMs }) => [row.key, lastSeenMs]));

@@ -34,7 +34,7 @@ export interface QueryRollupsOptions {
 
 /** Each metric needs five aggregates, so this limits a query to 100 aggregates. */
 const METRICS_PER_STATEMENT = 20;
-/** After this long, a backfill pauses to pick up newly reported spans. */
+/** After this long, a rollup run pauses to pick up the time spans that gateways have since reported as having new readings. */
 const TURN_MS = 60_000;
 
 const [MINUTES, HOURS] = LEVELS as [Level, Level];
@@ -43,8 +43,8 @@ const HOURS_FROM_READINGS: Level = { name: '1h', bucketMs: HOURS.bucketMs, bucke
 const PASSES = [MINUTES, HOURS, HOURS_FROM_READINGS];
 
 /**
- * One run that rolls up the reported spans with InfluxQL, newest first. It is safe to interrupt and repeat: a span leaves the
- * pending list only after its rollups are stored, and each bucket is recomputed in full.
+ * One run that uses InfluxQL to roll up the time spans that gateways reported as changed, newest first. It is safe to interrupt
+ * and repeat: a span leaves the pending list only after its rollups are stored, and each bucket is recomputed in full.
  */
 export class QueryRollups {
   readonly #options: QueryRollupsOptions;

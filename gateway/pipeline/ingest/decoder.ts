@@ -37,7 +37,7 @@ type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 
 /** A received message with its receive time and identity, which alone determine the points that it produces. */
 export interface Arrival extends RuledMessage {
-  /** The feed's shard. */
+  /** The shard of the broker's feed on which the message arrived. */
   shard?: number;
   /** The broker whose feed brought it. */
   origin?: string;
@@ -45,9 +45,12 @@ export interface Arrival extends RuledMessage {
   era?: ClockEra | undefined;
   /** The sub-millisecond digits for a reading without a timestamp, modulo 1,000,000. */
   tieBreak: number;
-  /** Whether the message shows the device's present state, even if the clock was set back. */
+  /**
+   * Whether the message is recent rather than from a backlog, and so shows the device's present state even if the clock was set
+   * back.
+   */
   isLive: boolean;
-  /** Whether another gateway owned the shard when it was received. */
+  /** Whether another gateway owned the message's shard when the broker received the message. */
   isInherited: boolean;
   mayBeReplay: boolean;
   /** When the shard was resumed from a committed cursor, as after a failover. The dedup index may lack readings from before then. */
@@ -92,7 +95,7 @@ export interface DecoderOptions {
   decoding?: DecodeOptions;
   /** Receives the devices' live state, in message order. */
   registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
-    /** Called first. Removes the reading's fields that exceed a limit on names, and adds an issue for each. */
+    /** Called before `noteBatch`. Removes the reading's fields that exceed a limit on field names, and records an issue for each. */
     noteUpdate?: (update: DeviceUpdate, arrival: Arrival) => void;
     /**
      * Must not keep the batch, since a duplicate is removed from it afterwards. A reading that may have new field names is passed
@@ -104,7 +107,10 @@ export interface DecoderOptions {
 }
 
 const TIE_BREAKS = 1_000_000;
-/** Spaces the tie breaks of one message's readings, so that they do not collide with those of the next 100 messages. */
+/**
+ * The step between the tie breaks (sub-millisecond timestamp digits) of one message's readings, so that they do not collide with
+ * those of the next 100 messages.
+ */
 const READING_STRIDE = 101;
 const REMOVALS_MAX = 1_000;
 const NO_HISTORY = new RuleHistory();
@@ -425,7 +431,8 @@ function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Ve
     counts.plain++;
     return;
   }
-  // A possible retry of a committed reading is counted as `uncertain` below. One with a tie break is always a new point.
+  // A reading that may be a retry of a committed one is counted as `uncertain` below. A reading that was given sub-millisecond
+  // digits (`tieBreak`) is always a new point.
   if (batch.tieBreak[index] !== NONE) return;
   const isOld = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
   if (verdict === 'replay' || (verdict === 'new' && isOld)) counts.uncertain++;

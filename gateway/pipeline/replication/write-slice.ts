@@ -1,14 +1,14 @@
 import type { TimeSeriesStore, WriteResult } from '../../outputs/index.ts';
 import { type LocatedRecord, type Readable, recordPoint, recordsOf, type Slice } from '../buffer/index.ts';
 
-/** A part of a slice: readings by their index, and other records that are readable. */
+/** The records to write from a slice of the buffer: readings by their index in its batch, and other decodable records. */
 export interface Selection {
   indexes: number[];
   others: LocatedRecord[];
 }
 
 export interface SliceResult {
-  /** The store's reasons, by position. */
+  /** The store's reason for each rejected record, by the record's buffer position. */
   rejected: ReadonlyMap<number, string>;
   textsOmitted?: number;
 }

@@ -21,12 +21,12 @@ export interface RetimerOptions {
   clock: Clock;
   log: Logger;
   buffer: Pick<RecordBuffer, 'end' | 'syncSoon'>;
-  /** The indexes of the targets that lack a record below a buffer position. */
+  /** Returns the indexes of the target stores that have not yet received every record below this buffer position. */
   lacking: (below: number) => number[];
   letters: Pick<DeadLetterStore, 'list'>;
   replayLetters: (ids: number[], amend: Amendment) => Promise<unknown>;
   delivery: Pick<Delivery, 'addLoss'>;
-  /** Saves `delivery` and the times passed to `onTouched`. */
+  /** Persists the losses added to `delivery`, and the timestamps of changed points that were passed to `onTouched`. */
   save: () => Promise<void>;
   onTouched: (atMs: number) => void;
 }
@@ -51,7 +51,7 @@ interface Unsynced extends EntryChunk {
   origin: string;
 }
 
-/** Entries are gathered into one record up to this size. */
+/** Provisional log entries (readings whose timestamps may need correcting) are batched into one record up to this size. */
 const GATHERED_BYTES_MAX = 256 * 1_024;
 /** Ingestion waits for a flush when more than this many entry chunks, or flushes, are pending. */
 const UNSYNCED_MAX = 8;
@@ -71,9 +71,9 @@ export class Retimer {
   readonly #known = new Map<string, Map<string, ClockEra>>();
   readonly #progress = new WeakMap<HeldEra, Progress>();
   readonly #stopped = new AbortController();
-  /** Entries that wait for `flush`. */
+  /** Provisional log entries (readings whose timestamps may need correcting) that `flush` has yet to write. */
   readonly #unsynced: Unsynced[] = [];
-  /** For `#unsynced` and each flush in progress: the buffer's end when its first entry was added. */
+  /** For `#unsynced` and each flush in progress: the disk buffer's end position when its first provisional log entry was added. */
   readonly #unsyncedEnds: number[] = [];
   #flushing: Promise<void> = Promise.resolve();
   #running: Promise<void> | undefined;
@@ -137,7 +137,7 @@ export class Retimer {
     return (this.#unsyncedEnds[0] ?? Number.POSITIVE_INFINITY) - 1;
   }
 
-  /** Resolves once every reading passed to `keep` is durable, or counted as omitted. Never rejects. */
+  /** Resolves once every reading passed to `keep` is durable, or counted as omitted from the provisional log. Never rejects. */
   flush(): Promise<void> {
     const { provisional, buffer } = this.#options;
     const chunks = this.#unsynced.splice(0);
@@ -334,7 +334,7 @@ export class Retimer {
   }
 }
 
-/** Merges two versions of an era into the newer state: an era only ever gains offsets, and never reopens. */
+/** Merges two versions of a clock era into the newer one: an era only gains clock step offsets, and never reopens once closed. */
 function later(one: ClockEra | undefined, other: ClockEra): ClockEra {
   if (one === undefined) return other;
   const longer = other.offsetsMs.length > one.offsetsMs.length ? other : one;

@@ -43,7 +43,7 @@ export function writeSnapshotMetadata(writer: ByteWriter, { confState, index, te
   writeConfState(writer, confState);
 }
 
-/** Throws the reader's error. */
+/** Throws the error that `reader` was configured with if the bytes are malformed or truncated. */
 export function readSnapshotMetadata(reader: ByteReader): SnapshotMetadata {
   const index = reader.varint();
   const term = reader.varint();

@@ -1,6 +1,9 @@
 import { joinVectors, type VersionVector } from './version-vector.ts';
 
-/** Orders the writes to a last-writer-wins register: by epoch, then by timestamp. The replica id breaks ties. */
+/**
+ * Orders the writes to a last-writer-wins register: by epoch (a counter raised to override a timestamp too far in the future),
+ * then by timestamp. The replica id breaks ties.
+ */
 export interface Rank {
   epoch: number;
   stampMs: number;

@@ -43,7 +43,7 @@ export interface Part {
 export interface Limits {
   /** Timeout for the sites' votes; a later vote counts as no. */
   prepareWithinMs: number;
-  /** The run stops after this long, and recovery completes the rest. */
+  /** Timeout for this attempt at the transaction; after it, recovery completes the remaining steps. */
   finishWithinMs: number;
 }
 
@@ -138,7 +138,7 @@ function onReply(state: TransactionState, ask: Ask, result: TransactionResult): 
     case 'settle':
       return settledAt(state, ask.site, result.succeeded ? undefined : outcomeIn(foundAt(result, 0)));
     case 'close':
-      // The site has since been prepared by a late request, so apply the decision there after all.
+      // A delayed prepare request has reached the site in the meantime, so the decision must be applied there after all.
       if (!result.succeeded) return send(state, [settlementOf(state, ask.site, preparedIn(result))]);
       return settledAt(state, ask.site, outcomeIn(foundAt(result, 0)));
   }
