@@ -30,7 +30,10 @@ export interface InboxWriterOptions {
   onQueued: () => void;
 }
 
-/** Passes this gateway's observations to the leader through the KV store, and remembers them until the leader has applied them. */
+/**
+ * Passes this gateway's observations (changes in whether a device or node breaches a rule) to the leader through the KV store,
+ * and remembers them until the leader has applied them.
+ */
 export class InboxWriter {
   /** Counts the observations dropped because the queue was full. The device's next reading produces them again. */
   discarded = 0;
@@ -95,7 +98,10 @@ export class InboxWriter {
     }
   }
 
-  /** Drops the observations that the leader has applied. Call it whenever the mirror changes. */
+  /**
+   * Drops the observations that the leader has applied. Call it whenever `mirror`, the local copy of the KV store's alert keys,
+   * changes.
+   */
   forgetApplied(): void {
     const { mirror } = this.#options;
     this.#written = this.#written.filter((batch) => {

@@ -13,7 +13,7 @@ export interface TimeService {
 
 export interface ShardsApi {
   view(): ShardsView;
-  /** Asks the leader to set the weight. Rejects as the coordinator does. */
+  /** Writes the gateway's weight for shard assignment to the KV store, for the leader to apply. Rejects with the KV store's errors. */
   setWeight(gateway: string, weight: number): Promise<void>;
 }
 

@@ -53,7 +53,7 @@ export class SiteParts {
     return { clock: this.meshClock, uncertaintyMs: () => this.#time?.uncertaintyMs() ?? Number.POSITIVE_INFINITY };
   }
 
-  /** These parts are undefined without consensus, and before `open`. */
+  /** This getter and the following ones return undefined if consensus is not configured, and before `open`. */
   get agreement(): Consensus | undefined {
     return this.#agreement;
   }

@@ -43,7 +43,7 @@ export class DeviceChanges {
     this.#values[place] = value;
   }
 
-  /** Call when shards move to other owners. */
+  /** Stops tracking the devices of these shards. Call it when the shards move to other gateways. */
   forget(shards: ReadonlySet<number>): void {
     this.#forgetIf((heard) => shards.has(heard % SHARD_COUNT));
   }

@@ -19,7 +19,7 @@ export interface ClockNodeOptions {
   probeSpacingMs: number;
   average: AverageName;
   gammaMs: number;
-  /** Members whose clocks define the `median`. */
+  /** The members whose clocks define the median when `average` is `median`. Empty means all members. */
   trusted: readonly string[];
   /** An alarm is raised while the uncertainty of mesh time exceeds this. */
   uncertaintyMsMax: number;
@@ -55,14 +55,17 @@ export const STALE_ROUNDS = 10;
 export const SLEEP_UNCERTAINTY_MS = 50;
 /** Fraction of a round spent collecting responses. */
 export const COLLECT_SHARE = 0.5;
-/** The first master waits this many rounds for the clocks of all members. */
+/**
+ * A master that is establishing its initial mesh time waits this many rounds for all members' clocks; after that, a majority
+ * suffices.
+ */
 export const COLD_ROUNDS = 3;
 /**
  * Without an external reference, the members' average pulls mesh time at most this fast. A disconnected member must allow for
  * this drift.
  */
 export const PULL_PPM_MAX = 10;
-/** Clock drift assumed until the rate of mesh time has stabilised: the frequency difference between two crystal oscillators. */
+/** Drift assumed until the rate of mesh time has stabilised: the frequency difference between two crystal oscillators. */
 export const UNSETTLED_PPM = 200;
 /** Limits how fast the rate of mesh time changes once it is stable, so that a member in holdover can bound its error. */
 export const RATE_WANDER_PPM_PER_S = 0.002;

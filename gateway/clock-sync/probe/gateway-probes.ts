@@ -17,7 +17,7 @@ export interface ProbeTransports {
   topics: TimeTopics;
 }
 
-/** Probes each peer over the best working path, and answers probes on all paths. */
+/** Sends clock probes to each peer over the best working transport (UDP, TCP or MQTT), and answers probes on all three. */
 export class GatewayProbes {
   readonly #socket: ProbeSocket;
   readonly #carried: (TransportProbes | MqttProbes)[];

@@ -38,7 +38,7 @@ export interface Consensus {
   onLeadership(listener: (fencingToken: number | undefined) => void): () => void;
   /** Calls the listener with the member names, now and on every change. Returns an unsubscribe function. */
   onMembers(listener: (names: string[]) => void): () => void;
-  /** Rejects with MEMBER_CHANGE_REFUSED, and always does so with etcd. */
+  /** Changes the group's membership. Rejects with MEMBER_CHANGE_REFUSED if the change is refused, as it always is with etcd. */
   changeMembers(changes: MemberChange[], timeoutMs: number): Promise<ConsensusStatus['members']>;
   /** Transfers leadership to another gateway. Rejects with MEMBER_CHANGE_REFUSED or COORDINATION_TIMEOUT. */
   transferTo(name: string, timeoutMs: number): Promise<void>;

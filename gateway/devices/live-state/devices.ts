@@ -78,7 +78,8 @@ export class SharedDevices {
   /** Merges the CRDT state into a local registry entry, which is fresher but has only what this process has ingested. */
   complete(own: DeviceEntry): DeviceEntry | undefined {
     const shared = this.get(own.site, own.device);
-    // If `input` is set (third-party firmware), shards follow topics, so another gateway may have newer data or have removed it.
+    // With third-party firmware (`input` is set), messages are sharded by topic, so another gateway may have newer data for the
+    // device or have removed it.
     if (shared === undefined) return own.input === undefined ? own : undefined;
     if (own.input !== undefined && (shared.lastSeenMs ?? 0) >= (own.lastSeenMs ?? 0)) return shared;
     const { lastSeenMs = shared.lastSeenMs } = own;
@@ -91,7 +92,8 @@ function entryOf(doc: Doc): DeviceEntry | undefined {
   const metrics: DeviceEntry['metrics'] = {};
   let isThere = false;
   for (const { leaf, value } of doc.leaves()) {
-    // Ignores NAMES_LEAF, which a message from before the device's removal may have restored; it alone does not make a device.
+    // Ignores the sensor-to-field name map: a message from before the device's removal may have restored it, so it does not prove
+    // that the device exists.
     if (value === undefined || leaf === NAMES_LEAF) continue;
     isThere = true;
     const metric = metricOf(leaf);

@@ -33,11 +33,14 @@ interface Other {
   /** The outgoing multi-part message; one at a time. */
   transfer: { id: Buffer; parts: Transfer } | undefined;
   /**
-   * Whether the other site requested a sync during the transfer. The next multi-part message must answer a new request, since any
-   * other may depend on deltas that the site lacks.
+   * Whether the other site requested a sync during a multi-part transfer. If so, multi-part messages are withheld until its next
+   * request, since they may depend on deltas that the site lacks.
    */
   hasAsked: boolean;
-  /** An oversized delta was logged already; the site keeps requesting it. */
+  /**
+   * Whether it was already logged that a delta for this site exceeds the size limit. Logged once, since the site keeps requesting
+   * it.
+   */
   isTooLargeLogged: boolean;
 }
 

@@ -102,8 +102,8 @@ async function overSites(options: RollOutOptions, changes: readonly DeviceChange
         isEntered = true;
         retryUntilMs = clock.monotonicMs() + RETRY_WITHIN_MS;
       }
-      // With a guard, the local site goes first and so decides the commit: guarded keys must not stay locked awaiting another
-      // site.
+      // With preconditions (`guard`), the local site goes first and so decides the commit: their keys must not stay locked
+      // awaiting another site.
       const change = new Map<string, SiteChange>(guard.length > 0 ? [[ownSite, { operations: [] }]] : []);
       for (const { site, change: one } of planned) change.set(site, one);
       if (guard.length > 0) {

@@ -13,7 +13,7 @@ export interface RolloutRunnerOptions {
   group: Group;
   /** The listener gets a fencing token when this gateway becomes leader, and undefined when it steps down. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
-  /** The scope of the fencing tokens. */
+  /** Names the leadership that the fencing tokens belong to. Tokens are compared only within one scope. */
   scope: string;
   sites: Pick<Sites, 'rollOut'>;
   /** The download URLs of a site's gateways. */
@@ -34,7 +34,7 @@ const DEVICES_PER_CHANGE = 50;
 
 /**
  * Advances the site's rollouts while this gateway leads. Each step is a compare-and-swap on the stored progress, so a new leader
- * can continue and a halt always wins.
+ * can continue, and no step can overwrite a concurrent halt of the rollout.
  */
 export class RolloutRunner {
   readonly #options: RolloutRunnerOptions;

@@ -13,12 +13,15 @@ const NS_PER_MS = 1_000_000;
 const TS_MS_MAX = 9e12;
 /** Bit flags for a reading's optional `seq` and `boot` fields. Each shape has `count` row ids, one for each combination. */
 const VARIANT = { seq: 1, boot: 2, count: 4 } as const;
-/** The most metadata fields that a reading adds to its metrics: `seq`, `boot` and `tq`. */
+/** The most metadata fields that a reading adds to its metrics: `seq`, `boot` and `tq` (time quality). */
 const OWN_FIELDS_MAX = 3;
 const PLAIN_TAG = /^[\w.-]+$/;
 const PLAIN_FIELD = /^[^\\\r\n]+$/;
 
-/** Caches each shape's first row id (its layout in binary writes), or NONE if a name needs line protocol's escaping and validation. */
+/**
+ * Caches the first row id of each shape (a reading's field list), or NONE if a name needs line protocol's escaping and
+ * validation. A row id identifies a field layout in binary writes.
+ */
 const FIRST_ID = new Column<Shape, number>(Shape);
 /** For each row id, the store to which its field layout has been declared. */
 const declaredTo: (LocalStore | undefined)[] = [];

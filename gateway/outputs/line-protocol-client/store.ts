@@ -66,7 +66,8 @@ export class LineProtocolStore implements TimeSeriesStore {
       if (answer.status !== 200) return 'unknown';
       kept = stampsIn(answer.body);
       if (kept > 1) return 'keeps-both';
-      // Requires one point in two consecutive exports, since the second write may become visible later than the first.
+      // Concludes that the store deduplicates only if two consecutive exports show a single point, since the second write may
+      // appear later.
       if (kept === 1 && before === 1) return 'overwrites';
     }
     return 'unknown';

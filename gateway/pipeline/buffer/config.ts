@@ -47,8 +47,8 @@ export const segmentBytesOf = ({ bytesMax, segmentBytes }: Pick<BufferConfig, 'b
   Math.min(segmentBytes, Math.floor(bytesMax / SEGMENTS_MIN));
 
 /**
- * Group commit. Flash wear depends on the number of syncs, since each writes at least a 4 KiB page and erases far more. A backlog
- * reaches 32 KiB at once and is not delayed.
+ * Group commit settings: with `wear: low`, a sync waits up to 500 ms for 32 KiB. Flash wear depends on the number of syncs, since
+ * each writes at least a 4 KiB page and erases far more. A backlog reaches 32 KiB at once and is not delayed.
  */
 const gatheringOf = ({ wear }: Pick<BufferConfig, 'wear'>): Pick<LogOptions, 'groupDelayMs' | 'groupDelayBytesMax'> =>
   wear === 'low' ? { groupDelayMs: 500, groupDelayBytesMax: 32 * 1024 } : {};

@@ -58,8 +58,9 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
     // Recounts the buffered readings if the log has a damaged range, since the records in that range are lost.
     return replay(buffer, isHoled ? { ...start, recount: start.recount ?? 'buffered' } : start);
   }
-  // The log is shorter than the checkpoint: its tail was damaged, or its folder removed. Recounts what is left, so that the rest
-  // shows as lost and new records at the reused positions are not taken for counted ones.
+  // The buffer ends before the checkpoint's position: its tail was damaged, or its folder removed. Recounts the remaining
+  // records, so that the missing ones show as lost and new records at the reused positions are not mistaken for already counted
+  // ones.
   const { durablePosition: end } = buffer;
   log.error(
     { code: 'BUFFER_DAMAGED', fromPosition: end, toPosition: takenPosition - 1 },
@@ -74,7 +75,10 @@ function fold(start: Start, buffer: DurableLog, log: Logger): Promise<Replayed> 
 }
 
 interface Start extends Folded {
-  /** Whether to recount the buffer's records. `stored`: they were provisionally counted as stored, and that count is corrected. */
+  /**
+   * Set if the buffered readings must be recounted. `stored` also subtracts them from the stored count, which provisionally
+   * included them.
+   */
   recount: 'buffered' | 'stored' | undefined;
   finish: () => void;
 }
@@ -100,7 +104,7 @@ function startOf(progress: GatewayProgress | FirstProgress | undefined): Start {
   return { dedupIndex, tally: new Tally(progress), takenPosition, replication, touched, recount: undefined, finish };
 }
 
-/** Migrates version 1, which had only counts: readings count as stored unless they are found in the buffer. */
+/** Migrates a version 1 checkpoint, which had only counts: readings count as stored unless they are found in the buffer. */
 function firstStart(
   progress: FirstProgress,
   dedupIndex: DedupIndex,

@@ -55,7 +55,10 @@ export class OriginReader {
     this.#options = options;
   }
 
-  /** Starts over from the cursors, after a change of shards, offsets or connection. */
+  /**
+   * Aborts the current fetch and reloads the broker's cursors. Call it when the owned shards, their offsets or the connection
+   * change.
+   */
   interrupt(gained: Iterable<number> = []): void {
     for (const shard of gained) this.#gained.add(shard);
     this.#interrupted.abort();
@@ -86,7 +89,7 @@ export class OriginReader {
     const offsets = before?.partitions.map(({ offset }) => offset) ?? [];
     const state = await client.request({ type: 'state', origin: this.#origin }, this.#timeoutMs, signal);
     if (signal.aborted) return undefined;
-    // Starts over if another response has replaced the journal during the request.
+    // Retries if another response from the broker has replaced our record of its journal during the request.
     if (delivery.journals.current(this.#origin) !== before) return this.refresh(signal);
     if (state.type !== 'state') {
       if (before !== undefined) before.state = 'unreachable';
@@ -216,7 +219,10 @@ export class OriginReader {
     for (const { stretch } of Object.values(shards)) stretch.to = buffer.end;
   }
 
-  /** Returns the gap record for the store. The gap names the devices that are active in the affected shards. */
+  /**
+   * Builds the gap record that reports lost messages to the store. Devices with messages in this batch's affected shards are
+   * noted as affected.
+   */
   #declareLost(journal: Journal, { advances, messages }: Batch): Readable[] {
     const { site, delivery, owns, clock, log } = this.#options;
     const count = advances.reduce((sum, { lost }) => sum + lost, 0);

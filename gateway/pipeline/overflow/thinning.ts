@@ -1,6 +1,6 @@
 import { type BufferRecord, isCounted } from '../buffer/index.ts';
 
-/** At this limit all counts are reset, which keeps one extra reading per series. */
+/** Limit on tracked series. On reaching it, all per-series counters are reset, so thinning keeps one extra reading of each series. */
 const SERIES_MAX = 100_000;
 
 /**

@@ -10,7 +10,7 @@ const PAGE = 1_000;
 const pointKey = ({ site, device, tsMs, tieBreak, seq }: StampedReading): string =>
   `${site}/${device}/${tsMs}/${tieBreak ?? seq}`;
 
-/** The ids of the dead letters caused by a wrong clock in one era: future timestamps, and times beyond a store's retention. */
+/** The ids of the dead letters caused by one period of wrong clock time: future timestamps, and times beyond a store's retention. */
 export async function lettersOf(
   letters: Pick<DeadLetterStore, 'list'>,
   batches: AsyncIterable<Entry[]>,

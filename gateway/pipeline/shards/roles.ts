@@ -14,7 +14,7 @@ export class Roles {
   #map: ShardMap | undefined;
   #entries: readonly ShardEntry[];
 
-  /** Without a map, shards are assigned by hashing, as in the first map. */
+  /** Without a shard map from the leader, shards are assigned by hashing, as in a new cluster's initial map. */
   constructor(gateway: string, members: readonly string[], map: ShardMap | undefined) {
     this.#gateway = gateway;
     this.#members = members;

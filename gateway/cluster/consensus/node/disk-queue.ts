@@ -5,7 +5,10 @@ import type { RaftStorage } from '../storage/index.ts';
 
 /** Retry interval while the disk is full. */
 const RETRY_MS = 250;
-/** Report a full disk again after this many retries (a minute), since the last leadership transfer may have failed. */
+/**
+ * Report a full disk again after this many retries (a minute): each report makes a leader try to transfer leadership, which can
+ * fail.
+ */
 const RETRIES_PER_REPORT = 240;
 
 export interface DiskQueueOptions {

@@ -52,8 +52,8 @@ export interface RaftConfig {
   /** A leader steps down if no majority responds within an election timeout. */
   checkQuorum?: boolean;
   /**
-   * Check that an election can be won before raising the term, so that a partitioned member does not disrupt the group (thesis,
-   * 9.6).
+   * Check that an election can be won before raising the term, so that a partitioned member does not disrupt the group (Ongaro's
+   * Raft thesis, section 9.6).
    */
   preVote?: boolean;
   /** Default: ReadOnlySafe. ReadOnlyLeaseBased needs checkQuorum. */

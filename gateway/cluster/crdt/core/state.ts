@@ -287,7 +287,10 @@ export class State {
     this.#entries.dropFrom(doc, leaf, (at) => at === entry);
   }
 
-  /** Replaces a field's values with a local write ordered after `least`: by default, if the field is empty, the pruned tombstones. */
+  /**
+   * Replaces a field's values with a local write that outranks `least`. For an empty field, `least` defaults to the highest
+   * pruned tombstone.
+   */
   #overwrite(
     doc: Doc,
     leaf: string,

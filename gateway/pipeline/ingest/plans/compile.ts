@@ -27,7 +27,7 @@ export interface Example {
   update: DeviceUpdate;
   reading: NormalReading;
   hasTieBreak: boolean;
-  /** Undefined on Lattice's own topics. */
+  /** Describes which payload keys affect a third-party firmware's decoder. Undefined on Lattice's own topics. */
   rules: PayloadRules | undefined;
 }
 
