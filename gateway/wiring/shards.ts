@@ -30,8 +30,8 @@ export class ShardParts {
   readonly service: ShardService;
   readonly watermarks: Watermarks;
   /**
-   * The shards for which this gateway was a standby at startup. Legacy MQTT copies of their readings are skipped, as the owners
-   * got them too.
+   * The shards for which this gateway was the standby or next owner at startup. Their readings are skipped if they arrive by
+   * legacy MQTT subscription instead of the feed, as the owners got them too.
    */
   readonly mirrored: ReadonlySet<number>;
   readonly #readings: Readings;

@@ -67,7 +67,10 @@ export interface Step {
 type Member = [device: string, alert: Alert];
 
 export const ALERTS_PER_RULE_MAX = 10_000;
-/** Limit on the transitions in one step that can wait for the next, so that the whole step fits in one KV transaction. */
+/**
+ * Limit on `resolved` transitions per state machine step, so that the step fits in one KV transaction. The rest wait for the next
+ * step.
+ */
 const TRANSITIONS_MAX = 25;
 const GROUP_MIN = { silent: 3, other: 10 };
 /** For this long, devices that fire late still join an alert group, and a group waits for further recoveries before it notifies. */
@@ -112,7 +115,10 @@ function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
   };
 }
 
-/** How long a condition has held, excluding a forward clock step. `silent` needs no correction: last-seen times are shifted. */
+/**
+ * How long a condition has held, excluding a forward clock step. A `silent` (no data) condition needs no correction, since
+ * devices' last-seen times move with the step.
+ */
 function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockStep | undefined): number {
   if (step === undefined || step.byMs < 0 || condition.kind === 'silent') return atMs - sinceMs;
   const marginMs = CLOCK_STEP_MS / 2;

@@ -49,7 +49,7 @@ export class ClockNode {
   #stepCount = -1;
   /** Length of the last system suspend, and how many more rounds the master may use clock measurements from before it. */
   #slept = { forMs: 0, rounds: 0 };
-  /** Whether an operator set the time. Comes from the master, like `#systemDoubt`. */
+  /** Whether an operator set the time. Like `#systemDoubt` (why the system clocks may be wrong), it is copied from the time master. */
   #isPinned: boolean;
   #systemDoubt: Adjust['doubt'];
   #isAlarmed = false;
@@ -412,8 +412,8 @@ export class ClockNode {
     if (this.clock.kind === 'none') return;
     const isSettled = this.#master?.isSettled ?? this.#isSettled;
     const { ms } = this.clock.at(nowMs);
-    // While the time is in doubt, keep a later saved time, so that a lagging system clock is still detected after another
-    // restart.
+    // While the time may be wrong, keep the previous run's saved time if the system clock is well behind it, so that the lag is
+    // still detected after another restart.
     const lastMs = (this.doubt(nowMs) === undefined ? undefined : this.#system.recordAheadMs(nowMs)) ?? Math.round(ms);
     const saved: SavedClock = { version: 1, frequencyPpm: this.clock.frequencyPpm, isSettled, lastMs };
     if (this.#isPinned) saved.pin = { aheadMs: ms - this.#system.at(nowMs), systemAheadMs: this.#system.aheadMs };

@@ -21,9 +21,9 @@ export interface NtpPacket {
   mode: number;
   /** 0 to 255: 1 is a primary server, 16 and above mean unsynchronised. */
   stratum: number;
-  /** log2 of seconds, -128 to 127. */
+  /** The poll interval as log2 of seconds, -128 to 127. */
   pollLog2S: number;
-  /** log2 of seconds, -128 to 127. */
+  /** The clock's precision as log2 of seconds, -128 to 127. */
   precisionLog2S: number;
   /** Round trip to the primary clock. */
   rootDelayMs: number;

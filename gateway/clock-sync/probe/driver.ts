@@ -19,7 +19,7 @@ import type {
 const SEQUENCES_PER_MS = 256;
 const SEQUENCE_MS_MAX = SEQUENCE_END / SEQUENCES_PER_MS / 2;
 
-/** Options for sending and answering probes, common to all paths. */
+/** Options for sending and answering clock probes, common to all paths (UDP, TCP and MQTT). */
 export interface ProbeEndOptions {
   own: GatewayIdentity;
   /** Boot id of this process, the same on all paths. Generate it once with randomToken(). */
@@ -43,7 +43,7 @@ export interface Arrival {
   bytes: Buffer;
   /** The packet's source address, for logs and status output. */
   address: string;
-  /** The peer that delivered the packet, if the path identifies it. */
+  /** The gateway that the packet came from, if the transport identifies it. It must match the sender named in the packet. */
   bearer?: string;
   receivedMs: number;
   /** Maximum time that the packet may have waited before receivedMs; 0 if unknown. */
@@ -57,7 +57,10 @@ interface Burst {
   timer: Timer | undefined;
 }
 
-/** The local endpoint of one probe path: paces outgoing probes, answers incoming ones and counts both. */
+/**
+ * This gateway's end of clock probing over one path (UDP, TCP or MQTT): paces outgoing probes, answers incoming ones and counts
+ * both.
+ */
 export class ProbeDriver {
   readonly #options: ProbeDriverOptions;
   readonly #limits: ProbeLimits;

@@ -23,7 +23,7 @@ export interface AdvertisedAddressesOptions {
   log: Logger;
 }
 
-/** Gateways publish their addresses in the coordinator, so that peers need not be configured by hand. */
+/** Gateways publish their addresses in the site's KV store, so that peers need not be configured by hand. */
 export class AdvertisedAddresses {
   readonly #options: AdvertisedAddressesOptions;
   #known: ReadonlyMap<string, string> = new Map();

@@ -6,7 +6,10 @@ import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
 
 const COLLECTION = 'input';
-/** Limit on declarations per device or hub. Each takes two CRDT fields: its value and its history. */
+/**
+ * Limit on declarations (units, discovery data) per device or hub. Each takes two CRDT fields: its current value and its earlier
+ * versions.
+ */
 const DECLARATIONS_PER_SCOPE_MAX = 8_192;
 const HISTORY_LEAF = `=${HISTORY_PREFIX}`;
 /** How long ingestion waits for declarations to reach the disk and the peers, so that a failing disk or hung peer blocks no readings. */
@@ -24,10 +27,13 @@ export class SharedStore implements DeclarationStore {
   readonly #clock: Pick<Clock, 'wallMs'>;
   #opened: SharedState | undefined;
   #isUnsaved = false;
-  /** Ascending buffer positions that broker cursors must not pass until the declarations made after them are replicated. */
+  /**
+   * Ascending buffer positions that broker cursors must not pass until other gateways have the device declarations (units,
+   * discovery data) made after them.
+   */
   readonly #holds: number[] = [];
 
-  /** `clock` has mesh time. */
+  /** `clock.wallMs` must return mesh time, the site's synchronized time. */
   constructor(clock: Pick<Clock, 'wallMs'>) {
     this.#clock = clock;
   }
@@ -71,7 +77,10 @@ export class SharedStore implements DeclarationStore {
     this.#isUnsaved = true;
   }
 
-  /** Returns a promise if decoding third-party messages must wait for declarations that this gateway missed while it was down. */
+  /**
+   * Returns a promise if decoding third-party messages must wait for device declarations (units, discovery data) that this
+   * gateway missed while it was down.
+   */
   ready(messages: FeedMessages): Promise<void> | undefined {
     if (this.#opened?.isCatchingUp !== true) return undefined;
     return [...messages].every(({ topic }) => topic.startsWith('mesh/')) ? undefined : this.#opened.caughtUp();
@@ -93,7 +102,10 @@ export class SharedStore implements DeclarationStore {
     return this.#shared.flushed(TIMEOUT_MS.disk).catch(() => {});
   }
 
-  /** At the limit on declarations, deletes the histories of deleted ones. Throws STATE_FULL if the limit is still reached. */
+  /**
+   * Once a device or hub has too many declarations, deletes the earlier versions kept for deleted ones. Throws STATE_FULL if it
+   * is still at the limit.
+   */
   #makeRoom(key: string): void {
     const doc = this.#shared.state.doc(COLLECTION, key);
     if (doc === undefined || doc.size < 2 * DECLARATIONS_PER_SCOPE_MAX) return;

@@ -3,14 +3,14 @@ import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { DeviceQueue } from './device-queue.ts';
 import type { LiveDevice } from './live-device.ts';
 
-/** Devices per flush. A larger fleet is served in turn, each device with its latest values. */
+/** Limit on devices published per flush. A larger fleet is served in turn, each device with its latest values. */
 const PER_FLUSH_MAX = 250;
 /** Intermediate states per device and flush; beyond it only the latest is published. */
 const TRANSITIONS_MAX = 8;
 
 export interface EntityStatesOptions {
   clock: Clock;
-  /** Retained at QoS 1, or not retained at QoS 0. */
+  /** Publishes a retained message at QoS 1, or a non-retained one at QoS 0. */
   publish: (topic: string, payload: string, retain: boolean) => Promise<void>;
   /** How long a retained state's numbers and text may be out of date. Each retained update costs the brokers a disk write. */
   retainIntervalMs?: number;
@@ -18,7 +18,7 @@ export interface EntityStatesOptions {
 
 /**
  * Publishes the latest value of every metric of a device as one flat JSON object. Home Assistant cannot use the device's own
- * readings: it misses those before it subscribes, and they may be partial or in any dialect.
+ * readings: it misses those before it subscribes, and they may be partial or in any firmware's payload format.
  */
 export class EntityStates {
   readonly #options: EntityStatesOptions;
@@ -27,7 +27,7 @@ export class EntityStates {
   readonly #retained = new WeakSet<LiveDevice>();
   /** Earlier states that must not be skipped, such as a door that was briefly open. */
   readonly #transitions = new WeakMap<LiveDevice, string[]>();
-  /** Devices whose retained copy may be outdated. */
+  /** Devices whose retained MQTT state message may be outdated. */
   readonly #stale = new DeviceQueue('stale');
   readonly #retainTimer: OnDemandTimer;
   readonly #onPending: () => void;

@@ -33,7 +33,7 @@ export interface RolloutRequest {
   devices: string[];
   /** Canary devices, updated first and in this order. Each must be in `devices`. */
   first: string[];
-  /** Cumulative wave sizes, without the final wave. */
+  /** How many devices are updated by the end of each wave, as a share or a count. A final wave with all devices is added. */
   waves: { share?: number; count?: number }[];
   failingMax: number;
   patienceMs: number;

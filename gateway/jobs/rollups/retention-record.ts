@@ -16,8 +16,8 @@ type Group = Pick<Coordinator, 'get' | 'range' | 'transaction'>;
 export const secondsOf = (keepMs: number): number => Math.round(keepMs / 1_000);
 
 /**
- * Records the configured retention before it is applied to any store, and resolves with all recorded ones, in seconds. Rejects
- * with FENCED.
+ * Records the configured retention in the KV store before any TSDB gets it, and resolves with all recorded durations, in seconds.
+ * Rejects with FENCED.
  */
 export async function claimDuration(group: Group, keepMs: number | undefined, context: JobContext): Promise<number[]> {
   const found = await group.get(KEY, { signal: context.signal });

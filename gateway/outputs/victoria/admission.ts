@@ -80,14 +80,20 @@ export class Admission {
   }
 }
 
-/** The numeric fields that distinguish a point, since readings with different metrics may share a millisecond. */
+/**
+ * The names of a point's numeric fields, without a reading's metadata unless it has no others. They identify the point, since
+ * readings with different metrics may share a millisecond.
+ */
 export function measuredFields({ measurement, fields }: Point): string[] {
   const numeric = Object.keys(fields).filter((name) => typeof fields[name] !== 'string');
   const measured = measurement === MEASUREMENTS.reading ? numeric.filter((name) => !READING_FIELDS.has(name)) : numeric;
   return measured.length > 0 ? measured : numeric;
 }
 
-/** The reason for a point whose deduplication interval is taken. Dead letters are recognized by this text. */
+/**
+ * The rejection reason for a point whose deduplication interval already has another sample. A dead letter with exactly this text
+ * stays rejected on replay.
+ */
 export function collision(dedupMs: number): string {
   return `VictoriaMetrics keeps one sample of a series per ${dedupMs} ms (-dedup.minScrapeInterval), and has another for this time`;
 }

@@ -38,7 +38,7 @@ const secondProgressSchema = progressSchema
     return { ...rest, version: 3, replication: progressBelow(replicatedPosition) };
   });
 
-/** Version 1 had no per-number outcomes. */
+/** Checkpoint version 1, which kept only totals, not whether the reading with each sequence number was stored or rejected. */
 const firstProgressSchema = z.object({
   version: z.literal(1),
   ...positions,

@@ -81,7 +81,10 @@ export class FeedConsumer {
     this.#wake();
   }
 
-  /** Advances the cursors to the store's position. Records that the buffer lost are fetched again. */
+  /**
+   * Advances the feed cursors past the records that the store has accepted or rejected. Records that the buffer lost are fetched
+   * again.
+   */
   settle(): void {
     const { delivery, buffer, intake, settledPosition } = this.#options;
     const { gaps } = buffer.log;

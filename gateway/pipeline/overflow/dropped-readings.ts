@@ -32,7 +32,7 @@ interface BootGap extends DeviceBoot {
  */
 export class DroppedReadings {
   readonly readings: DroppedReading[] = [];
-  /** Dropped health reports and probes. */
+  /** Dropped records that delivery accounting excludes: health reports, unreadable records and readings from synthetic test devices. */
   others = 0;
   readonly #gateway: string;
   readonly #boots = new Map<string, BootGap>();

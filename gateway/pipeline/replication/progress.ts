@@ -8,7 +8,7 @@ const coverageSchema = z.object({ floor: count, ranges: z.array(z.tuple([count, 
 export const replicationProgressSchema = z.object({
   /** The write quorum: how many stores must have a record for it to count as stored. */
   storesNeeded: z.int().min(1),
-  /** Positions that count as stored or rejected. */
+  /** The buffer positions of records that have reached the write quorum or were rejected. */
   settled: coverageSchema,
   /** The buffer positions already written to each store, by store name. */
   targets: z.record(z.string(), coverageSchema),
@@ -31,8 +31,8 @@ export function cutProgress(progress: ReplicationProgress, end: number): Replica
 }
 
 /**
- * The buffer positions that each store starts with as done. If the stores or the write quorum have changed, every store is
- * rewritten from the first record that had no quorum yet, which is idempotent.
+ * For each store, the buffer positions that need not be written after a restart. If the stores or the write quorum have changed,
+ * each store resumes no later than the first record without a quorum; repeated writes are idempotent.
  */
 export function startOf(
   progress: ReplicationProgress,

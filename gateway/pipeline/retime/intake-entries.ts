@@ -26,7 +26,10 @@ type Chunk = EntryChunk & { isFull: boolean };
 const CHUNK_BYTES = 256 * 1_024;
 const SYNC = TIME_QUALITIES.indexOf('sync');
 
-/** Collects, by clock era, the readings whose timestamps may need correcting later. If an era `isFull`, they are only counted. */
+/**
+ * Collects the readings whose timestamps may need correcting later, by clock era (the period between two clock steps). If an era
+ * `isFull`, they are only counted.
+ */
 export function entriesOf(
   { batch, encoded = encodeRecords(batch, []), eras, refusals }: Taken,
   previousOf: (era: ClockEra) => ClockEra | undefined,
@@ -60,7 +63,8 @@ export function entriesOf(
       leadMs = (batch.tsMs[index] as number) - receivedMs;
       if (era.stepMs !== undefined && isOnEarlierClock(batch.reading(index), receivedMs, era)) {
         era = previousOf(era);
-        // Marks it `late`, unless its timestamp is in the future: that alone shows that it used the earlier clock.
+        // Marks the reading `late` (stamped before the clock step, received after it), unless its timestamp is in the future,
+        // which already shows that it used the earlier clock.
         if (leadMs <= READING_LIMITS.futureMsMax) kind = KINDS.late;
       } else kind = KINDS.synced;
     }

@@ -3,8 +3,8 @@ import type { FencingToken } from '../../../../core/protocol/index.ts';
 import type { CallOptions, Compare, Coordinator, Operation, TransactionResult } from '../types.ts';
 
 /*
- * Fencing for data in the coordinator itself. A key holds each scope's highest token. A new leader claims it, and every fenced
- * write compares it in the same transaction, so a stale holder cannot slip in between check and write.
+ * Fencing for data in the KV store itself. A key holds each scope's highest fencing token. A new leader writes its token there,
+ * and every fenced write compares it in the same transaction, so a stale holder cannot slip in between check and write.
  */
 
 type Group = Pick<Coordinator, 'transaction'>;

@@ -4,8 +4,8 @@ import type { Sending } from './outgoing.ts';
 
 /**
  * Anti-entropy by hash tree: finds the buckets in which two replicas differ and transfers them. Needed when a replica was offline
- * so long that tombstones it missed were pruned, or when replicas at the same version differ. One side offers its sums, and the
- * other requests what it needs, carrying the exchange's state in the messages.
+ * so long that tombstones it missed were pruned, or when replicas at the same version differ. One side offers its bucket hashes,
+ * and the other requests what it needs, carrying the exchange's state in the messages.
  */
 export class Repair {
   readonly #state: State;
