@@ -180,7 +180,7 @@ export class Engine {
 
   #onMirrored(): void {
     this.#writer.forgetApplied();
-    // Ticks after a rule change, since the watcher needs the current time before it evaluates its first rule.
+    // Updates the rule evaluator's time after a rule change, since it needs the current time before it evaluates its first rule.
     if (this.#rulesVersion !== this.mirror.rulesVersion) this.#tick();
     this.#rulesVersion = this.mirror.rulesVersion;
     this.#wake();

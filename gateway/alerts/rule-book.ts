@@ -24,7 +24,7 @@ export interface RuleBookOptions {
   newId: () => string;
 }
 
-/** Changes to rules. Each is one transaction with its entry in the audit log; `by` is the user. */
+/** Changes alert rules. Each change commits in one transaction with its audit log entry; `by` is the user who made it. */
 export class RuleBook {
   readonly #options: RuleBookOptions;
 

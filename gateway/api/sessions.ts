@@ -1,16 +1,16 @@
 import type { FastifyInstance } from 'fastify';
 import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
 
-/** The version of the replicated state behind a response. */
+/** The response header with the version of the replicated state from which the response was built. */
 export const VERSION_HEADER = 'lattice-version';
-/** The oldest version that the client accepts. */
+/** The request header with the oldest version of the replicated state that the client accepts. */
 export const AFTER_HEADER = 'lattice-after';
 
 const REACH_TIMEOUT_MS = 2_000;
 
 export interface SessionState {
   version(): string;
-  /** Rejects with STATE_BEHIND or STATE_VALUE_INVALID. */
+  /** Waits until the local state has caught up with `version`. Rejects with STATE_BEHIND or STATE_VALUE_INVALID. */
   reach(version: string, timeoutMs: number): Promise<void>;
 }
 

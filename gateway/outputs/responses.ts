@@ -70,7 +70,7 @@ export function startedMsIn(answer: Answer): number | undefined {
     : undefined;
 }
 
-/** The embedded store reports `not supported`; influxd reports an undefined function. */
+/** Matches the error for an unsupported query: `not supported` from the embedded store, `undefined function` from InfluxDB. */
 const UNSUPPORTED = /not supported|undefined function|unsupported/i;
 
 function queryError(reason: string): LatticeError {

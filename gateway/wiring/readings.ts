@@ -293,7 +293,8 @@ export class Readings {
       },
       onCopied: (store, slice, indexes) => {
         this.watch.copied(store.name, slice.span);
-        // Marks minutes for rollup only after a write to a store that serves queries, since only those stores have rollups.
+        // Marks the readings' minutes as needing a rollup only after a write to a store that serves queries, since only those
+        // have rollups.
         if (stores.indexOf(store) < asked) this.#noteTouched(slice, indexes);
       },
       keepRejected: (rejected, store) => this.#unstored.rejectedByStore(rejected, store.name),
@@ -444,7 +445,10 @@ export class Readings {
     return this.delivery().gaps;
   }
 
-  /** Acknowledges delivery gaps. `all` also writes off missing sequence numbers, and brokers that have left the mesh. */
+  /**
+   * Acknowledges delivery gaps (lost readings). `all` also counts missing sequence numbers as dropped, and marks the journals of
+   * brokers that have left the mesh as lost.
+   */
   async acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]> {
     await this.feed.refresh();
     const acknowledged = this.recovered.delivery.acknowledge(ids);

@@ -8,7 +8,7 @@ export interface DetectorOptions {
   by: string;
   /** The monitored metrics, each with its noise floor in its own unit. */
   metrics: Readonly<Record<string, number>>;
-  /** Further devices are skipped and counted. */
+  /** The maximum number of monitored devices. Readings of further devices are skipped and counted. */
   devicesMax: number;
   onAlert: (site: string, device: string, alert: Alert) => void;
 }

@@ -1,6 +1,6 @@
 import { ByteReader } from '../../../core/bytes/index.ts';
 
-/** Decodes a whole value of the shared state. Undefined if it is invalid, as when another version wrote it. */
+/** Decodes a binary CRDT value, which `read` must consume entirely. Undefined if invalid, as when another Lattice version wrote it. */
 export function readBytes<T>(value: unknown, read: (reader: ByteReader) => T): T | undefined {
   if (!(value instanceof Uint8Array)) return undefined;
   const reader = new ByteReader(Buffer.from(value.buffer, value.byteOffset, value.byteLength), RangeError);

@@ -34,7 +34,10 @@ export interface AssociationOptions {
   frequencyTolerancePpm: number;
 }
 
-/** Values from RFC 5905 where it gives one. Its 15 ppm assume a disciplined clock; a bare crystal may need 100. */
+/**
+ * Defaults from RFC 5905 where it has one. Its 15 ppm frequency tolerance assumes a disciplined clock; a free-running one may
+ * need 100.
+ */
 export const ASSOCIATION_DEFAULTS: Omit<AssociationOptions, 'nonce'> = {
   version: 4,
   burstPackets: 4,
@@ -66,7 +69,7 @@ export type Reception = { sample: NtpSample; rejected?: never } | { rejected: Re
 
 /** UTC according to one server. */
 export interface NtpEstimate {
-  /** UTC minus monotonic. */
+  /** UTC minus the local monotonic clock. */
   offsetMs: number;
   atMonotonicMs: number;
   /** Root distance: the maximum error, provided that the server reports its own error correctly. */

@@ -1,6 +1,6 @@
 import type { Unsubscribe } from '../../cluster/transport/index.ts';
 
-/** Probe paths, most accurate first. */
+/** The transports over which a peer's clock can be measured, most accurate first. */
 export const PROBE_PATHS = ['udp', 'tcp', 'mqtt'] as const;
 export type ProbePathName = (typeof PROBE_PATHS)[number];
 

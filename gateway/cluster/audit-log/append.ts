@@ -178,7 +178,10 @@ async function append(options: AuditLogOptions, act: Act, guarded: Guarded): Pro
   }
 }
 
-/** Retries when a response is lost. This is safe because the transaction is conditional on the head, so it commits at most once. */
+/**
+ * Retries when a response is lost. The transaction requires the audit log's newest entry to be unchanged, so it commits at most
+ * once.
+ */
 async function untilAnswered(
   group: AuditLogOptions['group'],
   transaction: Transaction,

@@ -11,9 +11,9 @@ const LIVE = new Column<DeviceRow, LiveDevice>(DeviceRow);
 export interface RegistryListener {
   /** Called when the device's Home Assistant discovery data has changed. */
   onDescribed?(device: LiveDevice): void;
-  /** Called before a reading changes one of the device's booleans. */
+  /** Called before a reading changes the value of one of the device's boolean metrics. */
   beforeToggle?(device: LiveDevice): void;
-  /** Called after the device's newest reading is applied. `change` has the CHANGE bits. */
+  /** Called after the device's newest reading is applied. `change` is a bit mask of CHANGE flags for what the reading changed. */
   onNewest?(device: LiveDevice, change: number, batch: ReadingBatch, index: number): void;
 }
 
@@ -31,7 +31,7 @@ export class DeviceRegistry {
     this.#listener = listener;
   }
 
-  /** Excludes probes. */
+  /** The number of devices, excluding the synthetic test devices of `lattice doctor`. */
   get size(): number {
     return this.#size;
   }
@@ -70,8 +70,8 @@ export class DeviceRegistry {
       if (flags & FLAGS.removed) continue;
       const device = this.#deviceOf((batch.shapes[index] as Shape).device);
       const seenMs = (flags & FLAGS.history ? batch.tsMs : batch.receivedMs)[index] as number;
-      // A live reading is always the newest, even if the clock was set back. Others, such as a standby's, may arrive after newer
-      // ones.
+      // A reading flagged `live` shows the device's present state, so it is the newest even if the clock was set back. Others,
+      // such as those read as a shard's standby, may arrive after newer ones.
       const isNewest = (flags & FLAGS.live) !== 0 || !device.wasSeenAfter(seenMs);
       if (isNewest && device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
       const heardMs = flags & FLAGS.unheard ? (device.lastSeenMs ?? Number.NEGATIVE_INFINITY) : seenMs;

@@ -117,7 +117,7 @@ export class ShadowReconciler {
     if (this.#stateOf(key) === hopeless) return;
     const device = key.slice(site.length + 1);
     const by = [...new Set([...waiting.values()].flat().map((one) => one.by))].join(', ');
-    // Decides from the KV store's current value, since the local replica may be stale.
+    // Picks the pending settings that have no conflict with the KV store's current value, since the local replica may be stale.
     const [agreed] = await fleet.change(
       author,
       [{ device, settings: (desired) => openSettings(waiting, desired), isWhole: true }],

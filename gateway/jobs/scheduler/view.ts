@@ -10,7 +10,7 @@ export const jobsViewSchema = z.object({
 });
 export type JobsView = z.output<typeof jobsViewSchema>;
 
-/** Combines the configured jobs with their records. A job that no leader has taken over yet has no due time. */
+/** Combines the configured jobs with their stored records. A job that no leader has scheduled yet has no due time. */
 export function jobsView(
   jobs: readonly Pick<Job, 'name' | 'schedule'>[],
   records: ReadonlyMap<string, JobRecord>,

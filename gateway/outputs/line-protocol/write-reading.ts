@@ -5,11 +5,14 @@ import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 const NS_PER_MS = 1_000_000;
 const PLAIN_NAME = /^[\w.-]+$/;
 const PLAIN_TEXT = /^[\w .:+-]{0,256}$/;
-/** The names of a reading's metadata fields. A metric with such a name needs the general encoder. */
+/** The names of a reading's metadata fields. A metric with such a name is left to the slow path, `LineWriter.add`. */
 const RESERVED = new Set(['seq', 'boot', 'tq']);
 const QUALITIES = TIME_QUALITIES.map((quality) => `tq="${quality}" `);
 
-/** Caches each shape's line prefix (measurement and tags), then its field names. Empty if a name needs escaping. */
+/**
+ * Caches the line prefix (measurement and tags) and field names for each Shape (a device's field list). Empty if a name needs
+ * escaping.
+ */
 const TEMPLATES = new Column<Shape, string[]>(Shape);
 
 function templateOf({ device: { site, device, isProbe }, series, kinds }: Shape): string[] {
@@ -20,7 +23,7 @@ function templateOf({ device: { site, device, isProbe }, series, kinds }: Shape)
   return [[measurement, ',device=', device, ',site=', site, ' '].join('')].concat(names);
 }
 
-/** Writes the line of a batch's reading. Returns false, perhaps after writing a part of it, if it needs the general encoder. */
+/** Fast path for encoding a reading as line protocol. Returns false, perhaps after partial output, if it needs `LineWriter.add`. */
 export function writeReading(writer: ByteWriter, batch: ReadingBatch, index: number): boolean {
   const shape = batch.shapes[index] as Shape;
   const template = TEMPLATES.get(shape) ?? TEMPLATES.set(shape, templateOf(shape));

@@ -156,7 +156,7 @@ export class BootDedupIndex {
   count(): BootCount {
     const sent = this.#max() - this.#skipped;
     const taken = this.#below.taken + this.#taken.size;
-    // A reading that was declared dropped but still arrived counts as taken.
+    // A reading that was declared dropped but still arrived counts as received, not as dropped.
     let dropped = this.#below.dropped;
     for (const [from, to] of this.#dropped.ranges) dropped += this.#taken.missingIn(from, to);
     return {
@@ -171,14 +171,17 @@ export class BootDedupIndex {
     };
   }
 
-  /** Whether readings at or below `#floor` are still buffered. If so, this boot is not shared, as peers would assume they are stored. */
+  /**
+   * Whether readings at or below `#floor` are still buffered. If so, this index is not sent to peers, which would assume they are
+   * stored.
+   */
   get isOpenBelow(): boolean {
     return this.#bufferedBelow > 0;
   }
 
   fates(boot: string): BootFates {
     const { dropped, stored, rejected } = this.#below;
-    // Leaves buffered numbers out of `taken`: other gateways learn of a number only once it is stored or rejected.
+    // Leaves buffered readings out of the received count: other gateways learn of a reading only once it is stored or rejected.
     const below = { taken: stored + rejected, dropped, stored, rejected };
     return {
       boot,

@@ -29,13 +29,13 @@ export class Tally {
     this.unnumbered.buffered = Math.max(0, this.unnumbered.buffered - 1);
   }
 
-  /** Counts a rejected or dropped reading without a tracked sequence number. The brokers' cursors count only the stored ones. */
+  /** Counts a rejected or dropped reading that is not tracked by sequence number. The brokers' feed cursors count only stored ones. */
   addUnstored(outcome: 'rejected' | 'dropped'): void {
     this.unnumbered.taken++;
     this.unnumbered[outcome]++;
   }
 
-  /** Counts as dropped the unnumbered readings that were ingested but are neither stored, rejected nor buffered. */
+  /** Counts as dropped the ingested readings without a sequence number that are neither stored, rejected nor buffered. */
   writeOff(): void {
     const { taken, stored, rejected, buffered, dropped } = this.unnumbered;
     this.unnumbered.dropped = Math.max(dropped, taken - stored - rejected - buffered);

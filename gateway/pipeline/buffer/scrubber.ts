@@ -43,7 +43,7 @@ export class Scrubber {
     await this.#running;
   }
 
-  /** Reads `bytesPerSecond` bytes. */
+  /** Verifies the next `bytesPerSecond` bytes of the log: one second's share of a pass. */
   async step(): Promise<void> {
     const { log, clock, bytesPerSecond } = this.#options;
     const isBetween = this.#position >= log.durablePosition;

@@ -9,7 +9,7 @@ export interface ReplayOptions {
   onStored: (record: Readable) => void;
   /** Decodes a rejected message again. Resolves with the reason if it is still rejected. */
   ingest?: (letter: MessageLetter) => Promise<string | undefined>;
-  /** Changes each letter before it is replayed. */
+  /** Changes each dead letter before it is replayed. */
   amend?: ((letter: StoredDeadLetter) => StoredDeadLetter) | undefined;
 }
 
@@ -19,13 +19,13 @@ export interface ReplayResult {
   stored: number;
   /** Rejected again, with the latest reason. */
   refused: { id: number; reason: string }[];
-  /** Letters for stores that are no longer configured. */
+  /** How many dead letters belong to stores that are no longer configured. */
   withoutStore: number;
 }
 
 const PAGE = 1_000;
 
-/** Retries letters at the stores that rejected them, and deletes those that succeed. Rejects with STORE_UNREACHABLE. */
+/** Retries dead letters at the stores that rejected them, and deletes those that succeed. Rejects with STORE_UNREACHABLE. */
 export async function replay(options: ReplayOptions, choice: Choice): Promise<ReplayResult> {
   const { letters, stores, onStored, amend } = options;
   const result: ReplayResult = { stored: 0, refused: [], withoutStore: 0 };
@@ -76,7 +76,7 @@ async function replayMessages(
   result.stored += taken.length;
 }
 
-/** Resolves with the number of letters deleted. */
+/** Deletes the chosen dead letters, and resolves with their number. */
 export async function discard(letters: Pick<DeadLetterStore, 'list' | 'remove'>, choice: Choice): Promise<number> {
   let count = 0;
   for await (const page of pagesOf(letters, choice)) {

@@ -13,7 +13,7 @@ export interface Fetched {
   backlogEndMs: number;
 }
 
-/** The reader's progress in a shard; see `Arrival`. */
+/** This gateway's progress in reading one shard of a broker's feed; see `Arrival` in decoder.ts. */
 export interface ShardProgress {
   counts: Outcomes;
   /** Messages below this offset may have been read before, by this gateway or another. */

@@ -72,7 +72,7 @@ export class Subscriptions {
     }
   }
 
-  /** A resumed session may still hold any shard, so the first call unsubscribes from all unwanted ones. */
+  /** A resumed MQTT session may still be subscribed to any shard, so the first call unsubscribes from all unwanted ones. */
   async #subscribe(client: MqttClient, wanted: readonly number[]): Promise<void> {
     const granted = this.#granted;
     const isWanted = new Set(wanted);

@@ -20,7 +20,7 @@ export const KINDS = { received: 0, synced: 1, late: 2, refused: 3 } as const;
 /** How long after a clock step a device may still stamp readings with the time from before the step. */
 export const FOLLOWER_LAG_MS_MAX = 15 * 60_000;
 
-/** Whether the era's timestamps are wrong, or may turn out to be. */
+/** Whether timestamps from this clock era (the period between two clock steps) are wrong, or may turn out to be. */
 export function isProvisional({ isOpen, offsetsMs, fromMs }: ClockEra): boolean {
   return isOpen || offsetsMs.length > 0 || fromMs < PLAUSIBLE_SINCE_MS;
 }
@@ -37,7 +37,7 @@ export function eraOf(
   return isProvisional(era) || (era.stepMs && receivedMs - era.fromMs < FOLLOWER_LAG_MS_MAX) ? era : undefined;
 }
 
-/** Whether a device's timestamp is best explained by the time before the step that began the era. */
+/** Whether a device's timestamp most likely comes from a clock that has not yet followed the clock step that began this era. */
 export function isOnEarlierClock(
   { tsMs, timeQuality, seq, boot }: Pick<StampedReading, 'tsMs' | 'timeQuality' | 'seq' | 'boot'>,
   receivedMs: number,
@@ -53,7 +53,7 @@ export function isOnEarlierClock(
   );
 }
 
-/** Encodes an entry: its kind, then an f64 lead and a buffer record (`synced`), two f64 (`refused`), or just a buffer record. */
+/** Encodes an entry as a kind byte, then `leadMs` as an f64 (only for `synced`), then the length-prefixed buffer record. */
 export function writeReadingEntry(
   writer: ByteWriter,
   kind: number,

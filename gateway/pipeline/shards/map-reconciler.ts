@@ -14,9 +14,9 @@ export interface MapReconcilerOptions {
   group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'watch'>;
   /** The listener gets a fencing token when this gateway becomes leader, and undefined when it steps down. */
   onLeadership: (listener: (fencingToken: number | undefined) => void) => () => void;
-  /** The scope of the fencing tokens. */
+  /** Names the leadership that the fencing tokens belong to; tokens are compared only within one scope. */
   scope: string;
-  /** Must be enrolled in the audit log. */
+  /** Signs the audit entries for shard map changes. Must be a registered author of the audit log. */
   author: AuditAuthor;
   suspicions: Suspicions;
   clock: Clock;
@@ -92,7 +92,7 @@ export class MapReconciler {
     this.#look();
   }
 
-  /** Reconciles as soon as a report or weight changes. */
+  /** Reconciles the shard map as soon as a gateway's report or weight changes in the KV store. */
   async #watch(signal: AbortSignal): Promise<void> {
     const { group } = this.#options;
     while (!signal.aborted) {

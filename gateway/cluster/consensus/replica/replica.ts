@@ -263,8 +263,8 @@ export class Replica {
   }
 
   /**
-   * Whether the leader uses the longer timeout: before it is established, or while a transfer target is reachable. An unreachable
-   * target must time out quickly, since proposals are blocked until then.
+   * Whether the leader uses the longer timeout: until it has applied all commits of earlier terms, or while the target of a
+   * leadership transfer is reachable. An unreachable target must time out quickly, since proposals are blocked until then.
    */
   get #hasLongTimeout(): boolean {
     if (this.#role !== 'StateLeader') return false;

@@ -101,8 +101,8 @@ export function decodeRequest(bytes: Uint8Array): Request | undefined {
 const COMMAND_TYPES = commandSchema.options.map(({ shape }) => shape.type.value);
 
 /**
- * Describes a command type that this version does not know; otherwise undefined. A malformed request passes, since every member
- * rejects it.
+ * Returns an error text if the entry's command type is unknown to this Lattice version, otherwise undefined. A malformed request
+ * is not reported, since every member rejects it.
  */
 export function unknownCommandFormat(entry: Buffer): string | undefined {
   const type = (jsonFields(entry)['command'] as { type?: unknown } | undefined)?.type;

@@ -29,7 +29,10 @@ export interface OutgoingOptions {
   onRepair: () => void;
 }
 
-/** Builds a flush's messages to peers. They are taken from the state when the flush begins and sent once it is durable. */
+/**
+ * Builds the sync messages that accompany a flush to disk. They capture the state when the flush begins and are sent once it is
+ * durable.
+ */
 export class Outgoing {
   readonly #options: OutgoingOptions;
 

@@ -1,6 +1,6 @@
 import type { Random } from '../../../../core/random/index.ts';
 
-/** Minimum group size for reshuffling the probe order. In smaller groups, that could put two rounds between probes of one member. */
+/** Minimum group size for reshuffling the probe order. In smaller groups, a reshuffle could leave a member unprobed for two rounds. */
 const SHUFFLE_MIN = 8;
 const PROMOTED_MAX = 64;
 

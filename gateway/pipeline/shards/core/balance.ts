@@ -11,7 +11,7 @@ const STEP_UP = 0.05;
 /** How many consecutive busy checks lower a gateway's weight, and how many calm ones raise it. */
 const BUSY_CHECKS = 3;
 const CALM_CHECKS = 6;
-/** With a check every 10 s, the longest calm period is 64 minutes. */
+/** Caps the backoff multiplier: with a check every 10 s, a gateway must be calm for at most 64 minutes before its weight rises. */
 const BACKOFF_MAX = 64;
 
 /** Hysteresis: values between the two thresholds are neither busy nor calm. */
