@@ -13,7 +13,7 @@ const CHANGED_KEY = 'lattice/labels/changed';
 const PAGE_KEYS = 1_000;
 const ATTEMPTS_MAX = 5;
 
-/** All labels, unless nothing has changed since `knownRevision`. Rejects as the coordinator does. */
+/** Returns all labels, or only the revision if it is still `knownRevision`. Rejects with the KV store's errors. */
 export async function readLabels(
   group: Pick<Coordinator, 'get' | 'range'>,
   knownRevision?: number,

@@ -31,7 +31,7 @@ interface Watched {
   index: RuleIndex;
   /** The timestamp of the device's newest reading. */
   newestMs: number;
-  /** The time of the device's last observation; strictly increasing. */
+  /** The time of the last breach or recovery reported for this device; strictly increasing. */
   observedMs: number;
 }
 

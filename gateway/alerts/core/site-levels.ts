@@ -94,7 +94,10 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
   return isWaiting ? recovered : [...recovered, ...due];
 }
 
-/** Evaluates a node condition such as `node down` for each node. A node whose level is undefined keeps its alert state. */
+/**
+ * Evaluates a condition such as `node down` for each node. If the result (`level`) is undefined, the node's alert state is
+ * unchanged.
+ */
 export function nodeLevels(
   { condition, hysteresis }: Rule,
   { gateways, reports }: Pick<SiteView, 'gateways' | 'reports'>,

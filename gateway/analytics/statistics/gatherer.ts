@@ -29,9 +29,9 @@ import { type Window, windowOf } from './windows.ts';
 /** How often statistics are written to the CRDT state. After a crash, up to this interval is left for other gateways to count. */
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
-/** If a shard's counted-up-to time is this far ahead of a new receive time, mesh time was set back, and that time is replaced. */
+/** If a shard's newest counted receive time is this far ahead of a new one, mesh time was set back, and the new time replaces it. */
 const SET_BACK_MS = 3_600_000;
-/** An idle gateway still flushes this often, so that its saved buffer position does not expire. */
+/** An idle gateway still flushes this often, so that the saved buffer position of its statistics does not expire. */
 const IDLE_FLUSH_MS = 3_600_000;
 const LATE_MS = 60_000;
 /** Limit on metrics across all sites. It exceeds the default `state.metricNamesMax`, so no device can crowd out another's. */
@@ -56,8 +56,8 @@ export interface GathererOptions {
 }
 
 /**
- * Aggregates the gateway's readings, and writes them to its cells in the shared state every few seconds, atomically with its
- * counting progress.
+ * Aggregates this gateway's readings into statistics for each time window. Every few seconds it writes them to the CRDT state,
+ * atomically with a record of how far it has counted.
  */
 export class Gatherer {
   readonly #leftOut = { tooOld: 0, refused: 0 };
@@ -74,7 +74,10 @@ export class Gatherer {
   #othersMs: readonly number[] = [];
   #isRefusing = false;
   #flushedMs = Number.NEGATIVE_INFINITY;
-  /** An already-counted reading was skipped. Forces a flush, since a restart would count it if the saved position stayed behind. */
+  /**
+   * Whether an already counted reading was skipped since the last flush. If so, a flush must advance the saved buffer position,
+   * or a restart would count that reading again.
+   */
   #hasSkipped = false;
   #window: Window | undefined;
 
@@ -98,12 +101,12 @@ export class Gatherer {
     });
   }
 
-  /** The buffer position from which readings were uncounted at shutdown. Undefined if no progress was ever saved. */
+  /** The buffer position of the first record not yet in the statistics saved at the last flush. Undefined if none were ever saved. */
   get countedPosition(): number | undefined {
     return this.#hasSaved ? this.#counted.position : undefined;
   }
 
-  /** Omitted inputs: readings older than a day, refused writes, and values beyond the change-tracking limit. */
+  /** Counts what the statistics omit: readings older than a day, rejected CRDT writes, and values beyond the change-tracking limit. */
   get leftOut(): Record<'tooOld' | 'refused' | 'unfollowed', number> {
     return { ...this.#leftOut, unfollowed: this.#changes.unfollowed };
   }
@@ -130,7 +133,7 @@ export class Gatherer {
   noteBatch(batch: ReadingBatch, from = 0, to = batch.count): void {
     const { clock, owns } = this.#options;
     const nowMs = clock.wallMs();
-    // Readings that waited during a stall may have arrived at any time since its start.
+    // If this process stalled recently, readings that queued meanwhile may have arrived at any time since the stall began.
     const stalledMs = this.#stallDetector.sinceMs();
     const { shapes, flags, tsMs, values, valueAt } = batch;
     let site = '';
@@ -159,7 +162,7 @@ export class Gatherer {
     if (readings > 0) this.add(site, 'readings', readings);
   }
 
-  /** Advances the receive time up to which the shard is counted, which other gateways read to avoid double counting. */
+  /** Records the receive time of the shard's newest counted reading. Other gateways read it to avoid counting readings twice. */
   #noteThrough(shard: number, receivedMs: number): void {
     const { throughMs } = this.#counted;
     const knownMs = throughMs[shard] as number;

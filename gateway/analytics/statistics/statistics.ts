@@ -21,7 +21,7 @@ const MINUTE_MS = 60_000;
 export interface Part<T> {
   site: string;
   metric: string;
-  /** With the site prefix: `north/gateway-1`. */
+  /** The gateway's name, prefixed with its site: `north/gateway-1`. */
   gateway: string;
   startMs: number;
   endMs: number;
@@ -31,15 +31,15 @@ export interface Part<T> {
 export type SiteChange = DeviceChange & { site: string; gateway: string };
 
 export interface Source {
-  /** With the site prefix. */
+  /** The gateway's name, prefixed with its site: `north/gateway-1`. */
   gateway: string;
   /** Mesh time of the gateway's last write. */
   writtenMs: number;
 }
 
 /**
- * Reads fleet-wide statistics from the local replica. Parts are ordered deterministically, so every gateway merges them to the
- * same result.
+ * Reads fleet-wide statistics from the local replica. Partial aggregates are ordered deterministically, so every gateway merges
+ * them to the same result.
  */
 export class Statistics {
   readonly #shared: Pick<SharedState, 'doc' | 'state'>;
@@ -120,8 +120,8 @@ export class Statistics {
 type ReplicaPart<T> = Part<T> & { replica: string };
 
 /**
- * Sorts and deduplicates parts. A renamed replica may leave two versions of a cell, of which the larger includes the other. If
- * several sites counted the same site's readings, its own count wins, or else the largest.
+ * Sorts and deduplicates partial aggregates. A replica whose id changed may leave two for one time window, of which the larger
+ * includes the other. If several sites counted the same site's readings, that site's own count wins, or else the largest.
  */
 function countedOnce<T extends Summary<T>>(site: string, parts: readonly ReplicaPart<T>[]): Part<T>[] {
   const cells = new Map<string, ReplicaPart<T>>();

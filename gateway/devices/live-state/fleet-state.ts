@@ -25,7 +25,7 @@ export interface FleetStateOptions {
   /** This gateway's name. */
   name: string;
   dataDir: string;
-  /** Undefined without consensus; the state is then local. */
+  /** The site's consensus service. If undefined, the state is not shared with other gateways. */
   agreement: Consensus | undefined;
   /** No other gateway has a copy of the state. */
   isAlone?: boolean;
@@ -72,7 +72,8 @@ export class FleetState {
       write: (key, leaf, value) => {
         if (this.#get(key, leaf) !== value) shared.write({ collection: DEVICES, key, leaf }, value);
       },
-      // Restores the device's input name, in case another gateway removed the device while it still reports to this one.
+      // Restores the record of which input (firmware type) the device uses, in case another gateway removed the device while it
+      // still reports to this one.
       onWritten: ({ row, input }) => {
         if (input !== undefined) this.noteInput(row.site, row.device, input);
       },
@@ -188,7 +189,7 @@ export class FleetState {
     this.#lastValues.flushSoon();
   }
 
-  /** Fields that were not stored as they were sent, since startup. */
+  /** The number of payload fields since startup that could not be stored as they were sent. */
   get fieldIssues(): number {
     return this.#fieldNotes.issueCount;
   }

@@ -26,7 +26,7 @@ export interface Reported {
   changedMs: Record<string, number>;
 }
 
-/** Writes throw STATE_FULL and STATE_VALUE_INVALID. */
+/** Reads and writes device shadows in the CRDT state. Writes may throw STATE_FULL or STATE_VALUE_INVALID. */
 export class ShadowRecords {
   readonly #shared: Pick<SharedState, 'doc' | 'state'>;
 
@@ -46,7 +46,7 @@ export class ShadowRecords {
     return told.reduce((newest, one) => ((one?.version ?? 0) > (newest?.version ?? 0) ? one : newest), undefined);
   }
 
-  /** Replicates a committed state, unless that version is already known. */
+  /** Copies a committed desired state into the CRDT state, unless that has the same or a newer version. */
   noteAgreed(key: string, desired: Desired | undefined): void {
     if (desired === undefined || desired.version <= (this.agreed(key)?.version ?? 0)) return;
     this.#map(key)
@@ -61,7 +61,7 @@ export class ShadowRecords {
     return found;
   }
 
-  /** Overwrites all locally known pending values of the setting. */
+  /** Records a setting requested without a quorum, replacing all of its pending values that this gateway knows. */
   wait(key: string, setting: string, write: Pick<Waiting, 'value' | 'base' | 'by'>): void {
     this.#map(key)
       .map(WAITING)

@@ -102,8 +102,8 @@ export class StoreRepairs {
     const before = this.#status.get(pair) as RepairStatus;
     const isDue = before.state === 'failed' || (last?.toMs ?? 0) < Math.max(this.#missedAtMs, nowMs - HOUR_MS);
     if (!isAll && !isDue && last.isComplete === isComplete) return 0;
-    // Whether queries may already have read the target TSDB while data was missing. Its older data is not queried until it
-    // catches up.
+    // Whether queries may already have read the target TSDB while data was missing. After a restart, its older data is not
+    // queried until it has caught up.
     const wasAsked = last?.starts === starts && last.isComplete && !isDefaultOnly;
     this.#note(pair, { state: 'compares', reason: undefined });
     const counts = await repair(from, to, {

@@ -9,7 +9,7 @@ const OUTCOMES = [
   'dropped',
   /** Removed from the broker's journal before a gateway read them. */
   'lost',
-  /** Both are subsets of `stored`: readings that overwrote an earlier point, and readings not tracked by sequence number. */
+  /** Subsets of `stored`: `overwritten` readings replaced an earlier point, and `plain` ones are not tracked by sequence number. */
   'overwritten',
   'plain',
   /** Readings with a sequence number that may be counted twice: by another gateway too, or by this one before a restart. */
@@ -56,7 +56,7 @@ type PartitionSnapshot = z.infer<typeof partitionSchema>;
 
 /** Limit on pending stretches (fetched but unstored ranges). Beyond it, as in a store outage, the two shortest neighbours merge. */
 const STRETCHES_MAX = 8;
-/** A placeholder for `replayEnd` until the broker next reports its end offset. The placeholder itself is checkpointed and shared. */
+/** A placeholder for `replayEnd` until the broker next reports its end offset. It may itself be checkpointed and shared. */
 const UNKNOWN_END = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -122,7 +122,8 @@ export class Partition {
   /** Starts tracking a fetched range of messages that ends before `offset`. The caller fills in `counts`, and then `to`. */
   begin(offset: number, from: number): Stretch {
     if (this.#pending.length >= STRETCHES_MAX) {
-      // Merges the two shortest neighbouring ranges. Even lengths keep the cursor close behind a store that confirms writes late.
+      // Merges the two shortest neighbouring ranges. Similar lengths keep the cursor close behind a store that confirms writes
+      // late.
       const lengths = this.#pending.slice(1).map(({ to }, at) => to - (this.#pending[at] as Stretch).from);
       const at = lengths.lastIndexOf(Math.min(...lengths));
       const [one, other] = this.#pending.slice(at) as [Stretch, Stretch];
@@ -144,7 +145,10 @@ export class Partition {
     return this.#pending.find(({ from, to, counts }) => from <= position && position < to && counts.stored > 0);
   }
 
-  /** Call when thinning copied the records below a position to the buffer's end, so their messages count as stored only at `end`. */
+  /**
+   * Call after downsampling a full buffer has copied records from before position `below` to its end. Their messages then count
+   * as stored only once the store reaches position `end`.
+   */
   extend(below: number, end: number): void {
     for (const stretch of this.#pending) if (stretch.from < below) stretch.to = Math.max(stretch.to, end);
   }

@@ -3,7 +3,7 @@ import { ReadingBatch } from '../../series/index.ts';
 import type { Readable } from './record.ts';
 import { emptySlice, type Slice, type Span } from './slice.ts';
 
-/** Records that are appended together: the readings of `batch` from index `from` on, then `others`. */
+/** Records that are appended to the buffer together: the readings of `batch` from index `from` on, then the non-readings in `others`. */
 export interface Block {
   run: RecordRun;
   batch: ReadingBatch;

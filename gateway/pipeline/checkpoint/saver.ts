@@ -61,7 +61,7 @@ export class ProgressSaver {
     const startMs = this.#clock.monotonicMs();
     const progress = this.#current();
     const { takenPosition, replication, written, delivery } = progress;
-    // Includes `written` in the fingerprint, since replaying dead letters changes nothing else.
+    // Includes `written` (the stored and rejected counts) in the fingerprint, since replaying dead letters changes nothing else.
     const state = JSON.stringify([takenPosition, replication, written, delivery]);
     if (state === this.#saved) return;
     try {

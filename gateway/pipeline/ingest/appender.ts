@@ -17,18 +17,21 @@ const RETRY_MS = 250;
 /** Readings and other records to append to the buffer. The appender may keep a reference to the batch. */
 export interface Appendable {
   batch: ReadingBatch;
-  /** Gap, health and link gap records. Their order relative to the readings does not matter. */
+  /**
+   * Records of dropped readings (gap), dropped messages between brokers (link gap) and health. Their order relative to the
+   * readings does not matter.
+   */
   records: Readable[];
   /** Set during `lattice trace`: the record objects that the tracer is following, by index in the batch. */
   traced?: Map<number, Readable> | undefined;
-  /** Set by the appender: the batch's readings as buffer records, then `records`. */
+  /** Set by the appender: the encoded buffer records, first those of the batch's readings and then those of `records`. */
   encoded?: RecordRun;
 }
 
 export interface AppenderOptions {
   clock: Clock;
   buffer: RecordBuffer;
-  /** Whether a batch of the feed has to be synced before it is used. Default: never. */
+  /** Whether a batch from a broker must be synced to disk as it is appended, instead of later. Default: never. */
   mustSync?: () => boolean;
   /** Resolves when the outputs can take another batch of the feed. Never rejects. */
   waitForOutputs?: (signal: AbortSignal) => Promise<void>;
@@ -37,7 +40,10 @@ export interface AppenderOptions {
   dedupIndex: DedupIndex;
   tally: Tally;
   observer?: { buffered(record: Readable, position: number): void };
-  /** Called once readings are in the buffer. Probes and already counted readings have `FLAGS.known`, so statistics skip them. */
+  /**
+   * Called once readings are in the buffer. Statistics skip those with `FLAGS.known`: already counted, or from synthetic test
+   * devices.
+   */
   onBuffered?: (batch: ReadingBatch, from: number, to: number) => void;
 }
 

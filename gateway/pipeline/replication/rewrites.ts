@@ -18,7 +18,7 @@ export class RewriteProbes {
     return this.#found.get(store) ?? 'unknown';
   }
 
-  /** Retries until the store responds; at most one probe per store. */
+  /** Checks in the background whether the store deduplicates points, retrying until it responds. One check runs per store at a time. */
   look(store: TimeSeriesStore): void {
     if (this.#looks.has(store) || this.#stopping.signal.aborted) return;
     const look = this.#look(store).finally(() => this.#looks.delete(store));

@@ -63,7 +63,10 @@ export class ProvisionalLog {
     if (existsSync(this.#options.directory)) await this.#recover();
   }
 
-  /** Whether a clock era has used up its space. The check is cheap, so that a clock that is never confirmed stops costing CPU. */
+  /**
+   * Whether a clock era (the time between clock steps) has used up its space. The check is cheap, so that readings stop costing
+   * CPU here if NTP never confirms the clock.
+   */
   isFull(era: ClockEra): boolean {
     const held = this.eras.get(eraKey(era));
     return held !== undefined && (held.omitted > 0 || held.bytes >= this.#options.bytesMax / 2);
@@ -88,7 +91,7 @@ export class ProvisionalLog {
         return held;
       }
     } catch {
-      // Counts the readings as omitted below, since a full disk must not stop ingestion. A later clock step reports them.
+      // A full disk must not stop ingestion, so the readings are counted as omitted below. A later clock step reports that count.
     }
     const isFirstOmitted = held.omitted === 0 && readings > 0;
     held.omitted += readings;
@@ -181,7 +184,7 @@ export class ProvisionalLog {
   }
 }
 
-/** Names the format of a record in the provisional log if this version does not know it. */
+/** Describes a log record's format if this version of Lattice does not support it; otherwise returns undefined. */
 export function unknownProvisionalFormat(record: Buffer): string | undefined {
   return record[0] === ENTRIES_MARK ? undefined : unknownJsonKind(record, ['era']);
 }

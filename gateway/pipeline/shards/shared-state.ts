@@ -4,7 +4,7 @@ import type { Coordinator, KeyValue, ReadOptions } from '../../cluster/coordinat
 import { decodeReport, type ShardReport } from './core/index.ts';
 import { kindOfKey, SHARDS_KEY } from './keys.ts';
 
-/** The shard keys in the KV store, as of one revision. */
+/** The shard map and the gateways' weights and reports, as of one revision of the KV store. */
 export interface SharedShards {
   map: ShardMap | undefined;
   /** The map's revision; 0 if there is none. */

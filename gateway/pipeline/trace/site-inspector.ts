@@ -27,7 +27,7 @@ export interface SiteInspectorOptions {
   log: Logger;
   watch: PipelineWatch;
   feed: Pick<FeedClient, 'request'>;
-  /** Without it, other gateways cannot be asked. */
+  /** The cluster's transport and member list. If undefined, other gateways cannot be queried. */
   agreement: Pick<Consensus, 'transport' | 'onMembers'> | undefined;
   owners: () => string[];
   lastSeenMs: (site: string, device: string) => number | undefined;
@@ -134,7 +134,10 @@ export class SiteInspector {
     return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   }
 
-  /** Collects this gateway's and the brokers' findings. Only brokers know the ACLs, so the gateway's need a broker's authorization. */
+  /**
+   * Collects this gateway's and the brokers' findings. Only brokers know the ACLs, so a finding of the gateway is returned only
+   * if a broker lets the user see it.
+   */
   async #findings(inquiry: Inquiry): Promise<Findings> {
     const { config, watch, feed, owners } = this.#options;
     const { rejections, sightings, ...state } = watch.inspect(inquiry);

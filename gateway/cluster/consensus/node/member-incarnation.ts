@@ -170,7 +170,8 @@ export class MemberIncarnation {
     if (this.#isOver) return;
     const isLeaderless = this.#replica?.hasLeader === false;
     if (isLeaderless) this.#boot?.keepAsking();
-    // Cut a long (steady-state or idle) tick short, so that an election, a new member or a new lease does not wait for it to end.
+    // Ticks are longer while there is a leader or the group is idle. End such a tick early, so that an election, a new member or
+    // a new lease does not wait for it.
     if ((this.#isSteadyTick && isLeaderless) || (this.#isIdleTick && this.#wasActive)) this.#armTick();
   }
 

@@ -17,8 +17,9 @@ interface Waiting extends Pending {
 
 /**
  * Requests waiting for their entry to be applied here. Raft may lose a proposal (no leader, lost message, new leader), so it is
- * retried after a delay and on a leader change; the state machine deduplicates by id. Usually the cause is slow disks, which each
- * retry loads further, so the delay is twice the latency of the last completed request and doubles with each retry.
+ * retried after a delay and on a leader change; the state machine deduplicates by id. An overdue proposal usually means slow
+ * disks, which each retry loads further, so the delay is twice the latency of the last completed request and doubles with each
+ * retry.
  */
 export class Proposals {
   readonly #pending = new Map<string, Waiting>();

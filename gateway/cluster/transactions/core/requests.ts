@@ -137,7 +137,7 @@ function donePut(id: string, record: OutcomeRecord): Operation {
   return { op: 'put', key: doneKey(id), value: JSON.stringify(record) };
 }
 
-/** The outcome in a site's record that the transaction has finished; undefined if there is no such record or it was deleted. */
+/** Parses the outcome from a site's record of a finished transaction; undefined if the record was never written or has been deleted. */
 export function outcomeIn(found: KeyValue | undefined): Outcome | undefined {
   return found === undefined ? undefined : outcomeRecordSchema.parse(JSON.parse(found.value)).outcome;
 }

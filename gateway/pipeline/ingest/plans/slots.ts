@@ -14,7 +14,7 @@ const DEPTH_MAX = 6;
 
 /**
  * Finds the slots (variable values) of a JSON payload, given as Latin-1. Null and most strings count as constant. `rules` is
- * undefined for Lattice's own topics. Returns undefined if a value might affect more than its own field.
+ * undefined for Lattice's own topics. Returns undefined if a value might affect how the rest of the payload is decoded.
  */
 export function slotsOf(text: string, rules: PayloadRules | undefined): Slot[] | undefined {
   if (text.includes('\\') || !isJson(text)) return undefined;
@@ -29,7 +29,7 @@ export function slotsOf(text: string, rules: PayloadRules | undefined): Slot[] |
       if (parent === undefined || parent.keys.has(key)) return undefined;
       parent.keys.add(key);
     } else if (token === '{' || token === '[') {
-      // Gives up on deep nesting, and on an array on Lattice's own topics, where it may hold several readings.
+      // Builds no template for deep nesting, or for an array on Lattice's own topics, where it may hold several readings.
       if (open.push({ key, keys: new Set() }) > DEPTH_MAX || (token === '[' && rules === undefined)) return undefined;
       if (parent !== undefined && rules === undefined && isHeaderKey(key)) return undefined;
     } else if (token === '}' || token === ']') key = open.pop()?.key ?? '';
