@@ -6,7 +6,10 @@ import { hostPort } from '../../core/net/index.ts';
 const SHARED_TREE =
   /^(mesh|lattice|home|homeassistant|tele|stat|cmnd|tasmota|zigbee2mqtt|shellies|esphome|rtl_433|v3|application|homie|homie\/5|spBv1\.0)\/#$/;
 
-/** Throws USAGE if the name would grant the topics of other devices. */
+/**
+ * The topic filters that a device with this firmware may use. Throws USAGE if its name would give it access to other devices'
+ * topics.
+ */
 export function kindGrants(kind: Convention, device: string): { publish: string[]; subscribe: string[] } {
   const named = (filters: string[]): string[] => filters.map((filter) => filter.replace('%u', () => device));
   const { publish, subscribe } = descriptorOf(kind);

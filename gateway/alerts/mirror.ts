@@ -36,7 +36,7 @@ export class Mirror {
   readonly queue = new Map<string, EventRecord>();
   head = NO_HEAD;
   headRevision = 0;
-  /** The KV revision that this copy reflects; 0 until it has loaded. */
+  /** The KV revision that this local cache reflects; 0 until it has loaded. */
   revision = 0;
   /** Grows whenever a rule changes. */
   rulesVersion = 0;
@@ -69,7 +69,7 @@ export class Mirror {
     }
   }
 
-  /** Waits until this copy has reached a KV revision, or for a few seconds at most. */
+  /** Waits until this local cache has caught up to a KV revision, or for a few seconds at most. */
   async reach(revision: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + CATCH_UP.timeoutMs;

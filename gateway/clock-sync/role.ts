@@ -8,7 +8,7 @@ export interface Role {
   isMaster: boolean;
   leader: string | undefined;
   members: string[];
-  /** The other gateways' probe addresses, as far as the cluster knows them. */
+  /** The addresses for clock offset measurements to the other gateways, as far as the cluster knows them. */
   peers: ProbePeer[];
 }
 
@@ -64,7 +64,7 @@ export class RoleWatch {
     const status = await this.#agreement.status().catch(() => undefined);
     if (this.#isStopped) return;
     const isMaster = this.#token !== undefined;
-    // With Raft, the Raft term is the clock term. With etcd, the term is the fencing token, which only the leader knows.
+    // Clock sync uses the Raft term as its term. With etcd it uses the fencing token instead, which only the leader knows.
     const told = status?.driver === 'raft' ? status : undefined;
     this.#lastTerm = Math.max(this.#lastTerm, this.#token ?? told?.term ?? 0);
     if (status !== undefined) {

@@ -69,7 +69,7 @@ export class FleetParts implements DeviceNotes {
     return this.#shadows?.shadows;
   }
 
-  /** Undefined if this gateway holds no artifacts. */
+  /** Undefined if this gateway has no storage for OTA update artifacts. */
   get rollouts(): Rollouts | undefined {
     return this.#rollouts;
   }

@@ -94,7 +94,10 @@ export class Unstored {
     }
   }
 
-  /** Decodes a rejected message again, into the buffer. Resolves with the reason if it is still rejected; see `takeOne` for `nowMs`. */
+  /**
+   * Decodes a dead-lettered message again, into the buffer. Resolves with the reason if it is still rejected. `nowMs` is used to
+   * validate its `ts`.
+   */
   async replay(
     { atMs, reason, message }: MessageLetter,
     intake: Intake,

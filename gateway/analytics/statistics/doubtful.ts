@@ -19,12 +19,12 @@ export interface HeldReading {
 interface Doubtful {
   reading: HeldReading;
   doubt: Doubt;
-  /** Monotonic time by which other gateways will have published their progress. */
+  /** Monotonic time by which other gateways will have published which readings they have counted in the statistics. */
   untilMs: number;
 }
 
 export interface DoubtfulOptions {
-  /** The longest that other gateways take to publish their progress. */
+  /** The longest that other gateways take to publish which readings they have counted in the statistics. */
   waitMs: number;
   /** The receive time of the shard's newest reading that another gateway has counted. */
   othersMs: (shard: number) => number;

@@ -19,7 +19,7 @@ const SEND_TIMEOUT_MS = 30_000;
 /** Limit on concurrent chunk transfers per peer. A connection allows four streams, which other services need too. */
 const IN_FLIGHT_PER_PEER_MAX = 2;
 
-/** Asks which chunks the peer has. With `isRead`, it verifies them first. */
+/** Asks which chunks the peer has. With `isRead`, the peer first reads each chunk and verifies its hash. */
 const heldMethod = defineMethod({
   name: 'artifact.held',
   request: z.object({ chunks: z.array(hashSchema).max(ASKED_MAX), isRead: z.boolean() }),

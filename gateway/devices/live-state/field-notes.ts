@@ -2,7 +2,7 @@ import { type CountedIssue, countedIssueSchema, type NormalReading } from '../..
 import type { StateValue } from '../../cluster/crdt/index.ts';
 import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, ROLE_PREFIX, UNIT_PREFIX } from './places.ts';
 
-/** Limit on the field issues kept per device; at the limit, the least recent is dropped. */
+/** Limit on the issues (fields not stored as they were sent) kept per device; at the limit, the least recent is dropped. */
 const ISSUES_MAX = 20;
 const TEXT_LENGTH_MAX = 200;
 /** Pending units, labels and issues are written to the CRDT state immediately once this many devices have some. */
@@ -24,7 +24,7 @@ interface Pending {
 }
 
 export class FieldNotes {
-  /** Issues since startup. */
+  /** The number of fields since startup that were not stored as they were sent. */
   issueCount = 0;
   readonly #leaves: Leaves;
   readonly #pending = new Map<string, Pending>();

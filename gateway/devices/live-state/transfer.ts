@@ -56,7 +56,7 @@ export class Transfer {
     this.#timer?.cancel();
   }
 
-  /** `there` is the number of parts that the receiver has. */
+  /** Handles the acknowledgement of a part. `there` is the total number of parts that the receiver reports having. */
   acknowledge(part: number, there: number): void {
     const sent = this.#inFlight.get(part);
     if (sent !== undefined) {

@@ -13,13 +13,13 @@ export interface DeviceEntry {
   lastSeenMs: number | undefined;
   /** The newest value of every metric seen; null while its sensor is unavailable. */
   metrics: Record<string, MetricValue | null>;
-  /** The input decoder of a device that publishes outside its Lattice topics. */
+  /** The name of the decoder for a device that publishes on its firmware's own topics rather than Lattice's. */
   input?: string;
   /** Units by metric name, only for metrics that are not in the built-in metric table. */
   units?: Record<string, string>;
   /** The original names of renamed metrics. */
   labels?: Record<string, string>;
-  /** Roles by metric name, only for metrics that are not measurements. */
+  /** Each metric's role (diagnostic, counter or state) by name. Ordinary measurements have no entry. */
   roles?: Record<string, FieldRole>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: CountedIssue[];
@@ -31,7 +31,7 @@ export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
 /** A hard limit on a device's metrics. It bounds memory when MetricBudget's lower limits fail because the CRDT state is unwritable. */
 const METRICS_MAX = 1_024;
 
-// Flags for each metric's slot. An unavailable metric keeps its last value, from which discovery infers its type.
+// Flags for each metric's slot. An unavailable metric keeps its last value, from which Home Assistant discovery infers its type.
 const NUMBER = 1;
 const OTHER = 2;
 const HAS_VALUE = NUMBER | OTHER;
@@ -81,7 +81,10 @@ export class LiveDevice {
     return this.#seenMs > atMs;
   }
 
-  /** Applies the device's newest reading, and returns the CHANGE bits. Throws READING_SCHEMA at the limit of names. */
+  /**
+   * Applies the device's newest reading, and returns the CHANGE bits. Throws READING_SCHEMA if the device would exceed
+   * METRICS_MAX metrics.
+   */
   update(batch: ReadingBatch, index: number, seenMs: number): number {
     const shape = batch.shapes[index] as Shape;
     const slots = SLOTS.get(shape) ?? this.#addSlots(shape);
@@ -235,13 +238,16 @@ export class LiveDevice {
   }
 }
 
-/** A metric as live state shows it. A boolean that was sent as a word keeps the word: `off` may be one of several modes. */
+/**
+ * A metric's value for live state. A boolean parsed from a string is returned as that string, since `off` may be one of several
+ * modes.
+ */
 export function liveValue(batch: ReadingBatch, index: number, field: number): MetricValue {
   const { series, kinds, metricCount, unavailable } = batch.shapes[index] as Shape;
   const metric = series[field]?.name as string;
   const textsEnd = kinds[field] === 'boolean' ? series.length - (unavailable === undefined ? 0 : 1) : 0;
   for (let text = metricCount; text < textsEnd; text++) {
-    // The field that holds the original word is named like its metric, with a one-character prefix.
+    // The raw string that the boolean was parsed from is in a text field with the metric's name and a one-character prefix.
     const name = series[text]?.name as string;
     if (name.length === metric.length + 1 && name.endsWith(metric)) return batch.value(index, text);
   }

@@ -15,7 +15,7 @@ export interface DeltaPublisherOptions {
   shadows: Pick<Shadows, 'get' | 'records'>;
   isOwner: (site: string, device: string) => boolean;
   isOffline: (site: string, device: string) => boolean;
-  /** QoS 1. */
+  /** Publishes an MQTT message at QoS 1. */
   publish: (topic: string, payload: string) => Promise<void>;
   clock: Clock;
 }
@@ -28,7 +28,7 @@ export class DeltaPublisher {
   readonly #options: DeltaPublisherOptions;
   /** Devices to check, and whether their shadows have changed. */
   readonly #due = new Map<string, boolean>();
-  /** The last delta published to each device, until the device reports it. */
+  /** The last shadow delta published to each device, so that an unchanged delta is not republished on every check. */
   readonly #told = new Map<string, string>();
   /** The last document of each owned device, which the next change publishes as `previous`. */
   readonly #documents = new Map<string, Omit<ShadowDocument, 'timestamp'>>();

@@ -62,7 +62,7 @@ export async function savePending(
   await fencedTransaction(group, fence, [putPending(pending)], options);
 }
 
-/** Moves the gateways' reported spans into the pending record. Rejects with FENCED. */
+/** Moves the time spans that gateways have reported into the leader's rollup backlog. Rejects with FENCED if there is a newer leader. */
 export async function takeTouched(
   group: Group,
   fence: FencingToken,

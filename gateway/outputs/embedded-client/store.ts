@@ -119,7 +119,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return this.#tell('complete', {}, signal);
   }
 
-  /** Reports to a group member which members lack readings. */
+  /** Tells this member of a store group which members are missing readings that the gateway still buffers for them. */
   noteBehind(members: readonly string[]): Promise<void> {
     return this.#tell('behind', { members });
   }

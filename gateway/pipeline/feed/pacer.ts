@@ -1,11 +1,17 @@
 import type { FeedMessages } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
-/** The target load of one fetch round: enough to amortize its syncs, but too little for the broker to throttle publishers. */
+/**
+ * The target size of the fetches between two pauses: enough to amortize their fsyncs, but too little for the broker to throttle
+ * publishers.
+ */
 const ROUND = { messages: 1_500, bytes: 256 * 1_024 };
 const HALVINGS_MAX = 4;
 
-/** Chooses the pause of a reader that has caught up: `intervalMs`, halved until a round at the present rate fits ROUND. */
+/**
+ * Chooses the pause between fetches once a feed reader has caught up: `intervalMs`, halved until the data that arrives during one
+ * pause, at the current rate, fits the ROUND limits.
+ */
 export class FetchPacer {
   readonly #clock: Clock;
   readonly #intervalMs: number;
@@ -32,7 +38,7 @@ export class FetchPacer {
     const periodMs = this.#intervalMs / 2 ** halvings;
     this.#sinceMs = nowMs;
     this.#load = 0;
-    // Aligns the pause to the wall clock, so that all gateways' readers wake together and their batches share syncs.
+    // Aligns the pause to the wall clock, so that all gateways' feed readers wake together and their batches share fsyncs.
     return periodMs - (this.#clock.wallMs() % periodMs);
   }
 }

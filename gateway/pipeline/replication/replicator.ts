@@ -25,9 +25,15 @@ export interface ReplicatorOptions extends QueueOptions {
   start: ReplicationProgress;
   /** Above this log size, records that only an offline store lacks are dropped. */
   handOffBytesMax: number;
-  /** Called for each reading (except probes) that reaches its write quorum, in the same event loop turn as `position` advances. */
+  /**
+   * Called for each reading that reaches its write quorum, in the same event loop turn as `position` advances. Not called for the
+   * synthetic test devices of `lattice doctor`.
+   */
   onSettled: (batch: ReadingBatch, index: number, fate: Fate, position: number) => void;
-  /** Called synchronously when a slice is recorded as written to a store. `indexes` are the readings that the store owns. */
+  /**
+   * Called synchronously when a range of the buffer is recorded as written to a store. `indexes` are the readings that the store
+   * owns.
+   */
   onCopied?: (store: TimeSeriesStore, slice: Slice, indexes: readonly number[]) => void;
   /** Saves permanent rejections; the replicator advances once it resolves. Never rejects. */
   keepRejected: (rejected: readonly RejectedRecord[], store: TimeSeriesStore) => Promise<void>;
@@ -48,7 +54,7 @@ export interface TargetStatus {
   fault?: Fault;
   /** For a store that acknowledges before it is durable: unflushed records, and those resent after its restarts. */
   replay?: { records: number; recordsMax?: number | undefined; resent: number };
-  /** Text values that the store cannot hold. */
+  /** The number of string values dropped from stored readings because the store cannot hold them. */
   textsOmitted?: number;
   warnings?: string[];
 }

@@ -38,7 +38,10 @@ export interface MoveResult {
 /** Old points are deleted in rounds of this many. It limits memory; smaller rounds would take more DELETE statements. */
 const POINTS_PER_ROUND = 100_000;
 
-/** The timestamp correction for an era; undefined until a step leads to a plausible time. A step to 1970 is ignored. */
+/**
+ * The timestamp correction for the period between two steps of a broker's clock. Steps to an implausible time, such as 1970, are
+ * ignored; undefined if the clock has never been plausible.
+ */
 export function correctionOf({ fromMs, offsetsMs }: ClockEra): Correction | undefined {
   const plausible = [0, ...offsetsMs].filter((offsetMs) => fromMs + offsetMs >= PLAUSIBLE_SINCE_MS);
   const offsetMs = plausible.at(-1);
@@ -75,7 +78,8 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
     result.written += moved.length - rejected.length;
     const kept = new Set(deleter === undefined ? own : rejected.map(({ index }) => own[index] as StampedReading));
     result.remaining += kept.size;
-    // Also deletes readings that this store does not own, since a store keeps its old data after its group changes.
+    // Also deletes the old points of readings that this store does not own, since a store keeps its data when its store group's
+    // membership changes.
     for (const reading of readings) {
       const { site, device } = reading;
       if (kept.has(reading)) result.devices.add(deviceKey(site, device));

@@ -101,8 +101,8 @@ export class ShardService {
   }
 
   /**
-   * Call when this gateway is removed from the cluster. It gets no more maps, so it keeps its shards for as long as a handover
-   * may take.
+   * Call when this gateway is removed from the cluster. It receives no more shard maps, so it releases its shards after
+   * `leaveAfterMs`, which allows time for the handover.
    */
   leave(): void {
     const { clock, gateway, leaveAfterMs = LATE_MS } = this.#options;
@@ -130,7 +130,7 @@ export class ShardService {
     this.#apply(map);
   }
 
-  /** The leader applies the weight in its next map. */
+  /** Sets a gateway's weight for shard assignment. The leader applies it in its next shard map. */
   async setWeight(gateway: string, weight: number): Promise<void> {
     await this.#options.group.put(weightKey(gateway), String(weight));
   }

@@ -72,7 +72,7 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
     return this.#incarnation?.status;
   }
 
-  /** The disk id, once storage is open. */
+  /** The random UUID that identifies this member's Raft storage directory; undefined until storage is open. */
   get disk(): string | undefined {
     return this.#incarnation?.disk;
   }

@@ -320,7 +320,7 @@ export class SyncNode {
         return;
       }
       this.#detectLostWrites(message.at, effects);
-      // Drop the buckets during a merge or if the hash comparison is outdated; the repair is requested again later.
+      // Ignore the hash tree buckets during a merge or if the hash comparison is outdated; the repair is requested again later.
       if (!this.isWhole || (message.cause === 'missed' && !this.#repair.isStillTrue(from, message))) return;
       const { state } = this.#deps;
       const { cause, vector, at, floor, buckets } = message;

@@ -85,8 +85,9 @@ export class Plans {
   }
 
   /**
-   * Decodes a message into the batch with a cached plan; returns false if it needs the general decoder. A reading that needs a
-   * tie break gets 0, for the caller to replace. `scanner` is over the messages' bytes.
+   * Decodes a message into the batch with a cached plan; returns false if it needs the general decoder. If the reading needs
+   * sub-millisecond digits to stay distinct in the store, `tieBreak` is set to 0 for the caller to replace. `scanner` reads the
+   * messages' bytes.
    */
   read(scanner: Scanner, messages: FeedMessages, at: number, batch: ReadingBatch, nowMs: number): boolean {
     const topic = this.#topicOf(scanner, messages, at);

@@ -179,7 +179,7 @@ export class RaftCoordinator extends TransactionWrites implements Coordinator {
     }
   }
 
-  /** Runs the call unless the signal is aborted or this is closed. Either also rejects a call in flight. */
+  /** Runs the call unless the signal has aborted or the coordinator is closed. Either event also rejects a call in flight. */
   async #unlessAborted<T>(what: string, signal: AbortSignal | undefined, call: () => Promise<T>): Promise<T> {
     const ended = signal === undefined ? this.#closed.signal : AbortSignal.any([signal, this.#closed.signal]);
     if (ended.aborted) {
