@@ -20,7 +20,7 @@ class BrokerAccounts extends AccountEditor {
   }
 }
 
-/** Edits the accounts as the brokers have them now. Rejects with UNREACHABLE and as `edit` does. */
+/** Runs `edit` on the brokers' current accounts. Rejects with UNREACHABLE or the error of `edit`. */
 export function editDevices<T>(
   site: AccountSite,
   clock: Clock,
@@ -33,7 +33,7 @@ export function editDevices<T>(
   });
 }
 
-/** Rejects with UNREACHABLE and as DeviceCaller does. */
+/** Calls a device over MQTT. Rejects with UNREACHABLE or any error of DeviceCaller. */
 export function callThroughBroker(
   site: AccountSite,
   clock: Clock,

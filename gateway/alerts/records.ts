@@ -32,10 +32,10 @@ export interface InboxEntry {
   observations: Observation[];
 }
 
-/** `mqtt`, `store/N`, or `to/N` for the rule's Nth destination. */
+/** Where a notification is delivered: `mqtt`, `store/N`, or `to/N` for the rule's Nth destination. */
 export type Target = 'mqtt' | `store/${number}` | `to/${number}`;
 
-/** An entry of the history, and of the delivery queue while it has targets. */
+/** An entry of the alert history. It is also in the delivery queue while `targets` is not empty. */
 export interface EventRecord {
   sequence: number;
   queuedMs: number;

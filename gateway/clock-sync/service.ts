@@ -52,7 +52,10 @@ const STRATUM_UNKNOWN = 14;
 /** Placeholder address: nothing is sent to port 0. */
 const NO_ADDRESS = { host: '127.0.0.1', port: 0 };
 
-/** Runs this gateway's clock: the ClockNode, probes, messages, external reference and saved state. */
+/**
+ * Runs this gateway's clock synchronization: the ClockNode, its offset probes and messages, the external time reference and the
+ * saved state.
+ */
 export class ClockService {
   readonly #options: ClockServiceOptions;
   readonly #boot = randomToken();
@@ -260,7 +263,7 @@ export class ClockService {
   #onRole({ peers, ...role }: Role): void {
     const { config, own } = this.#options;
     const known = new Map<string, ProbePeer>([...peers, ...config.peers].map((peer) => [peer.name, peer]));
-    // A member without a known address can still be probed over the paths that need none.
+    // A member without a known address can still be probed over the transports that need none, such as MQTT.
     const others = role.members.filter((name) => name !== own.name);
     this.#probes.setPeers(others.map((name) => known.get(name) ?? { name, ...NO_ADDRESS }));
     this.#do({ type: 'role', ...role });

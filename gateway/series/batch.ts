@@ -2,11 +2,11 @@ import { type MetricValue, type StampedReading, TIME_QUALITIES } from '../../cor
 import type { Shape } from './rows.ts';
 
 export const FLAGS = {
-  /** The reading is not tracked by sequence number; only the brokers' feed cursors count it. */
+  /** Counted through the brokers' feed cursors only, because the deduplication index does not track its sequence number. */
   plain: 1,
-  /** Describes the device at its timestamp, not at its receipt: a backfill, or an older reading of a message. */
+  /** A past reading (a backfill, or not the newest in its message): it describes the device at its timestamp, not at receipt. */
   history: 2,
-  /** Shows the device's present state, even if the clock was set back. */
+  /** A live reading: it always counts as the device's newest, even if the clock was set back. */
   live: 4,
   /** Came through a broker's feed. */
   fed: 8,
@@ -18,7 +18,7 @@ export const FLAGS = {
   decoded: 64,
   /** Its device was removed after it was received: it is stored, but leaves no live state. */
   removed: 128,
-  /** Already counted, so statistics and anomaly detection skip it. */
+  /** A duplicate, or a reading from a synthetic test device, so statistics and anomaly detection skip it. */
   known: 256,
   /** The values are current, but the device's hub sent them on its behalf, so the device's last-seen time is not updated. */
   unheard: 512,
@@ -36,9 +36,9 @@ export class ReadingBatch {
   receivedMs: Float64Array;
   /** The reading's sequence number, or NONE. */
   seq: Float64Array;
-  /** Sub-millisecond digits that keep a reading without its own identity distinct in the store, or NONE. */
+  /** Nanoseconds added to the stored timestamp, so that readings without their own identity do not overwrite each other; or NONE. */
   tieBreak: Int32Array;
-  /** The shard of its message. */
+  /** The shard on which the reading's message arrived, which may differ from its device's shard. */
   shard: Uint8Array;
   /** An index into TIME_QUALITIES. */
   timeQuality: Uint8Array;

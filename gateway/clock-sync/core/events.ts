@@ -15,8 +15,8 @@ export type ClockEvent =
   /** A sample from the external reference: UTC was utcMs at monotonic time atMs. */
   | { type: 'reference'; atMs: number; utcMs: number; uncertaintyMs: number }
   /**
-   * An operator sets mesh time on the master. A `relative` (not UTC-referenced) time overrides the system clocks unless
-   * `isSystemTime`.
+   * An operator sets mesh time on the master. A `relative` (not UTC-referenced) time overrides the system clocks, unless it was
+   * taken from the master's own system clock (`isSystemTime`).
    */
   | { type: 'set'; shownMs: number; uncertaintyMs: number; kind: 'relative' | 'absolute'; isSystemTime?: boolean }
   /** The system clock has jumped to wallMs. */

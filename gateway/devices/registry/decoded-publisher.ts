@@ -6,7 +6,7 @@ import type { DeviceEntry, LiveDevice } from './live-device.ts';
 const FLUSH_MS = 500;
 /** Limit on messages per flush. Other devices wait for the next, so a busy fleet delays live views instead of slowing ingestion. */
 const FLUSH_MAX = 200;
-/** At the limit, further devices are skipped until their next reading. */
+/** Limit on devices waiting to be published. Further devices are skipped until their next reading. */
 const PENDING_MAX = 20_000;
 /** Limit on payload shapes per device and flush. Beyond it, the oldest shape's metrics are published with their next reading. */
 const SHAPES_MAX = 256;
@@ -23,7 +23,7 @@ interface Pending {
   readings: number;
   /** NaN if the device sent no timestamp. */
   tsMs: number;
-  /** The shapes of the readings since the last message. Their values are the device's latest. */
+  /** The field sets of the readings since the last published message. The values to publish come from the device's live state. */
   shapes: readonly Shape[];
 }
 

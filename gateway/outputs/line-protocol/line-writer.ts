@@ -20,7 +20,7 @@ export class LineWriter {
     return this.#writer.at;
   }
 
-  /** Writes nothing for a point with a fault. */
+  /** If the point cannot be encoded as line protocol, writes nothing and returns the reason. */
   add(point: Point): PointFault | undefined {
     const line = encodePoint(point);
     if (typeof line !== 'string') return line;
@@ -29,7 +29,7 @@ export class LineWriter {
     return undefined;
   }
 
-  /** As `add`, for the point of a batch's reading. */
+  /** Like `add`, but encodes the batch's reading at `index`. */
   addReading(batch: ReadingBatch, index: number): PointFault | undefined {
     const start = this.#writer.at;
     if (writeReading(this.#writer, batch, index)) {

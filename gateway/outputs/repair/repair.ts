@@ -19,10 +19,10 @@ import type { ExactSeries, RepairSide } from './side.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/** Days and fields per digest query. */
+/** Limits on the days and on the fields that one digest query covers. */
 const STRETCH_DAYS = 7;
 const FIELDS_PER_STATEMENT = 20;
-/** Points per response; a larger hour is copied in pieces. */
+/** Limit on points per query response; an hour with more points is copied in several queries. */
 const POINTS_MAX = 20_000;
 /** Limit on the devices named in one query. If more devices differ, the query reads all devices. */
 const DEVICES_NAMED_MAX = 50;
@@ -35,7 +35,7 @@ export interface RepairOptions {
   span: Stretch;
   /** Skips rollups, for a target that has none. */
   isDefaultOnly?: boolean;
-  /** Selects the devices to repair, or the measurements if `device` is empty. Default: all. */
+  /** Selects the devices to repair. For a series without a device, `device` is empty, so select by measurement. Default: all. */
   isWanted?: (device: string, measurement: string) => boolean;
   /** Called with the timestamp of each copied reading. */
   onCopied?: (atMs: number) => void;
@@ -49,7 +49,7 @@ export interface RepairCounts {
   /** Points written, including any that the target already had. */
   copied: number;
   refused: number;
-  /** How far back the comparison has progressed. */
+  /** The timestamp that the comparison has reached; it runs from the newest data to the oldest. */
   atMs: number;
 }
 
@@ -61,7 +61,7 @@ export async function repair(from: RepairSide, to: RepairSide, options: RepairOp
   return new Repair(from, to, options).run();
 }
 
-/** `other` is the policy's name in the target. */
+/** A measurement to repair. `other` is its retention policy's name in the target store. */
 type Place = RepairPlace & Pick<RepairPolicy, 'other' | 'isDefault'>;
 
 /** The devices for which the target lacks data, and their number of points. */

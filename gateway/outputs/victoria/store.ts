@@ -57,13 +57,19 @@ export class VictoriaStore extends LineProtocolStore {
     });
   }
 
-  /** A deduplication collision stays rejected: Admission may have forgotten the stored sample, which a replay would overwrite. */
+  /**
+   * Whether a dead letter must not be replayed. True if it fell in the same deduplication interval as a stored sample: the
+   * Admission cache may have evicted that sample, and the replay would then overwrite it.
+   */
   async stillRejects(reason: string): Promise<boolean> {
     await this.volatility.current();
     return reason === collision(this.volatility.limits.dedupMs ?? 0);
   }
 
-  /** Prefers the server's flags, since a test write can take ten seconds to become searchable. */
+  /**
+   * Finds out whether a repeated write overwrites. Prefers the server's flags, as a test write can take ten seconds to be
+   * searchable.
+   */
   override async probe(signal?: AbortSignal): Promise<Rewrites> {
     await this.volatility.check(signal);
     const { dedupMs } = this.volatility.limits;

@@ -7,7 +7,7 @@ export interface Account {
   tally: Tally;
 }
 
-/** Counts a buffered reading. Returns false for a probe or a duplicate. */
+/** Counts a buffered reading. Returns false for a duplicate or a reading from a synthetic test device. */
 export function takeReading({ dedupIndex, tally }: Account, batch: ReadingBatch, index: number): boolean {
   const { device } = batch.shapes[index] as Shape;
   if (device.isProbe) return false;
@@ -21,7 +21,7 @@ export function takeReading({ dedupIndex, tally }: Account, batch: ReadingBatch,
   return boot === undefined || boot.take(seq) || !boot.has(seq);
 }
 
-/** Counts a reading as stored or rejected, once the stores' write quorum has decided. It must not be a probe. */
+/** Counts a reading as stored or rejected, once the stores' write quorum has decided. Do not pass a synthetic test device's reading. */
 export function settleReading(
   { dedupIndex, tally }: Account,
   batch: ReadingBatch,

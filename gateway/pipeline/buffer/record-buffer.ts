@@ -6,9 +6,9 @@ export interface RecordBufferOptions {
   /** The underlying log. Only this buffer may append to it. */
   log: DurableLog;
   clock: Clock;
-  /** How long a lazy append may stay unsynced. Default 0. */
+  /** How long a lazy append (one that is readable before it is on disk) may stay unsynced. Default 0. */
   syncMs?: number;
-  /** The most that one sync writes. Lazy appends wait once this much is unsynced. Default 4 MiB. */
+  /** Maximum bytes that one sync writes. Once this much is unsynced, every append waits for the disk. Default 4 MiB. */
   groupBytesMax?: number | undefined;
   /** Called with each sync, for other state that is synced at the same pace. Never rejects. */
   onSync?: () => Promise<void>;
@@ -69,7 +69,7 @@ export class RecordBuffer {
     if (this.#end <= position) await this.#waiters.wait(position, signal);
   }
 
-  /** Resolves with the record's position once it is durable. Rejects as the log does. */
+  /** Resolves with the record's position once it is durable. Rejects with the underlying log's error. */
   async append(record: Uint8Array): Promise<number> {
     const run = { bytes: Buffer.from(record), offsets: Uint32Array.of(0, record.length) };
     let position = 0;

@@ -15,12 +15,12 @@ export type Verdict =
 
 /** Timestamps remembered per device; an overwrite of an older point is not noticed. */
 const STAMPS_MAX = 256;
-/** `seq` modulo this is kept as a remembered timestamp's fraction; a double holds this many fractions beside a Unix time in ms. */
+/** A remembered timestamp stores `seq % FRACTIONS` in its fractional part. A double has 11 bits to spare beside a Unix time in ms. */
 const FRACTIONS = 2_048;
 
 interface History {
   shard: number;
-  /** A ring buffer. */
+  /** The device's recent timestamps, as a ring buffer. */
   stamps: number[];
   count: number;
   newest: number;

@@ -7,7 +7,10 @@ export interface CoverageSnapshot {
   ranges: [number, number][];
 }
 
-/** The set of finished buffer positions: all below a floor, plus ranges above it while a backlog is being backfilled. */
+/**
+ * The buffer positions that a store is done with (written, rejected or dropped): all below `floor`, plus ranges above it while a
+ * backlog is being backfilled.
+ */
 export class Coverage {
   #floor: number;
   readonly #beyond: IntervalSet;
@@ -22,12 +25,12 @@ export class Coverage {
     return this.#floor;
   }
 
-  /** The position after the last finished record. */
+  /** The buffer position after the last record that was written to the store or dropped. */
   get end(): number {
     return Math.max(this.#floor, (this.#beyond.ranges.at(-1)?.[1] ?? -1) + 1);
   }
 
-  /** The number of unfinished spans between the floor and `end`. */
+  /** The number of ranges of buffer positions below `end` that still have to be written to the store. */
   get holes(): number {
     return this.#beyond.ranges.length;
   }
@@ -43,7 +46,7 @@ export class Coverage {
     this.#rise();
   }
 
-  /** The lowest unfinished span below `end`, if any. */
+  /** The first range of buffer positions below `end` that still has to be written to the store, if any. */
   firstHole(end: number): Span | undefined {
     if (this.#floor >= end) return undefined;
     return { from: this.#floor, to: Math.min(end, this.#beyond.ranges[0]?.[0] ?? end) };

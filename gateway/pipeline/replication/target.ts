@@ -58,7 +58,7 @@ export interface TargetEvents {
   onState: (isUp: boolean, error: unknown) => void;
 }
 
-/** Identifies this store: it gets only the records whose owners include the store index `place`. */
+/** Selects this store's records: it gets only those for which `owners` lists `place`, the store's index. */
 interface Share {
   owners: Owners;
   place: number;
@@ -74,7 +74,7 @@ const BEHIND_BATCHES_MAX = 12;
 const HOLES_MAX = 64;
 /** How often a store with unflushed writes is checked for a restart. */
 const FLUSH_CHECK_MS = 2_000;
-/** The feed pauses when this many bytes wait for a healthy store's live loop. */
+/** Ingestion from the brokers pauses when this many new bytes are waiting to be written to a healthy store. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** Limit on one read from the buffer's log, since decoding more at once would block the event loop for too long. */
 const DISK_READ_BYTES_MAX = 128 * 1024;
@@ -83,9 +83,9 @@ const DISK_DEVICES_MAX = 20_000;
 
 /**
  * Copies the buffer to one store with two loops. The live loop follows the end of the log, and skips ahead if it lags for too
- * long. The backfill loop fills the holes, oldest first, at an adaptive rate.
+ * long. The backfill loop writes the skipped ranges, oldest first, at an adaptive rate.
  *
- * Writes that a store acknowledges before they are durable stay in the replay window until it has flushed them. Neither the
+ * Writes that a store acknowledges before they are durable are tracked in `window` until it has flushed them. Neither the
  * checkpoint nor the brokers' cursors pass them, so a restarted gateway or a shard's next owner writes them again.
  */
 export class Target {
@@ -269,7 +269,8 @@ export class Target {
       await delay(clock, FLUSH_CHECK_MS, signal);
       if (this.window.records === 0) continue;
       const checkedMs = clock.monotonicMs();
-      // Ignores a failed check: the writes report the outage, and the next check decides these records.
+      // Ignores a failed check: the writes report the outage, and the next check shows whether these records were flushed or
+      // lost.
       const state = await volatility.check(signal).catch(() => undefined);
       if (state === undefined) continue;
       const { flushed, lost } = this.window.take(state, checkedMs);

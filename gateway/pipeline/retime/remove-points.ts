@@ -5,7 +5,7 @@ export type Deleter = Pick<RepairSide, 'readExact' | 'query' | 'close'>;
 
 const PAGE_POINTS = 2_000;
 const STATEMENTS_PER_REQUEST = 50;
-/** No DELETE range may come this close to the present, or it could remove a point written between the query and the delete. */
+/** A DELETE's time range must stay this far from the present, or it could remove a point written between the query and the delete. */
 const PRESENT_NS = 60_000_000_000n;
 
 const literal = (text: string): string => `'${text.replace(/['\\]/g, '\\$&')}'`;

@@ -5,8 +5,8 @@ import { type Delivery, lostJournalSchema } from '../accounting/index.ts';
 const CHANNEL = 'lost-journals';
 
 /**
- * Sends the other gateways the gap and last counts of each lost broker journal when the shard map changes. Only gateways remember
- * those, so replacing their disks one by one would otherwise erase the record of the loss.
+ * When the shard map changes, sends the other gateways the delivery gap record and last known counts of each lost broker journal.
+ * Only gateways keep these, so replacing their disks one by one would otherwise erase the record of the loss.
  */
 export function handOverLosses(
   transport: Pick<Transport, 'send' | 'onFrame'>,

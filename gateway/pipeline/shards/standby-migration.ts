@@ -10,12 +10,13 @@ import { openLog } from '../../../core/wal/index.ts';
 import type { DedupIndex } from '../accounting/index.ts';
 
 /*
- * Data folders from before the feed have a standby log: copies of the messages of other gateways' shards. A record is the
- * version (1), the shard, the receive time (double), the topic's length (16 bits), the topic and the payload.
+ * Older versions, in which gateways did not fetch from the brokers' journals, kept a standby log: copies of the messages of other
+ * gateways' shards. A record is the version (1), the shard, the receive time (double), the topic's length (16 bits), the topic
+ * and the payload.
  */
 const HEAD_BYTES = 12;
 const READ_BYTES = 256 * 1024;
-/** By shard, the position up to which a failover has already moved the log into the buffer. */
+/** For each shard, the standby log position below which a failover has already moved the messages into the buffer. */
 const takenOverSchema = z.array(z.tuple([z.int(), z.int()]));
 
 export interface StandbyMigrationOptions {

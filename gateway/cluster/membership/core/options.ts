@@ -41,7 +41,7 @@ export interface SwimOptions {
   deadPingPeriodMs: number;
   /** How long the state of a removed member is kept. */
   forgetMs: number;
-  /** A tick that is later than this means that the process stalled. */
+  /** If a tick fires more than this late, the process is considered to have stalled. */
   lateMsMax: number;
 }
 

@@ -80,7 +80,7 @@ export function halted(progress: Progress, reason: string): Progress {
   return isOver ? progress : { ...progress, phase: 'halting', reason };
 }
 
-/** Call once the devices that have not started are told to keep their version. */
+/** Completes a halt. Call it once the devices that have not started updating have been told to keep their version. */
 export function haltCompleted(progress: Progress): Progress {
   return { ...progress, phase: 'halted' };
 }

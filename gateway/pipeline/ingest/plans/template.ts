@@ -29,7 +29,7 @@ export interface Template {
   timeSlot: number;
   /** Slots whose text determines field names, such as a sensor's id. Each plan stores the texts that it expects there. */
   boundSlots: readonly number[];
-  /** Reads the text in `timeSlot`; see PayloadRules. */
+  /** Parses the time string in `timeSlot`; see PayloadRules. */
   timeOf: ((text: string, receivedMs: number) => unknown) | undefined;
   /** The readings' time quality, as an index into TIME_QUALITIES. Used only if there is no `timeSlot`. */
   timeQuality: number;
@@ -50,7 +50,10 @@ const LOWER_E = 0x65;
 const LOWER_CASE = 0x20;
 const TRUE = Buffer.from('true').readInt32LE();
 const FALS = Buffer.from('fals').readInt32LE();
-/** Up to here the digits and their power of ten are exact doubles, so one division rounds correctly (Clinger 1990). */
+/**
+ * With at most this many digits, a number's digits and its power of ten are exact doubles, so one division rounds correctly
+ * (Clinger 1990).
+ */
 const EXACT_DIGITS_MAX = 15;
 const POWERS = Float64Array.from({ length: EXACT_DIGITS_MAX + 1 }, (_, power) => Number(`1e${power}`));
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i;
