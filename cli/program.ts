@@ -9,6 +9,7 @@ import { addCaCommands } from './commands/ca.ts';
 import { addChaosCommand } from './commands/chaos/command.ts';
 import { addCompletionCommand } from './commands/completion.ts';
 import { addConsoleCommand } from './commands/console.ts';
+import { addDataCommands } from './commands/data/command.ts';
 import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
 import { addDecodeCommand } from './commands/decode/command.ts';
 import { addDetectCommand } from './commands/detect/command.ts';
@@ -95,6 +96,7 @@ export function createProgram(entry: string): Command {
   addRolloutCommands(program);
 
   program.commandsGroup('Data:');
+  addDataCommands(program);
   addQueryCommand(program);
   addStoreCommands(program);
   addGrafanaCommands(program, audited);

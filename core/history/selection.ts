@@ -1,0 +1,68 @@
+import { LatticeError } from '../errors/index.ts';
+import { parseTimestamp } from '../protocol/index.ts';
+
+/** What a user typed to select stored readings. */
+export interface Selection {
+  /** Names or patterns; none means all. */
+  device?: readonly string[] | undefined;
+  metric?: readonly string[] | undefined;
+  from?: string | undefined;
+  to?: string | undefined;
+}
+
+/** From `fromMs` up to but not including `toMs`, in epoch ms. */
+export interface TimeRange {
+  fromMs: number;
+  toMs: number;
+}
+
+/** The range of a store's nanosecond timestamps, rounded inward. */
+export const ALL_TIME: TimeRange = { fromMs: -9e12, toMs: 9e12 };
+
+const DAY_MS = 86_400_000;
+const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS };
+
+/** Whether a name matches a pattern, in which `*` stands for any text. */
+export function matchesPattern(pattern: string, name: string): boolean {
+  const [first = '', ...rest] = pattern.split('*');
+  const last = rest.pop();
+  if (last === undefined) return name === first;
+  if (!name.startsWith(first)) return false;
+  let at = first.length;
+  for (const part of rest) {
+    const found = name.indexOf(part, at);
+    if (found < 0) return false;
+    at = found + part.length;
+  }
+  return name.length - last.length >= at && name.endsWith(last);
+}
+
+/** Resolves `from` and `to`; a time without an offset is in `timeZone`. Throws USAGE. */
+export function timeRangeOf({ from, to }: Selection, timeZone: string, nowMs: number): TimeRange {
+  const fromMs = from === undefined ? ALL_TIME.fromMs : timeMsOf('--from', from, timeZone, nowMs);
+  const toMs = to === undefined ? ALL_TIME.toMs : timeMsOf('--to', to, timeZone, nowMs);
+  if (fromMs < toMs) return { fromMs, toMs };
+  const detail = `--from must be before --to, which is not included: for one day, give the next day as --to.`;
+  throw new LatticeError('USAGE', detail);
+}
+
+function timeMsOf(flag: string, given: string, timeZone: string, nowMs: number): number {
+  const timeMs = parseTime(given.trim().toLowerCase(), timeZone, Math.floor(nowMs));
+  if (timeMs !== undefined && Math.abs(timeMs) < ALL_TIME.toMs) return timeMs;
+  const forms =
+    '2026-03, 2026-03-29, "2026-03-29 14:30", 2026-03-29T12:30Z, today, yesterday, now, or 7d for 7 days ago';
+  throw new LatticeError('USAGE', `${flag} ${JSON.stringify(given)} is not a time. Write ${forms}.`);
+}
+
+function parseTime(text: string, timeZone: string, nowMs: number): number | undefined {
+  if (text === 'now') return nowMs;
+  if (text === 'today' || text === 'yesterday') {
+    const beforeMs = text === 'today' ? nowMs : (parseTime('today', timeZone, nowMs) ?? 0) - 1;
+    return parseTimestamp(new Intl.DateTimeFormat('sv', { timeZone }).format(beforeMs), timeZone);
+  }
+  const [, amount, unit] = /^-?(\d+) ?([smhdw])(?: ago)?$/.exec(text) ?? [];
+  if (unit !== undefined) return nowMs - Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
+  if (/^\d{4}(?:-\d\d)?$/.test(text)) return parseTimestamp(`${text}-01-01`.slice(0, 10), timeZone);
+  // A short number, such as 30 or 20260329, is not meant as seconds since 1970.
+  return /^[+-]?[\d.]{1,8}$/.test(text) && text !== '0' ? undefined : parseTimestamp(text, timeZone);
+}
