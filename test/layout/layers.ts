@@ -7,7 +7,7 @@ import { type Import, siblingsOf } from './imports.ts';
 const LAYERS: Record<string, readonly (readonly string[])[]> = {
   core: [
     ['bytes', 'collections', 'errors', 'random'],
-    ['files'],
+    ['expression', 'files'],
     ['command', 'config', 'protocol', 'time'],
     ['auth', 'clock-sync', 'data-files', 'process', 'wal'],
     ['encryption', 'net'],
