@@ -29,6 +29,7 @@ import { addKeyCommands } from './commands/key/command.ts';
 import { addKvCommands } from './commands/kv/command.ts';
 import { addLockCommand } from './commands/lock/command.ts';
 import { addLoginCommands } from './commands/login/command.ts';
+import { addMetricCommands } from './commands/metric/command.ts';
 import { addNodeCommands, addTokenCommands } from './commands/node/command.ts';
 import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
@@ -78,6 +79,7 @@ export function createProgram(entry: string): Command {
   addStatusCommand(program);
   addDeviceCommands(program, audited);
   addInputCommands(program);
+  addMetricCommands(program);
   addAlertCommands(program);
   addSubCommand(program);
   addPubCommand(program);

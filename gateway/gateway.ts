@@ -28,7 +28,15 @@ import { secureApp, trustConfigured } from '../core/tls/index.ts';
 import { type DurableLog, openLog } from '../core/wal/index.ts';
 import { SiteInputs } from './admin/index.ts';
 import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
-import { adminRoutes, createApi, decodeRoutes, deviceRoutes, inputRoutes, storeRoutes } from './api/index.ts';
+import {
+  adminRoutes,
+  createApi,
+  decodeRoutes,
+  deviceRoutes,
+  inputRoutes,
+  metricRoutes,
+  storeRoutes,
+} from './api/index.ts';
 import { GatewayTopics } from './clock-sync/time-topics.ts';
 import { withMembership } from './cluster/membership/index.ts';
 import { brokersOf, type GatewayConfig, withStoreAccount } from './config.ts';
@@ -47,6 +55,7 @@ import {
   checkGatewayFormats,
   createAlerts,
   createInputParts,
+  createSiteMetrics,
   FleetParts,
   type GatewayDeps,
   type InputParts,
@@ -368,6 +377,7 @@ class Gateway {
     storeRoutes(api, this.#config, this.#deps.clock);
     deviceRoutes(api, admin, (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined);
     inputRoutes(api, this.#siteInputs(this.#inspector), admin);
+    metricRoutes(api, site, createSiteMetrics(site, this.#fleet, registry), admin);
     decodeRoutes(
       api,
       () => withRules(inputs, this.#readings.intake.addedRules),

@@ -653,6 +653,7 @@ export const ERROR_CODES = {
     remedy:
       'Check the site and device names. To accept calls, a device must publish a retained `online` to its `availability` topic.',
   },
+  METRIC_UNKNOWN: { what: 'The device has not reported this metric.', remedy: 'See `lattice metric list DEVICE`.' },
   DEVICE_OFFLINE: { what: 'The device is offline; the call was not sent.', remedy: 'Retry when it is back online.' },
   DEVICE_METHOD_UNKNOWN: { what: 'The device does not support that method.', remedy: 'Use one of the listed methods.' },
   DEVICE_ARGUMENTS_INVALID: {

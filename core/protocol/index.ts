@@ -140,6 +140,15 @@ export {
 export { KEY_OFFER_TOPIC, type KeyOffer, keyOfferSchema, releaseKeyStatement } from './key-offer.ts';
 export { type LinkGap, linkGapSchema } from './link-gap.ts';
 export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';
+export {
+  isCorrecting,
+  isRescaled,
+  METRIC_OPTIONS,
+  type MetricChange,
+  type MetricOption,
+  type MetricSetting,
+  metricSettingSchema,
+} from './metric-settings.ts';
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
 export { type DecodeOptions, decodeMessage } from './payload/decode.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
@@ -167,9 +176,11 @@ export {
 export { type Converter, converterOf, convertUnit, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
 export {
+  isRawField,
   MEASUREMENTS,
   type Point,
   ReadingPoint,
+  rawFieldOf,
   type StampedReading,
   shardOfReading,
   storedMetrics,

@@ -77,6 +77,17 @@ export function textField(name: string): string {
   return `${name.startsWith(TEXT_MARK) ? name.slice(1) : name}_text`;
 }
 
+const RAW_SUFFIX = '~raw';
+
+/** The stored field with a metric's value before calibration and the range check. Decoders never give a metric such a name. */
+export function rawFieldOf(metric: string): string {
+  return metric + RAW_SUFFIX;
+}
+
+export function isRawField(name: string): boolean {
+  return name.endsWith(RAW_SUFFIX);
+}
+
 /** The shard whose owner ingests and accounts for a reading. */
 export function shardOfReading({ site, device, shard }: Pick<StampedReading, 'site' | 'device' | 'shard'>): number {
   return shard ?? shardOf(site, device);

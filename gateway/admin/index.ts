@@ -9,4 +9,5 @@ export { callThroughBroker, editDevices } from './devices.ts';
 export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';
+export { SiteMetrics } from './site-metrics.ts';
 export { snapshotRecordSchema, snapshotSite } from './snapshot.ts';

@@ -14,7 +14,7 @@ export const FLAGS = {
   inherited: 16,
   /** Its timestamp derives from the receive time. */
   receiveTimed: 32,
-  /** The message is not in Lattice's own JSON format, so its values are republished for live views. */
+  /** The message is not in Lattice's own JSON format, or a stage changed the reading, so its values are republished for live views. */
   decoded: 64,
   /** Its device was removed after it was received: it is stored, but leaves no live state. */
   removed: 128,

@@ -46,11 +46,15 @@ export class Shape implements Row {
   readonly device: DeviceRow;
   readonly series: readonly SeriesRow[];
   readonly kinds: readonly ValueKind[];
-  /** The first `metricCount` fields are metrics; the raw strings they were parsed from and the list of unavailable metrics follow. */
+  /** The first `metricCount` fields are metrics. Raw values, the strings that metrics were parsed from and the unavailable list follow. */
   readonly metricCount: number;
   readonly unavailable: readonly string[] | undefined;
   /** The units of metrics that are not in the built-in metric table, as the device last stated them. */
   units: Record<string, string> | undefined;
+  /** The metrics whose raw values follow the metrics, in that order. */
+  rawOf: readonly string[] | undefined;
+  /** The decoded shape, if a stage has derived this one from it. */
+  source: Shape | undefined;
 
   constructor(device: DeviceRow, stored: StoredFields, metricCount: number, unavailable?: readonly string[]) {
     this.device = device;

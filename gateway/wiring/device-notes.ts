@@ -2,7 +2,9 @@ import { ADMIN_USERNAME } from '../../core/auth/index.ts';
 import {
   type DecodeOptions,
   type DeviceMeta,
+  deviceKey,
   deviceMetaSchema,
+  isCorrecting,
   issuesWithRanges,
   type NormalReading,
   valuesOf,
@@ -15,7 +17,9 @@ import type { IntakeOptions } from '../pipeline/ingest/index.ts';
 
 export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'noteMeta' | 'remove'> {
   readonly gatherer: Pick<Gatherer, 'noteBatch' | 'add' | 'forget'> | undefined;
-  readonly state?: Pick<FleetState, 'admit' | 'noteValues' | 'noteFields' | 'noteInput' | 'devices'> | undefined;
+  readonly state?:
+    | Pick<FleetState, 'admit' | 'noteValues' | 'noteFields' | 'noteInput' | 'noteOutOfRange' | 'devices' | 'settings'>
+    | undefined;
 }
 
 interface Parts {
@@ -70,7 +74,12 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
         dropFields(reading, devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs));
       }
-      const issues = issuesWithRanges(reading);
+      const all = issuesWithRanges(reading);
+      const settings = all && devices.state?.settings.at(deviceKey(site, device), receivedMs)?.settings;
+      // An implausible raw value is no issue once the user has calibrated or limited the metric.
+      const issues = settings
+        ? all?.filter((issue) => reading.issues?.includes(issue) || !isCorrecting(settings.get(issue.field)))
+        : all;
       if (issues ?? reading.units ?? reading.labels ?? reading.roles)
         devices.state?.noteFields(site, device, { ...reading, issues }, receivedMs);
     },

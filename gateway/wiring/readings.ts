@@ -19,6 +19,7 @@ import { Alerts } from '../analytics/anomalies/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { SharedStore } from '../devices/live-state/index.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery, type DiscoveryOptions } from '../devices/registry/index.ts';
+import { Calibration, forEachOutOfRange } from '../metrics/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { settleReading, wholeAccount } from '../pipeline/accounting/index.ts';
 import { isCounted, type Readable, RecordBuffer, type Slice, syncOptionsOf } from '../pipeline/buffer/index.ts';
@@ -246,6 +247,7 @@ export class Readings {
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         declarations: options.declarations,
+        stages: [new Calibration(() => devices.state?.settings)],
         assertRoom: () => this.#maintenance.bounds.assertRoom(),
         // Syncs at once if the store is down (the broker may drop its copy) or the buffer is half full (a later write may be
         // refused).
@@ -255,6 +257,7 @@ export class Readings {
         onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
         onBuffered: (batch, from, to) => {
           devices.gatherer?.noteBatch(batch, from, to);
+          forEachOutOfRange(batch, from, to, (...value) => devices.state?.noteOutOfRange(...value));
           if (this.watcher?.hasAnomalyRules) this.watcher.noteAnomalies(batch, from, to, this.alerts);
           else this.alerts.noteBatch(batch, from, to);
         },

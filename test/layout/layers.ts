@@ -30,6 +30,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
   gateway: [
     ['series'],
     ['cluster', 'outputs'],
+    ['metrics'],
     ['clock-sync', 'devices', 'jobs'],
     ['pipeline'],
     ['admin', 'analytics'],

@@ -8,7 +8,7 @@ import { convertUnit } from './units.ts';
 import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
 /** Field names that are reserved, because the store gives them another type or meaning. */
-const RESERVED = /^(?:ts|seq|boot|tq|time|site|device|_field|_measurement)$|_text$/;
+const RESERVED = /^(?:ts|seq|boot|tq|time|site|device|_field|_measurement)$|(?:_text|~raw)$/;
 const IDENTIFIER =
   /(?:^|[\W_])(?:id|uid|uuid|serial|serial_?number|sn|mac|imei|iccid|eui|ssid|version|firmware|fw|device|site|name)$/i;
 const CAMEL_CASE_IDENTIFIER = /[a-z](?:Id|ID|Version|Name)$/;

@@ -54,8 +54,8 @@ export interface Dialect {
 
 export const ALERT_MEASUREMENT = 'alert';
 
-/** A lookahead that rejects a reading's header fields and its strings, which are all stored as `NAME_text`. */
-export const ONLY_METRICS = '(?!(?:seq|boot|tq|.*_text)$)';
+/** A lookahead that rejects a reading's header fields, its strings (`NAME_text`) and its raw values (`NAME~raw`). */
+export const ONLY_METRICS = '(?!(?:seq|boot|tq|.*_text|.*~raw)$)';
 
 /** Names a series `TAG: NAME`. The metric comes last, where Grafana's unit overrides look for it. */
 export function seriesName(tag: string | undefined, { name }: Pick<Selection, 'name'>): string {

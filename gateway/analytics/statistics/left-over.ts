@@ -1,3 +1,4 @@
+import { isRawField } from '../../../core/protocol/index.ts';
 import type { DurableLog } from '../../../core/wal/index.ts';
 import { decodeRecord, isCounted } from '../../pipeline/buffer/index.ts';
 import { ReadingBatch, SeriesTable } from '../../series/index.ts';
@@ -20,7 +21,8 @@ export async function countLeftOver(
       const record = decodeRecord(payload);
       if (at < position || !isCounted(record)) continue;
       const { reading } = record;
-      batch.append(table.rowOf(reading.site, reading.device).shapeOf(reading.metrics), reading);
+      const metrics = Object.fromEntries(Object.entries(reading.metrics).filter(([name]) => !isRawField(name)));
+      batch.append(table.rowOf(reading.site, reading.device).shapeOf(metrics), reading);
     }
     gatherer.noteRecovered(batch);
     position = (records.at(-1)?.position ?? end - 1) + 1;

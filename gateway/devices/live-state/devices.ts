@@ -3,12 +3,15 @@ import {
   deviceMetaSchema,
   type FieldRole,
   isProbe,
+  metricOf as knownMetric,
+  type MetricSetting,
   type MetricValue,
   rolesOf,
 } from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
+import type { MetricSettings } from '../../metrics/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
-import { issuesOf } from './field-notes.ts';
+import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import type { LastValues } from './last-values.ts';
 import {
   AVAILABILITY_LEAF,
@@ -20,6 +23,8 @@ import {
   metricLeaf,
   metricOf,
   NAMES_LEAF,
+  OUT_OF_RANGE_PREFIX,
+  RAW_PREFIX,
   ROLE_PREFIX,
   SEEN_LEAF,
   UNIT_PREFIX,
@@ -30,8 +35,14 @@ type Doc = ReturnType<SharedState['state']['doc']> & object;
 export class SharedDevices {
   readonly #state: SharedState['state'];
   readonly #own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>;
+  readonly #settings: MetricSettings;
 
-  constructor(state: SharedState['state'], own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>) {
+  constructor(
+    state: SharedState['state'],
+    own: Pick<LastValues, 'refresh' | 'unsavedSeenMs'>,
+    settings: MetricSettings,
+  ) {
+    this.#settings = settings;
     this.#state = state;
     this.#own = own;
   }
@@ -41,7 +52,7 @@ export class SharedDevices {
     this.#own.refresh();
     const docs = [...this.#state.docs(DEVICES)].sort((one, other) => (one.key < other.key ? -1 : 1));
     for (const doc of docs) {
-      const entry = entryOf(doc);
+      const entry = entryOf(doc, this.#settings);
       if (entry !== undefined && !isProbe(entry.device)) yield entry;
     }
   }
@@ -68,7 +79,12 @@ export class SharedDevices {
   /** A device's entry in the CRDT state. Its values and last-seen time may lag behind the local registry's; `complete` merges both. */
   get(site: string, device: string): DeviceEntry | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
-    return doc && entryOf(doc);
+    return doc && entryOf(doc, this.#settings);
+  }
+
+  /** The unit that the device states for a metric that is not in the built-in table. */
+  statedUnit(site: string, device: string, metric: string): string | undefined {
+    return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(UNIT_PREFIX + metric)?.value as string | undefined;
   }
 
   meta(site: string, device: string): DeviceMeta | undefined {
@@ -84,11 +100,12 @@ export class SharedDevices {
     if (own.input !== undefined && (shared.lastSeenMs ?? 0) >= (own.lastSeenMs ?? 0)) return shared;
     const { lastSeenMs = shared.lastSeenMs } = own;
     const { availability = shared.availability, meta = shared.meta } = own.input === undefined ? own : shared;
-    return { ...shared, availability, meta, lastSeenMs, metrics: { ...shared.metrics, ...own.metrics } };
+    const raw = own.raw && { raw: { ...shared.raw, ...own.raw } };
+    return { ...shared, ...raw, availability, meta, lastSeenMs, metrics: { ...shared.metrics, ...own.metrics } };
   }
 }
 
-function entryOf(doc: Doc): DeviceEntry | undefined {
+function entryOf(doc: Doc, settings: MetricSettings): DeviceEntry | undefined {
   const metrics: DeviceEntry['metrics'] = {};
   let isThere = false;
   for (const { leaf, value } of doc.leaves()) {
@@ -107,15 +124,26 @@ function entryOf(doc: Doc): DeviceEntry | undefined {
     meta: metaOf(doc.leaf(META_LEAF)?.value),
     lastSeenMs: seenMsOf(doc),
     metrics,
-    ...notesOf(doc, metrics),
+    ...notesOf(doc, metrics, settings.latest(doc.key)?.settings),
   };
 }
 
-function notesOf(doc: Doc, metrics: DeviceEntry['metrics']): Partial<DeviceEntry> {
+function notesOf(
+  doc: Doc,
+  metrics: DeviceEntry['metrics'],
+  settings?: ReadonlyMap<string, MetricSetting>,
+): Partial<DeviceEntry> {
   const issues = issuesOf(doc.leaf(ISSUES_LEAF)?.value);
   const notes: Partial<DeviceEntry> = issues === undefined ? {} : { issues };
   const roles: Record<string, FieldRole> = Object.create(null);
   for (const { leaf, value } of doc.leaves()) {
+    if (typeof value === 'number' && leaf.startsWith(RAW_PREFIX))
+      notes.raw = { ...notes.raw, [leaf.slice(RAW_PREFIX.length)]: value };
+    const counted = leaf.startsWith(OUT_OF_RANGE_PREFIX) ? outOfRangeOf(value) : undefined;
+    if (counted !== undefined) {
+      notes.outOfRange = { ...notes.outOfRange, [counted.field]: counted };
+      notes.issues = [...(notes.issues ?? []), counted].sort((one, other) => other.lastMs - one.lastMs);
+    }
     if (typeof value !== 'string') continue;
     if (leaf === INPUT_LEAF) notes.input = value;
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
@@ -124,6 +152,13 @@ function notesOf(doc: Doc, metrics: DeviceEntry['metrics']): Partial<DeviceEntry
       notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
   }
   const all = rolesOf(metrics, roles);
+  if (settings !== undefined && settings.size > 0) notes.settings = Object.fromEntries(settings);
+  for (const [metric, { unit, label, counter }] of settings ?? []) {
+    if (unit !== undefined && knownMetric(metric) === undefined) notes.units = { ...notes.units, [metric]: unit };
+    if (label !== undefined) notes.labels = { ...notes.labels, [metric]: label };
+    if (counter === true) all[metric] = 'counter';
+    else if (counter === false && all[metric] === 'counter') delete all[metric];
+  }
   return Object.keys(all).length === 0 ? notes : { ...notes, roles: all };
 }
 

@@ -1,6 +1,6 @@
 import { type CountedIssue, countedIssueSchema, type NormalReading } from '../../../core/protocol/index.ts';
 import type { StateValue } from '../../cluster/crdt/index.ts';
-import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, ROLE_PREFIX, UNIT_PREFIX } from './places.ts';
+import { ISSUES_LEAF, LABEL_PREFIX, metricLeaf, OUT_OF_RANGE_PREFIX, ROLE_PREFIX, UNIT_PREFIX } from './places.ts';
 
 /** Limit on the issues (fields not stored as they were sent) kept per device; at the limit, the least recent is dropped. */
 const ISSUES_MAX = 20;
@@ -28,6 +28,8 @@ export class FieldNotes {
   issueCount = 0;
   readonly #leaves: Leaves;
   readonly #pending = new Map<string, Pending>();
+  /** Unwritten counts, by device and metric. */
+  readonly #outOfRange = new Map<string, Map<string, CountedIssue>>();
 
   constructor(leaves: Leaves) {
     this.#leaves = leaves;
@@ -51,7 +53,18 @@ export class FieldNotes {
     if (this.#pending.size >= PENDING_MAX) this.flush();
   }
 
+  noteOutOfRange(key: string, field: string, raw: number, lastMs: number): void {
+    const counts = this.#outOfRange.get(key) ?? new Map<string, CountedIssue>();
+    const known = counts.get(field) ?? outOfRangeOf(this.#leaves.get(key, OUT_OF_RANGE_PREFIX + field));
+    const reason = `was outside its valid range (raw value ${raw}), so it is unavailable`;
+    this.#outOfRange.set(key, counts.set(field, { field, reason, count: (known?.count ?? 0) + 1, lastMs }));
+    this.issueCount++;
+  }
+
   flush(): void {
+    for (const [key, counts] of this.#outOfRange)
+      for (const [field, issue] of counts) this.#leaves.set(key, OUT_OF_RANGE_PREFIX + field, issue);
+    this.#outOfRange.clear();
     for (const [key, { units, labels, roles, issues }] of this.#pending) {
       this.#describe(key, UNIT_PREFIX, units);
       this.#describe(key, LABEL_PREFIX, labels);
@@ -72,4 +85,8 @@ export class FieldNotes {
 
 export function issuesOf(value: unknown): CountedIssue[] | undefined {
   return value === undefined ? undefined : issuesSchema.safeParse(value).data;
+}
+
+export function outOfRangeOf(value: unknown): CountedIssue | undefined {
+  return countedIssueSchema.safeParse(value).data;
 }

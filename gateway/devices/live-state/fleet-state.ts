@@ -7,6 +7,7 @@ import type { Random } from '../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../core/time/index.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
+import { MetricSettings } from '../../metrics/index.ts';
 import type { LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
@@ -46,6 +47,7 @@ const STATE_LOSS =
 export class FleetState {
   readonly shared: SharedState;
   readonly devices: SharedDevices;
+  readonly settings: MetricSettings;
   readonly #options: FleetStateOptions;
   readonly #lastValues: LastValues;
   readonly #budget: MetricBudget;
@@ -80,7 +82,13 @@ export class FleetState {
       onFlushed: () => this.#fieldNotes.flush(),
       onRefused: (error) => this.#noteFull(error),
     });
-    this.devices = new SharedDevices(shared.state, this.#lastValues);
+    this.settings = new MetricSettings({
+      shared,
+      clock: options.clock,
+      nowMs: () => options.stamps.clock.wallMs(),
+      isAlone: () => this.#members.every((member) => member === options.name),
+    });
+    this.devices = new SharedDevices(shared.state, this.#lastValues, this.settings);
   }
 
   /** Rejects if the disk is unusable. */
@@ -189,6 +197,11 @@ export class FleetState {
     this.#lastValues.flushSoon();
   }
 
+  noteOutOfRange(key: string, metric: string, raw: number, seenMs: number): void {
+    this.#fieldNotes.noteOutOfRange(key, metric, raw, seenMs);
+    this.#lastValues.flushSoon();
+  }
+
   /** The number of payload fields since startup that could not be stored as they were sent. */
   get fieldIssues(): number {
     return this.#fieldNotes.issueCount;
@@ -207,9 +220,10 @@ export class FleetState {
     this.#set(deviceKey(site, device), META_LEAF, meta as StateValue);
   }
 
-  /** Deletes the device's last values, availability and description on every gateway. */
+  /** Deletes the device's last values, availability, description and metric settings on every gateway. */
   remove(site: string, device: string): void {
     this.#lastValues.flush();
+    this.settings.removeDevice(site, device).catch((error: unknown) => this.#noteFull(error));
     const leaves = [...(this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [])];
     for (const { leaf } of leaves) this.#set(deviceKey(site, device), leaf, undefined);
   }

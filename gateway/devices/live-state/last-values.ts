@@ -1,7 +1,7 @@
 import type { MetricValue } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { CHANGE, DeviceQueue, type LiveDevice } from '../registry/index.ts';
-import { metricLeaf, SEEN_LEAF } from './places.ts';
+import { metricLeaf, RAW_PREFIX, SEEN_LEAF } from './places.ts';
 
 /** All pending devices are written immediately at this count, which is above the device registry's limit. */
 const PENDING_MAX = 25_000;
@@ -14,7 +14,7 @@ export interface LastValuesOptions {
   /** Whether no other gateway or site reads the state. */
   isAlone: () => boolean;
   /** Writes one field (`leaf`) of a device's CRDT document, whose `key` is `site/device`. */
-  write: (key: string, leaf: string, value: MetricValue | null) => void;
+  write: (key: string, leaf: string, value: MetricValue | null | undefined) => void;
   onWritten?: (device: LiveDevice) => void;
   onFlushed?: () => void;
   onRefused: (error: unknown) => void;
@@ -86,7 +86,10 @@ export class LastValues {
       const { key } = device.row;
       device.savedMs = nowMs;
       try {
-        device.takeUnsaved((name, value) => write(key, metricLeaf(name), value));
+        device.takeUnsaved((name, value) => {
+          write(key, metricLeaf(name), value);
+          if (device.hasRawValues) write(key, RAW_PREFIX + name, device.rawValue(name));
+        });
         if (device.lastSeenMs !== undefined) write(key, SEEN_LEAF, Math.round(device.lastSeenMs));
         onWritten?.(device);
       } catch (error) {

@@ -14,6 +14,10 @@ export const NAMES_LEAF = '=names';
 export const UNIT_PREFIX = '=u.';
 export const LABEL_PREFIX = '=l.';
 export const ROLE_PREFIX = '=r.';
+/** A metric's latest value before calibration and the range check. */
+export const RAW_PREFIX = '=raw.';
+/** The count of a metric's values outside its valid range, as a CountedIssue. */
+export const OUT_OF_RANGE_PREFIX = '=out.';
 
 const METRIC_PREFIX = '=m.';
 const names = new Map<string, string>();

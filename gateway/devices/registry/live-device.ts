@@ -1,5 +1,12 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { CountedIssue, DeviceMeta, FieldRole, MetricValue, Values } from '../../../core/protocol/index.ts';
+import type {
+  CountedIssue,
+  DeviceMeta,
+  FieldRole,
+  MetricSetting,
+  MetricValue,
+  Values,
+} from '../../../core/protocol/index.ts';
 import { Column, type DeviceRow, type ReadingBatch, Shape } from '../../series/index.ts';
 
 /** A snapshot of what is known of a device. */
@@ -17,12 +24,18 @@ export interface DeviceEntry {
   input?: string;
   /** Units by metric name, only for metrics that are not in the built-in metric table. */
   units?: Record<string, string>;
-  /** The original names of renamed metrics. */
+  /** The labels that the user has set, and otherwise the original names of renamed metrics. */
   labels?: Record<string, string>;
   /** Each metric's role (diagnostic, counter or state) by name. Ordinary measurements have no entry. */
   roles?: Record<string, FieldRole>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: CountedIssue[];
+  /** What the user has set, by metric. `units`, `labels` and `roles` include it. */
+  settings?: Record<string, MetricSetting>;
+  /** The latest values that calibration or a valid range changed, as they were before. */
+  raw?: Record<string, number | undefined>;
+  /** The counts of values outside their valid range, by metric. `issues` includes them. */
+  outOfRange?: Record<string, CountedIssue>;
 }
 
 /** Bit flags for what a reading changed. `state`: a boolean, a string or a sensor's availability. `toggle`: a boolean. */
@@ -63,6 +76,8 @@ export class LiveDevice {
   #bits: number[] = [];
   #numbers: number[] = [];
   #others: (string | boolean)[] | undefined;
+  /** The raw value by slot, or NaN if the latest value is unchanged. Undefined until a reading has a raw value. */
+  #raws: number[] | undefined;
 
   constructor(row: DeviceRow) {
     this.row = row;
@@ -106,7 +121,17 @@ export class LiveDevice {
       bits[slot] = NEW_NUMBER;
     }
     if (shape.unavailable !== undefined) for (const name of shape.unavailable) change |= this.#setUnavailable(name);
+    if (shape.rawOf !== undefined || this.#raws !== undefined) this.#setRaws(shape, slots, batch.values, at);
     return change;
+  }
+
+  get hasRawValues(): boolean {
+    return this.#raws !== undefined;
+  }
+
+  rawValue(name: string): number | undefined {
+    const raw = this.#raws?.[this.#names.indexOf(name)];
+    return Number.isNaN(raw) ? undefined : raw;
   }
 
   /** Applies an out-of-order reading, but only its metrics that have no value yet. Returns and throws as `update` does. */
@@ -167,7 +192,9 @@ export class LiveDevice {
 
   entry(): DeviceEntry {
     const { row, availability, meta, lastSeenMs, input } = this;
-    const entry = { site: row.site, device: row.device, availability, meta, lastSeenMs, metrics: this.values() };
+    const metrics = this.values();
+    const entry: DeviceEntry = { site: row.site, device: row.device, availability, meta, lastSeenMs, metrics };
+    if (this.hasRawValues) entry.raw = this.#collect(LISTED, (slot) => this.rawValue(this.#names[slot] as string));
     return input === undefined ? entry : { ...entry, input };
   }
 
@@ -196,6 +223,20 @@ export class LiveDevice {
     }
     if (isSame) return 0;
     return CHANGE.state | (typeof value === 'boolean' ? CHANGE.toggle : 0) | (hadValue ? 0 : CHANGE.names);
+  }
+
+  #setRaws(
+    { rawOf, unavailable, metricCount }: Shape,
+    slots: readonly number[],
+    values: Float64Array,
+    at: number,
+  ): void {
+    this.#raws ??= this.#names.map(() => Number.NaN);
+    const raws = this.#raws;
+    for (const slot of slots) raws[slot] = Number.NaN;
+    if (unavailable !== undefined) for (const name of unavailable) raws[this.#names.indexOf(name)] = Number.NaN;
+    for (let field = 0; rawOf !== undefined && field < rawOf.length; field++)
+      raws[this.#names.indexOf(rawOf[field] as string)] = values[at + metricCount + field] as number;
   }
 
   #fill(slot: number, value: MetricValue | null): number {

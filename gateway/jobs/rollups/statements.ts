@@ -1,5 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
+  isRawField,
   type MetricValue,
   type Point,
   ROLLUP_PARTS,
@@ -31,7 +32,7 @@ export function metricsIn(answer: readonly QuerySeries[], { source }: Level): st
     return counts.map(({ name }) => name.slice(0, -COUNT_SUFFIX.length));
   }
   const numbers = fields.filter(({ name, type }) => (type === 'float' || type === 'integer') && !NO_METRICS.has(name));
-  return [...new Set(numbers.map(({ name }) => name))];
+  return [...new Set(numbers.map(({ name }) => name))].filter((name) => !isRawField(name));
 }
 
 /** Builds the rollup query. Each result row has the bucket's time and, per metric, its sum, count, min, max and last value. */

@@ -3,7 +3,7 @@ import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/
 import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
 const NS_PER_MS = 1_000_000;
-const PLAIN_NAME = /^[\w.-]+$/;
+const PLAIN_NAME = /^[\w.~-]+$/;
 const PLAIN_TEXT = /^[\w .:+-]{0,256}$/;
 /** The names of a reading's metadata fields. A metric with such a name is left to the slow path, `LineWriter.add`. */
 const RESERVED = new Set(['seq', 'boot', 'tq']);

@@ -1,5 +1,14 @@
 import { type StampedReading, TIME_QUALITIES, type TimeQuality } from '../../../core/protocol/index.ts';
-import { Column, DeviceRow, FLAGS, NONE, ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
+import {
+  Column,
+  DeviceRow,
+  decodedFields,
+  FLAGS,
+  NONE,
+  ReadingBatch,
+  type SeriesTable,
+  type Shape,
+} from '../../series/index.ts';
 import { type DedupIndex, fingerprintOf, type ReadingKey } from '../accounting/index.ts';
 
 export type Verdict =
@@ -42,8 +51,9 @@ class Cursor {
     return TIME_QUALITIES[this.batch.timeQuality[this.index] as number] as TimeQuality;
   }
 
+  /** Without the effect of metric settings, which may have changed between a reading and its retry. */
   get metrics(): StampedReading['metrics'] {
-    return this.batch.reading(this.index).metrics;
+    return decodedFields(this.batch, this.index);
   }
 }
 

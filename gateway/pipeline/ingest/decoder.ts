@@ -23,7 +23,7 @@ import {
   storedMetrics,
 } from '../../../core/protocol/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
-import { FLAGS, NONE, ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
+import { FLAGS, NONE, ReadingBatch, type SeriesTable, type Shape, type Stage } from '../../series/index.ts';
 import type { DedupIndex, Outcomes } from '../accounting/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import { eraOf, isOnEarlierClock, type Taken } from '../retime/index.ts';
@@ -93,6 +93,8 @@ export interface DecoderOptions {
   dedupIndex: DedupIndex;
   /** Default: only Lattice's own topics, in UTC. */
   decoding?: DecodeOptions;
+  /** Applied to each reading, in this order. */
+  stages?: readonly Stage[];
   /** Receives the devices' live state, in message order. */
   registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
     /** Called before `noteBatch`. Removes the reading's fields that exceed a limit on field names, and records an issue for each. */
@@ -113,6 +115,7 @@ const TIE_BREAKS = 1_000_000;
  */
 const READING_STRIDE = 101;
 const REMOVALS_MAX = 1_000;
+const NO_STAGES: readonly Stage[] = [];
 const NO_HISTORY = new RuleHistory();
 
 export class Decoder {
@@ -185,6 +188,7 @@ export class Decoder {
         if (batch.tieBreak[index] !== NONE) batch.tieBreak[index] = tieBreak % TIE_BREAKS;
         batch.flags[index] =
           (batch.flags[index] as number) | FLAGS.fed | (isLive ? FLAGS.live : 0) | (isInherited ? FLAGS.inherited : 0);
+        this.#applyStages(index, era);
         this.#takeReading(index, era, mayBeReplay, shards[shard] as ShardProgress);
         continue;
       }
@@ -355,12 +359,19 @@ export class Decoder {
     const { batch } = this.#decoded;
     const index = batch.append(shape, reading, arrival.receivedMs, flags);
     try {
+      this.#applyStages(index, arrival.era);
       this.#noteLive();
     } catch (error) {
       batch.pop();
       throw error;
     }
     this.#takeReading(index, arrival.era, arrival.mayBeReplay, arrival);
+  }
+
+  #applyStages(index: number, era: ClockEra | undefined): void {
+    const { batch } = this.#decoded;
+    const atMs = (batch.receivedMs[index] as number) + (era?.offsetsMs.at(-1) ?? 0);
+    for (const stage of this.#options.stages ?? NO_STAGES) stage.apply(batch, index, atMs);
   }
 
   #checkFuture({ tsMs, timeQuality, seq, boot }: NormalReading, receivedMs: number, era: ClockEra): void {

@@ -30,6 +30,8 @@ POST /decode reader console
 GET /inputs reader console
 POST /inputs/add operator console input.add
 POST /inputs/remove operator console input.remove
+GET /device-metrics reader console
+POST /devices/:site/:device/metrics operator console metric.set
 GET /devices/:site/:device/rejections reader console
 POST /devices/:site/:device/trace reader
 GET /devices/:site/:device/shadow reader console

@@ -35,6 +35,9 @@ const device = outline<DeviceEntry>({
   labels: 'object',
   roles: 'object',
   issues: 'array',
+  settings: 'object',
+  raw: 'object',
+  outOfRange: 'object',
 });
 const rollout = outline<RolloutView>({
   id: 'string',

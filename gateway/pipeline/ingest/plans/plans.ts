@@ -124,7 +124,7 @@ export class Plans {
     const { message, update } = taken;
     const reading = update.reading as NormalReading;
     const index = batch.count - 1;
-    const shape = batch.shapes[index] as Shape;
+    const shape = batch.shapes[index]?.source ?? (batch.shapes[index] as Shape);
     if (batch.has(index, FLAGS.removed | FLAGS.history)) return;
     const rules = PAYLOAD_RULES.get(update.input);
     if (rules === undefined && update.input !== undefined && update.input !== 'lattice') return;

@@ -1,0 +1,70 @@
+import { resolve } from 'node:path';
+import { oneLine, table } from '../../../core/command/output.ts';
+import { EXIT } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import {
+  METRIC_SETTINGS,
+  type MetricChanged,
+  type MetricView,
+  type SetRequest,
+} from '../../../core/operations/metrics.ts';
+import { METRIC_OPTIONS } from '../../../core/protocol/index.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { SETTABLE } from './settable.ts';
+
+interface Options extends Record<string, unknown> {
+  data: string;
+  json: boolean;
+}
+
+const HEADINGS = ['DEVICE', 'METRIC', 'VALUE', 'RAW', 'OUT OF RANGE', 'SINCE', 'SETTINGS'];
+
+export async function listMetrics(device: string | undefined, options: Options): Promise<number> {
+  const views = await callSite(options, METRIC_SETTINGS.list, { query: device === undefined ? {} : { device } });
+  const text =
+    views.length === 0 ? 'No metrics yet: they appear with the first reading.' : table(HEADINGS, views.map(rowOf));
+  process.stdout.write(`${options.json ? JSON.stringify(views) : text}\n`);
+  return EXIT.ok;
+}
+
+export function setMetric(device: string, metric: string, options: Options): Promise<number> {
+  return change(device, { metric, ...Object.fromEntries(SETTABLE.map((name) => [name, options[name]])) }, options);
+}
+
+export function clearMetric(device: string, metric: string, options: Options): Promise<number> {
+  const named = SETTABLE.filter((name) => options[name] === true);
+  const cleared = (named.length > 0 ? named : SETTABLE).map((name) => [name, null]);
+  return change(device, { metric, ...Object.fromEntries(cleared) }, options);
+}
+
+async function change(device: string, body: SetRequest, options: Options): Promise<number> {
+  const { site } = loadEndpoints(resolve(options.data));
+  return printChanged(await callSite(options, METRIC_SETTINGS.set, { params: { site, device }, body }), options);
+}
+
+export function printChanged(changed: MetricChanged, { json }: { json: boolean }): number {
+  const { device, metric, warnings } = changed;
+  const text = `${metric} of ${device} has ${settingsText(changed) || 'no settings'}, from its next reading on.`;
+  process.stdout.write(`${json ? JSON.stringify(changed) : oneLine(text, 2_000)}\n`);
+  for (const warning of json ? [] : warnings) process.stderr.write(`Warning: ${warning}\n`);
+  return EXIT.ok;
+}
+
+function rowOf(view: MetricView): string[] {
+  const { device, metric, value, raw, unit, outOfRange, sinceMs } = view;
+  const settings = settingsText(view);
+  return [
+    device,
+    metric,
+    value === null ? 'unavailable' : `${value} ${unit ?? ''}`.trimEnd(),
+    String(raw ?? '-'),
+    String(outOfRange),
+    settings === '' || sinceMs === undefined ? '-' : `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
+    settings || '-',
+  ];
+}
+
+function settingsText({ settings }: MetricView): string {
+  const set = METRIC_OPTIONS.filter((option) => settings[option] !== undefined);
+  return set.map((option) => `${option} ${JSON.stringify(settings[option])}`).join(', ');
+}

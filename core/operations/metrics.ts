@@ -1,0 +1,48 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import { metricSettingSchema } from '../protocol/index.ts';
+import { meshName, ofDevice } from './devices.ts';
+
+const value = z.union([z.number(), z.boolean(), z.string()]).nullable();
+const metricViewSchema = z.object({
+  device: z.string(),
+  metric: z.string(),
+  value: value.describe('The latest value; null if it is unavailable.'),
+  raw: value.describe('The latest value before calibration and the range check.'),
+  unit: z.string().optional(),
+  settings: metricSettingSchema,
+  sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
+  outOfRange: z.int().describe('Values that were outside the valid range.'),
+});
+export type MetricView = z.output<typeof metricViewSchema>;
+
+export const metricChangedSchema = metricViewSchema.extend({
+  warnings: z.array(z.string()).describe('Why some readings may not get the new settings yet.'),
+});
+export type MetricChanged = z.output<typeof metricChangedSchema>;
+
+const { scale, offset, min, max, unit, label, counter } = metricSettingSchema.shape;
+const setRequestSchema = z.strictObject({
+  metric: z.string().min(1).max(256),
+  scale: scale.nullable(),
+  offset: offset.nullable(),
+  min: min.nullable(),
+  max: max.nullable(),
+  unit: unit.nullable(),
+  label: label.nullable(),
+  counter: counter.nullable(),
+});
+export type SetRequest = z.output<typeof setRequestSchema>;
+
+export const METRIC_SETTINGS = {
+  list: operation('GET /device-metrics', "List the metrics of one or all of the site's devices, with their settings.", {
+    console: true,
+    query: z.object({ device: meshName.optional() }),
+    response: z.array(metricViewSchema),
+  }),
+  set: operation(
+    'POST /devices/:site/:device/metrics',
+    "Change a metric's calibration, valid range, unit or label. An absent option is kept, and null clears one.",
+    { ...ofDevice, isSelfAudited: true, audit: 'metric.set', body: setRequestSchema, response: metricChangedSchema },
+  ),
+};

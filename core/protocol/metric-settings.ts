@@ -1,0 +1,33 @@
+import { z } from 'zod';
+import { deviceLabelSchema } from './device-labels.ts';
+
+const text = deviceLabelSchema.shape.label.unwrap().min(1, 'must not be empty');
+
+/** What a user has set for one metric of one device. The value is `raw × scale + offset`, and the range applies to that. */
+export const metricSettingSchema = z
+  .object({
+    scale: z.number().refine((scale) => scale !== 0, 'must not be 0'),
+    offset: z.number(),
+    min: z.number().describe('A lower value is unavailable.'),
+    max: z.number().describe('A higher value is unavailable.'),
+    unit: text.max(32, 'must be at most 32 characters'),
+    label: text,
+    counter: z.boolean().describe('Whether the metric is a running total. Default: from its device or name.'),
+    formula: z.string(),
+  })
+  .partial();
+export type MetricSetting = z.infer<typeof metricSettingSchema>;
+export type MetricOption = keyof MetricSetting;
+export const METRIC_OPTIONS = metricSettingSchema.keyof().options;
+
+/** An absent option is kept, and `null` clears one. */
+export type MetricChange = { [Option in MetricOption]?: MetricSetting[Option] | null };
+
+export function isRescaled({ scale = 1, offset = 0 }: MetricSetting = {}): boolean {
+  return scale !== 1 || offset !== 0;
+}
+
+/** Whether the setting can change a value or make it unavailable. */
+export function isCorrecting(setting: MetricSetting = {}): boolean {
+  return isRescaled(setting) || (setting.min ?? setting.max) !== undefined;
+}

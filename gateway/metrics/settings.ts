@@ -1,0 +1,188 @@
+import {
+  METRIC_OPTIONS,
+  type MetricChange,
+  type MetricOption,
+  type MetricSetting,
+  metricSettingSchema,
+} from '../../core/protocol/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import type { SharedState } from '../cluster/crdt/index.ts';
+
+/*
+ * One CRDT document per device, with a leaf `=OPTION.METRIC` per option, so that concurrent changes to different options are both
+ * kept. A leaf lists the option's versions in the order in which they were written. See docs/design/pipeline.md.
+ */
+const COLLECTION = 'metric';
+type Version = [sinceMs: number, value: number | string | boolean | null];
+
+const VERSIONS_MAX = 32;
+/** How far ahead a change is dated, so that it reaches the disk and the other gateways before it applies. */
+const LEAD_MS = { alone: 200, shared: 1_000 };
+/** The time allowed for a broker's clock to lag behind this gateway's. */
+const SKEW_MS = { alone: 10, shared: 250 };
+/** A version that is dated further ahead shows that a clock is or was wrong. It applies at once. */
+const AHEAD_MS_MAX = 5_000;
+const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
+/** A cleared option is remembered this long, for messages that are read late. */
+const CLEARED_AGE_MS_MAX = 30 * 86_400_000;
+
+/** A device's settings by metric, for the receive times from `fromMs` to before `untilMs`. Any change replaces the object. */
+export interface Period {
+  readonly fromMs: number;
+  readonly untilMs: number;
+  readonly settings: ReadonlyMap<string, MetricSetting>;
+  /** When each metric's setting last changed. */
+  readonly sinceMs: ReadonlyMap<string, number>;
+}
+const NOT_READ: Period = { fromMs: 0, untilMs: Number.NEGATIVE_INFINITY, settings: new Map(), sinceMs: new Map() };
+
+export type DeviceChange = [key: string, metric: string, change: MetricChange];
+export const CLEAR_ALL: MetricChange = Object.fromEntries(METRIC_OPTIONS.map((option) => [option, null]));
+
+export interface MetricSettingsOptions {
+  shared: Pick<SharedState, 'state' | 'write' | 'flushed' | 'replicated'>;
+  clock: Clock;
+  /** Mesh time, which is also the clock of the receive times. */
+  nowMs: () => number;
+  isAlone: () => boolean;
+}
+
+/** The users' settings for each device (by `site/device`) and metric, versioned by the receive time from which they apply. */
+export class MetricSettings {
+  readonly #options: MetricSettingsOptions;
+  /** The period last asked for, of each device that has or had settings. */
+  readonly #periods = new Map<string, Period>();
+  readonly #listeners: ((key: string) => void)[] = [];
+
+  constructor(options: MetricSettingsOptions) {
+    this.#options = options;
+    const { state } = options.shared;
+    for (const { key } of state.docs(COLLECTION)) this.#periods.set(key, NOT_READ);
+    state.onChange(({ collection, key }) => {
+      if (collection !== COLLECTION) return;
+      this.#periods.set(key, NOT_READ);
+      for (const listener of this.#listeners) listener(key);
+    });
+  }
+
+  /** Calls back for local and replicated changes, possibly before they apply. The listener must not read the settings at once. */
+  onChange(listener: (key: string) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** The devices that have or had settings. */
+  keys(): IterableIterator<string> {
+    return this.#periods.keys();
+  }
+
+  /** The settings for a reading that was received at `atMs`. */
+  at(key: string, atMs: number): Period | undefined {
+    const known = this.#periods.size === 0 ? undefined : this.#periods.get(key);
+    if (known === undefined || (known.fromMs <= atMs && atMs < known.untilMs)) return known;
+    const period = this.#read(key, atMs);
+    if (period === undefined) this.#periods.delete(key);
+    else this.#periods.set(key, period);
+    return period;
+  }
+
+  /** The newest settings, including a change that is about to apply. */
+  latest(key: string): Period | undefined {
+    const known = this.#periods.get(key);
+    if (known === undefined || known.untilMs === Number.POSITIVE_INFINITY) return known;
+    return this.#read(key, Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Makes the changes, which apply from one time. Resolves once they are durable and that time has passed, with whether the
+   * reachable gateways had them by then. Throws STATE_FULL, STATE_BEHIND.
+   */
+  async change(changes: readonly DeviceChange[]): Promise<{ isOnTime: boolean }> {
+    const { shared, clock, nowMs, isAlone } = this.#options;
+    const kind = isAlone() ? 'alone' : 'shared';
+    const sinceMs = Math.ceil(nowMs()) + LEAD_MS[kind];
+    const dueMs = clock.monotonicMs() + LEAD_MS[kind];
+    if (changes.filter((change) => this.#write(change, sinceMs)).length === 0) return { isOnTime: true };
+    await shared.flushed(TIMEOUT_MS.disk);
+    await shared.replicated(TIMEOUT_MS.peers).catch(() => {});
+    const leftMs = dueMs - clock.monotonicMs();
+    await delay(clock, Math.max(0, leftMs + SKEW_MS[kind]));
+    return { isOnTime: kind === 'alone' || leftMs >= 0 };
+  }
+
+  /** Moves a device's settings to another name. A metric that has settings there keeps them. */
+  async moveDevice(site: string, from: string, to: string): Promise<void> {
+    const [source, target] = [`${site}/${from}`, `${site}/${to}`];
+    const kept = this.latest(target)?.settings;
+    const moved = [...(this.latest(source)?.settings ?? [])].filter(([metric]) => !kept?.has(metric));
+    const added = moved.map(([metric, setting]): DeviceChange => [target, metric, setting]);
+    if (from !== to) await this.change([...added, ...this.#clearing(source)]);
+  }
+
+  async removeDevice(site: string, device: string): Promise<void> {
+    const changes = this.#clearing(`${site}/${device}`);
+    if (changes.length > 0) this.#forgetCleared();
+    await this.change(changes);
+  }
+
+  #clearing(key: string): DeviceChange[] {
+    return Array.from(this.latest(key)?.settings.keys() ?? [], (metric) => [key, metric, CLEAR_ALL]);
+  }
+
+  #forgetCleared(): void {
+    const { shared, nowMs } = this.#options;
+    for (const doc of shared.state.docs(COLLECTION)) {
+      for (const { leaf, value } of [...doc.leaves()]) {
+        const last = versionsOf(value).at(-1);
+        if (last?.[1] === null && last[0] < nowMs() - CLEARED_AGE_MS_MAX)
+          shared.write({ collection: COLLECTION, key: doc.key, leaf }, undefined);
+      }
+    }
+  }
+
+  /** Returns whether anything changed. */
+  #write([key, metric, change]: DeviceChange, sinceMs: number): boolean {
+    const { shared } = this.#options;
+    const written = METRIC_OPTIONS.filter((option) => {
+      const place = { collection: COLLECTION, key, leaf: `=${option}.${metric}` };
+      const value = change[option];
+      const earlier = versionsOf(shared.state.leaf(place)?.value);
+      if (value === undefined || value === (earlier.at(-1)?.[1] ?? null)) return false;
+      // A formula may be long, so it keeps fewer versions within the size limit of a CRDT value.
+      const countMax = option === 'formula' ? VERSIONS_MAX / 4 : VERSIONS_MAX;
+      const versions = [...earlier, [sinceMs, value] as Version].slice(-countMax);
+      // The oldest version that is kept stands in for those before it.
+      if (earlier.length >= countMax) versions[0] = [0, versions[0]?.[1] ?? null];
+      shared.write(place, versions);
+      return true;
+    });
+    return written.length > 0;
+  }
+
+  #read(key: string, atMs: number): Period | undefined {
+    const doc = this.#options.shared.state.doc(COLLECTION, key);
+    if (doc === undefined) return undefined;
+    const aheadMs = this.#options.nowMs() + AHEAD_MS_MAX;
+    const [settings, sinceMs] = [new Map<string, MetricSetting>(), new Map<string, number>()];
+    let [fromMs, untilMs] = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+    for (const { leaf, value } of doc.leaves()) {
+      const dot = leaf.indexOf('.');
+      const [option, metric] = [leaf.slice(1, dot) as MetricOption, leaf.slice(dot + 1)];
+      let current: Version | undefined;
+      for (const version of METRIC_OPTIONS.includes(option) ? versionsOf(value) : []) {
+        const [ms] = version;
+        if (ms <= atMs || ms > aheadMs) current = version;
+        else untilMs = Math.min(untilMs, ms);
+        if (ms <= Math.min(atMs, aheadMs)) fromMs = Math.max(fromMs, ms);
+      }
+      if (current === undefined) continue;
+      sinceMs.set(metric, Math.max(sinceMs.get(metric) ?? 0, current[0]));
+      const valid = metricSettingSchema.shape[option].safeParse(current[1]).data;
+      if (valid !== undefined) settings.set(metric, { ...settings.get(metric), [option]: valid });
+    }
+    return { fromMs, untilMs, settings, sinceMs };
+  }
+}
+
+function versionsOf(value: unknown): Version[] {
+  return Array.isArray(value) ? value.filter((each) => Array.isArray(each) && typeof each[0] === 'number') : [];
+}
