@@ -654,6 +654,10 @@ export const ERROR_CODES = {
       'Check the site and device names. To accept calls, a device must publish a retained `online` to its `availability` topic.',
   },
   METRIC_UNKNOWN: { what: 'The device has not reported this metric.', remedy: 'See `lattice metric list DEVICE`.' },
+  SWITCH_UNKNOWN: {
+    what: 'The device has no such output, or Lattice does not know how to switch its firmware.',
+    remedy: 'Name the output as DEVICE:OUTPUT. For other firmware, use an automation that publishes its command.',
+  },
   DEVICE_OFFLINE: { what: 'The device is offline; the call was not sent.', remedy: 'Retry when it is back online.' },
   DEVICE_METHOD_UNKNOWN: { what: 'The device does not support that method.', remedy: 'Use one of the listed methods.' },
   DEVICE_ARGUMENTS_INVALID: {

@@ -1,5 +1,5 @@
 import type { PayloadRules } from '../protocol/index.ts';
-import type { Decoder } from './decoder.ts';
+import type { Decoder, RoutedMessage } from './decoder.ts';
 
 export interface Login {
   host: string;
@@ -8,6 +8,19 @@ export interface Login {
   password: string;
   /** Whether the device must use TLS, because the mesh accepts no plaintext. */
   isTls?: boolean;
+}
+
+/** How to switch a firmware's outputs. An address is the part of a command that identifies the device, usually a topic prefix. */
+export interface Switching {
+  /** Matches the fields that report the state of an output. */
+  outputs: RegExp;
+  /** The field of a single-output device, assumed until the device has reported one. */
+  mainOutput?: string;
+  /** Derives the address from a message that reports an output of `device`. */
+  addressOf: (message: RoutedMessage, device: string) => string;
+  /** The address under the settings that `device add` prints. */
+  defaultAddress: (device: string) => string;
+  command: (address: string, output: string, isOn: boolean) => { topic: string; payload: string };
 }
 
 /** Everything that brokers, gateways and `device add --kind` need to know about one firmware. */
@@ -34,4 +47,5 @@ export interface Descriptor<Name extends string> {
   settings: (login: Login & { address: string }) => string[];
   /** Whether the firmware is a hub that publishes for other devices. */
   isHub?: true;
+  switching?: Switching;
 }

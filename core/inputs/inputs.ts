@@ -80,8 +80,13 @@ function createDecoder(
       // Ignore an empty payload, which only clears a retained message, unless it clears a Homie unit.
       if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
       const routed: RoutedMessage = { topic, key, path, captures, payload, receivedMs, ...scopeOf(input, key) };
-      const reports = input === 'rule' ? decodeByRule(found.rule, routed, access) : descriptorOf(input).decode(routed);
-      return reports.map((report) => observe(report, input));
+      if (input === 'rule') return decodeByRule(found.rule, routed, access).map((report) => observe(report, input));
+      const { decode: read, switching } = descriptorOf(input);
+      return read(routed).map((report) => {
+        if (switching && report.fields?.some(({ source, name = source }) => switching.outputs.test(name)))
+          report.address ??= switching.addressOf(routed, report.device);
+        return observe(report, input);
+      });
     };
 
     const announced = discover?.(message, route, scopeOf)?.map((report) => observe(report, 'homeassistant'));

@@ -58,10 +58,10 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       registry.remove(site, device);
       devices.remove(site, device);
     },
-    noteUpdate: ({ site, device, input, label, meta, availability, reading }, { shard, receivedMs }) => {
+    noteUpdate: ({ site, device, input, address, label, meta, availability, reading }, { shard, receivedMs }) => {
       if (input !== undefined) {
         registry.noteInput(site, device, input, shard);
-        devices.state?.noteInput(site, device, input);
+        devices.state?.noteInput(site, device, input, address);
       }
       if (meta ?? label) describe(site, device, { name: label ?? device }, meta);
       if (availability !== undefined) sink.noteAvailability(site, device, availability);

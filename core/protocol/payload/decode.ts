@@ -69,7 +69,7 @@ function updateOf(
   options: DecodeOptions,
   context: TimeContext,
 ): DeviceUpdate {
-  const { device: name, input, availability, basis } = observation;
+  const { device: name, input, address, availability, basis } = observation;
   const { site, device } = sourceOf(observation, account, options);
   const label = device === name ? undefined : labelOf(name);
   const meta = observation.meta && metaOf(observation.meta);
@@ -80,6 +80,7 @@ function updateOf(
       device,
       input,
       label,
+      address,
       availability,
       meta,
       toPayload,

@@ -63,6 +63,8 @@ export interface Observation extends Sample {
   /** The decoder's name. */
   input: string;
   basis?: Basis | undefined;
+  /** Where the device takes switch commands; see `Switching` in core/inputs. */
+  address?: string | undefined;
   availability?: 'online' | 'offline' | undefined;
   meta?: { [Key in 'name' | 'manufacturer' | 'model' | 'software']?: string | undefined } | undefined;
 }
@@ -130,6 +132,7 @@ export interface DeviceUpdate {
   basis?: Basis | undefined;
   /** The device's original name, if its id differs. */
   label?: string | undefined;
+  address?: string | undefined;
   reading?: NormalReading | undefined;
   availability?: 'online' | 'offline' | undefined;
   meta?: Partial<DeviceMeta> | undefined;

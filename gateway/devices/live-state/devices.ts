@@ -14,6 +14,7 @@ import type { DeviceEntry } from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import type { LastValues } from './last-values.ts';
 import {
+  ADDRESS_LEAF,
   AVAILABILITY_LEAF,
   DEVICES,
   INPUT_LEAF,
@@ -146,6 +147,7 @@ function notesOf(
     }
     if (typeof value !== 'string') continue;
     if (leaf === INPUT_LEAF) notes.input = value;
+    else if (leaf === ADDRESS_LEAF) notes.address = value;
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
     else if (leaf.startsWith(ROLE_PREFIX)) roles[leaf.slice(ROLE_PREFIX.length)] = value as FieldRole;
     else if (leaf.startsWith(LABEL_PREFIX))

@@ -15,7 +15,7 @@ import { type FieldNote, FieldNotes } from './field-notes.ts';
 import { GatewayLink } from './gateway-link.ts';
 import { LastValues } from './last-values.ts';
 import { MetricBudget } from './metric-budget.ts';
-import { AVAILABILITY_LEAF, DEVICES, INPUT_LEAF, META_LEAF, metricLeaf, SEEN_LEAF } from './places.ts';
+import { ADDRESS_LEAF, AVAILABILITY_LEAF, DEVICES, INPUT_LEAF, META_LEAF, metricLeaf, SEEN_LEAF } from './places.ts';
 import type { SiteLink } from './site-link.ts';
 
 export interface FleetStateOptions {
@@ -207,8 +207,9 @@ export class FleetState {
     return this.#fieldNotes.issueCount;
   }
 
-  noteInput(site: string, device: string, input: string): void {
+  noteInput(site: string, device: string, input: string, address?: string): void {
     const key = deviceKey(site, device);
+    if (address !== undefined) this.#set(key, ADDRESS_LEAF, address);
     if (this.#get(key, INPUT_LEAF) === undefined) this.#set(key, INPUT_LEAF, input);
   }
 

@@ -8,6 +8,8 @@ export const AVAILABILITY_LEAF = '=availability';
 /** The receive time of the last reading, in epoch ms. */
 export const SEEN_LEAF = '=seen';
 export const INPUT_LEAF = '=input';
+/** Where the device takes switch commands. */
+export const ADDRESS_LEAF = '=address';
 export const ISSUES_LEAF = '=issues';
 /** Maps each of the device's sensors to its assigned field name; see core/inputs/names.ts. */
 export const NAMES_LEAF = '=names';

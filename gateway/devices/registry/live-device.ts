@@ -22,6 +22,8 @@ export interface DeviceEntry {
   metrics: Record<string, MetricValue | null>;
   /** The name of the decoder for a device that publishes on its firmware's own topics rather than Lattice's. */
   input?: string;
+  /** Where the device takes switch commands, if it has reported an output. */
+  address?: string;
   /** Units by metric name, only for metrics that are not in the built-in metric table. */
   units?: Record<string, string>;
   /** The labels that the user has set, and otherwise the original names of renamed metrics. */

@@ -11,6 +11,19 @@ export const esphome: Descriptor<'esphome'> = {
     /^(?!homeassistant\/)(?:esphome\/)?(?<key>[^/]+)\/(?<path>status)$/,
   ],
   decode: decodeEsphome,
+  switching: {
+    outputs: /^(?:(?:switch|fan)\.[^.]+|light\.[^.]+\.state)$/,
+    addressOf: ({ topic, path }) => topic.slice(0, -`${path}/state`.length),
+    defaultAddress: (device) => `${device}/`,
+    command(address, output, isOn) {
+      const [type, id] = output.split('.');
+      const state = isOn ? 'ON' : 'OFF';
+      return {
+        topic: `${address}${type}/${id}/command`,
+        payload: type === 'light' ? JSON.stringify({ state }) : state,
+      };
+    },
+  },
   publish: ['%u/#', 'homeassistant/+/%u/#', 'esphome/discover/%u'],
   subscribe: ['%u/#', 'esphome/discover', 'esphome/ping/%u'],
   place: "Add this to the node's YAML file",

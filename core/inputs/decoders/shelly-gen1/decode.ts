@@ -93,3 +93,9 @@ function channelField(field: Field): Field {
 export function channelName(name: string, channel: number): string {
   return channel === 0 ? name : `${name}_${channel < 100 ? channel + 1 : channel}`;
 }
+
+/** The channel of a field that `channelName` has named, or that kept its source name, such as `light.0`. */
+export function channelOf(field: string): number {
+  const [, separator, digits = '0'] = /([_.:])(\d+)/.exec(field) ?? [];
+  return separator === '_' && Number(digits) < 100 ? Number(digits) - 1 : Number(digits);
+}

@@ -1,5 +1,5 @@
 import type { Descriptor } from '../../descriptor.ts';
-import { decodeShellyGen1 } from './decode.ts';
+import { channelOf, decodeShellyGen1 } from './decode.ts';
 
 export const shellyGen1: Descriptor<'shelly-gen1'> = {
   name: 'shelly-gen1',
@@ -8,6 +8,16 @@ export const shellyGen1: Descriptor<'shelly-gen1'> = {
     /^shellies(?!.*\/(?:command|set|settings|rpc|debug|mute|unmute|start_self_test)(?:\/|$))\/(?<key>[^/]+)\/(?!status\/)(?<path>.+)$/,
   ],
   decode: decodeShellyGen1,
+  switching: {
+    outputs: /^(?:relay(?:_\d+)?|light\.\d+)$/,
+    mainOutput: 'relay',
+    addressOf: ({ topic, path }) => topic.slice(0, -path.length),
+    defaultAddress: (device) => `shellies/${device}/`,
+    command: (address, output, isOn) => ({
+      topic: `${address}${output.startsWith('light') ? 'light' : 'relay'}/${channelOf(output)}/command`,
+      payload: isOn ? 'on' : 'off',
+    }),
+  },
   publish: ['shellies/%u/#', 'shellies/announce'],
   subscribe: ['shellies/%u/#', 'shellies/command'],
   place: 'Enter the login under Internet & Security > Advanced - Developer Settings, with',

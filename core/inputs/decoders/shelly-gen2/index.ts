@@ -1,4 +1,5 @@
 import type { Descriptor } from '../../descriptor.ts';
+import { channelOf } from '../shelly-gen1/decode.ts';
 import { decodeShellyGen2 } from './decode.ts';
 
 export const shellyGen2: Descriptor<'shelly-gen2'> = {
@@ -9,6 +10,22 @@ export const shellyGen2: Descriptor<'shelly-gen2'> = {
     /^(?!shellies\/)(?<key>.+)\/(?<path>online)$/,
   ],
   decode: decodeShellyGen2,
+  switching: {
+    outputs: /^(?:relay(?:_\d+)?|light:\d+\.output)$/,
+    mainOutput: 'relay',
+    addressOf: ({ topic, path }) => topic.slice(0, -path.length),
+    defaultAddress: (device) => `${device}/`,
+    command: (address, output, isOn) => ({
+      topic: `${address}rpc`,
+      // The device responds on `{src}/rpc`, so `src` must be below its own prefix: a forbidden publish closes its connection.
+      payload: JSON.stringify({
+        id: 1,
+        src: `${address}lattice`,
+        method: output.startsWith('light') ? 'Light.Set' : 'Switch.Set',
+        params: { id: channelOf(output), on: isOn },
+      }),
+    }),
+  },
   publish: ['%u/#', 'shellies/announce'],
   subscribe: ['%u/#', 'shellies/command'],
   place: 'Enter the login under Settings > MQTT, with',

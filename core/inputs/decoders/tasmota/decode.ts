@@ -14,6 +14,7 @@ import {
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
 import { resolveLocalTime } from '../../local-time.ts';
 import { sensorFields } from './sensors.ts';
+import { zigbeeAddress } from './switching.ts';
 
 /* https://tasmota.github.io/docs/JSON-Status-Responses/ */
 
@@ -48,7 +49,8 @@ export const TASMOTA_RULES: PayloadRules = {
   time: { keys: ['Time', 'Epoch'], resolve: resolveLocalTime },
 };
 
-export function decodeTasmota({ key, path, captures, payload, receivedMs }: RoutedMessage): Report[] {
+export function decodeTasmota(message: RoutedMessage): Report[] {
+  const { key, path, captures, payload, receivedMs } = message;
   const { root, name = key } = captures;
   const deviceOf = (topic: string): string => joinLevels((root === undefined ? topic : `${root}/${topic}`).split('/'));
   const device = deviceOf(name);
@@ -64,9 +66,12 @@ export function decodeTasmota({ key, path, captures, payload, receivedMs }: Rout
   if (path === 'STATE' || path === 'STATUS11') return reportOf({ device, time }, stateFields(json));
   const zigbee = zigbeeNodes(json);
   if (zigbee.length === 0) return reportOf({ device, time }, sensorFields(json));
-  return zigbee.flatMap(([id, node]) =>
-    zigbeeReport({ device: `${deviceOf(key)}.${asText(node['Name']) ?? id}`, time }, node),
-  );
+  return zigbee.flatMap(([id, node]) => {
+    const nodeName = asText(node['Name']) ?? id;
+    const report: Report = { device: `${deviceOf(key)}.${nodeName}`, time };
+    if ('Power' in node) report.address = zigbeeAddress(message, nodeName);
+    return zigbeeReport(report, node);
+  });
 }
 
 function stateFields(json: JsonObject): Field[] {

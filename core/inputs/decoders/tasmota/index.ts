@@ -1,5 +1,6 @@
 import type { Descriptor } from '../../descriptor.ts';
 import { decodeTasmota, TASMOTA_RULES } from './decode.ts';
+import { tasmotaSwitching } from './switching.ts';
 
 /** Patterns for a custom FullTopic, with the prefix last or in the middle. A leading `tasmota` is not part of the device's name. */
 function fullTopics(prefix: string, paths: string): RegExp[] {
@@ -24,6 +25,7 @@ export const tasmota: Descriptor<'tasmota'> = {
   ],
   decode: decodeTasmota,
   payloadRules: TASMOTA_RULES,
+  switching: tasmotaSwitching,
   publish: ['tele/%u/#', 'stat/%u/#', 'cmnd/%u/#', 'tasmota/discovery/#'],
   subscribe: ['cmnd/%u/#', 'cmnd/tasmotas/#', 'cmnd/%c_fb/#'],
   place: "Run this in Tasmota's console",

@@ -8,6 +8,15 @@ export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
   topics: [/^zigbee2mqtt\/(?!bridge(?!\/(?:devices|state)$)(?:\/|$)|.*\/[sg]et(?:\/|$))(?<path>[^/].*)$/],
   decode: decodeZigbee2mqtt,
   payloadRules: ZIGBEE2MQTT_RULES,
+  switching: {
+    outputs: /^state(?:_\w+)?$/,
+    addressOf: ({ topic, path }, device) => topic.slice(0, -path.length) + device,
+    defaultAddress: (device) => `zigbee2mqtt/${device}`,
+    command: (address, output, isOn) => ({
+      topic: `${address}/set`,
+      payload: JSON.stringify({ [output]: isOn ? 'ON' : 'OFF' }),
+    }),
+  },
   publish: ['zigbee2mqtt/#', 'homeassistant/#'],
   subscribe: ['zigbee2mqtt/#', 'homeassistant/#'],
   place: "Add this to zigbee2mqtt's configuration.yaml",

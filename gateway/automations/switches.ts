@@ -1,0 +1,59 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { DECODERS, type Switching } from '../../core/inputs/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
+
+export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'metrics'>;
+
+export type Switch =
+  /** The device reports the output's state in the metric `output`. */
+  | { kind: 'publish'; output: string; command: (isOn: boolean) => { topic: string; payload: string } }
+  /** The shim's `gpio` call, whose result has the state. */
+  | { kind: 'gpio'; output: string };
+
+const SWITCHING = new Map<string | undefined, Switching | undefined>(
+  DECODERS.map(({ name, switching }) => [name, switching]),
+);
+
+/** The outputs that a device has reported. A text state, such as a cover's, is not one. */
+export function outputsOf({ input, metrics }: Switchable): string[] {
+  const pattern = SWITCHING.get(input)?.outputs;
+  return Object.keys(metrics)
+    .filter((name) => pattern?.test(name) && typeof metrics[name] !== 'string')
+    .sort();
+}
+
+/**
+ * Finds how to switch a device. `channel` is an output's metric, its distinguishing part (`2`, `left`, an ESPHome id), or the name
+ * of a shim's GPIO output. The result's `output` is the same for every spelling. Throws SWITCH_UNKNOWN.
+ */
+export function switchOf(entry: Switchable, channel?: string): Switch {
+  const { device, input, metrics } = entry;
+  const refuse = (reason: string): LatticeError => new LatticeError('SWITCH_UNKNOWN', `${device} ${reason}.`);
+  if (input === undefined || input === 'lattice') {
+    if (channel === undefined) throw refuse(`needs the name of its GPIO output, as in ${device}:fan`);
+    return { kind: 'gpio', output: channel };
+  }
+  const switching = SWITCHING.get(input);
+  if (switching === undefined) throw refuse(`is read by the ${input} decoder, which has no switch commands`);
+  const outputs = outputsOf(entry);
+  // A plug may have sent only its availability or its power so far.
+  const mayBePlug = channel !== undefined || 'power' in metrics || Object.keys(metrics).length === 0;
+  if (outputs.length === 0 && mayBePlug && switching.mainOutput !== undefined) outputs.push(switching.mainOutput);
+  if (outputs.length === 0) throw refuse('has not reported an output. If it has one, switch it once by hand');
+  const [output, other] = channel === undefined ? outputs : matching(outputs, channel, switching);
+  if (output === undefined || other !== undefined) {
+    const choices = outputs.map((name) => `${device}:${name}`).join(', ');
+    throw refuse(
+      `${output === undefined ? `has no output "${channel}"` : 'has several outputs'}; choose from ${choices}`,
+    );
+  }
+  const address = entry.address ?? switching.defaultAddress(device);
+  return { kind: 'publish', output, command: (isOn) => switching.command(address, output, isOn) };
+}
+
+function matching(outputs: string[], channel: string, { mainOutput }: Switching): string[] {
+  if (outputs.includes(channel)) return [channel];
+  const partOf = (output: string): string | undefined =>
+    output === mainOutput ? '1' : (/^\w+\.([^.]+)/.exec(output) ?? /_(\w+)$/.exec(output))?.[1];
+  return outputs.filter((output) => partOf(output) === channel);
+}

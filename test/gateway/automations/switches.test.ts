@@ -1,0 +1,103 @@
+import { describe, expect, it } from 'vitest';
+import { createInputRouter, createInputs, descriptorOf, inputsSchema } from '../../../core/inputs/index.ts';
+import { decodeMessage } from '../../../core/protocol/index.ts';
+import { outputsOf, switchOf } from '../../../gateway/automations/switches.ts';
+
+const config = inputsSchema.parse({ aliases: { z2m: 'zigbee2mqtt' } });
+
+/** The device that these messages describe. */
+function deviceOf(...messages) {
+  const options = { site: 'home', timeZone: 'UTC', inputs: createInputs(config) };
+  const entry = { metrics: {} };
+  for (const [topic, text] of messages) {
+    const message = { topic, payload: Buffer.from(text), receivedMs: 1_800_000_000_000, account: '' };
+    const [{ device, input, address = entry.address, reading }] = decodeMessage(message, options);
+    Object.assign(entry, { device, input, address, metrics: { ...entry.metrics, ...reading?.metrics } });
+  }
+  return entry;
+}
+
+const rpc = (src, method, id) => JSON.stringify({ id: 1, src, method, params: { id, on: true } });
+const notify = (params) => JSON.stringify({ method: 'NotifyStatus', params });
+const zigbee = (node) => JSON.stringify({ ZbReceived: { '0x1234': { Device: '0x1234', Power: 0, ...node } } });
+
+describe('switch commands', () => {
+  it.each([
+    ['tele/plug/STATE', '{"POWER":"OFF"}', undefined, 'cmnd/plug/POWER', 'ON'],
+    ['tele/plug/LWT', 'Online', undefined, 'cmnd/plug/POWER', 'ON'],
+    ['tele/plug/SENSOR', '{"ENERGY":{"Power":3}}', undefined, 'cmnd/plug/POWER', 'ON'],
+    ['tele/strip/STATE', '{"POWER1":"OFF","POWER2":"OFF"}', '1', 'cmnd/strip/POWER', 'ON'],
+    ['tele/strip/STATE', '{"POWER1":"OFF","POWER2":"OFF"}', '2', 'cmnd/strip/POWER2', 'ON'],
+    ['Big Plug/stat/POWER', 'OFF', undefined, 'Big Plug/cmnd/POWER', 'ON'],
+    ['farm/stat/barn/pump/POWER', 'OFF', undefined, 'farm/cmnd/barn/pump/POWER', 'ON'],
+    ['tele/zb/SENSOR', zigbee({ Name: 'lamp' }), undefined, 'cmnd/zb/ZbSend', '{"Device":"lamp","Send":{"Power":1}}'],
+    [
+      'tele/zb/1234/SENSOR',
+      zigbee({ Endpoint: 2 }),
+      undefined,
+      'cmnd/zb/ZbSend',
+      '{"Device":"0x1234","Endpoint":2,"Send":{"Power":1}}',
+    ],
+    ['shellies/one/relay/0', 'off', undefined, 'shellies/one/relay/0/command', 'on'],
+    ['shellies/two/relay/1', 'off', 'relay_2', 'shellies/two/relay/1/command', 'on'],
+    ['shellies/dim/light/0', 'off', undefined, 'shellies/dim/light/0/command', 'on'],
+    [
+      'barn/fan/status/switch:0',
+      '{"id":0,"output":false}',
+      undefined,
+      'barn/fan/rpc',
+      rpc('barn/fan/lattice', 'Switch.Set', 0),
+    ],
+    ['pro/events/rpc', notify({ 'switch:3': { output: false } }), '4', 'pro/rpc', rpc('pro/lattice', 'Switch.Set', 3)],
+    [
+      'dim/events/rpc',
+      notify({ 'light:1': { output: false } }),
+      undefined,
+      'dim/rpc',
+      rpc('dim/lattice', 'Light.Set', 1),
+    ],
+    ['zigbee2mqtt/Barn/Fan plug', '{"state":"OFF"}', undefined, 'zigbee2mqtt/Barn/Fan plug/set', '{"state":"ON"}'],
+    ['zigbee2mqtt/plug/state', 'OFF', undefined, 'zigbee2mqtt/plug/set', '{"state":"ON"}'],
+    ['z2m/wall', '{"state_left":"OFF","state_right":"ON"}', 'left', 'z2m/wall/set', '{"state_left":"ON"}'],
+    ['node/switch/water_pump/state', 'OFF', 'water_pump', 'node/switch/water_pump/command', 'ON'],
+    ['esphome/node/fan/vent/state', 'OFF', undefined, 'esphome/node/fan/vent/command', 'ON'],
+    ['node/light/grow/state', '{"state":"OFF"}', 'grow', 'node/light/grow/command', '{"state":"ON"}'],
+  ])('follow from a message on %s (%s, channel %s)', (stateTopic, state, channel, topic, payload) => {
+    const { command } = switchOf(deviceOf([stateTopic, state]), channel);
+    expect(command(true)).toEqual({ topic, payload });
+    const off = payload.replace(
+      /ON|\bon$|true|1(?=\}\})/,
+      (on) => ({ ON: 'OFF', on: 'off', true: 'false', 1: '0' })[on],
+    );
+    expect(command(false)).toEqual({ topic, payload: off });
+    expect(createInputRouter(config)(topic), 'a command is not a reading').toBeUndefined();
+  });
+
+  it("lets a Shelly respond within its account's topics", () => {
+    const { command } = switchOf(deviceOf(['fan/status/switch:0', '{"id":0,"output":true}']));
+    expect(descriptorOf('shelly-gen2').publish).toContain('%u/#');
+    expect(JSON.parse(command(true).payload).src).toMatch(/^fan\//);
+  });
+
+  it('names an output alike in every spelling', () => {
+    const strip = deviceOf(['stat/strip/POWER1', 'ON'], ['stat/strip/POWER2', 'ON']);
+    expect(outputsOf(strip)).toEqual(['relay', 'relay_2']);
+    expect(['2', 'relay_2'].map((channel) => switchOf(strip, channel).output)).toEqual(['relay_2', 'relay_2']);
+    expect(() => switchOf(strip)).toThrow('several outputs; choose from strip:relay, strip:relay_2');
+    expect(() => switchOf(strip, '3')).toThrow('no output "3"');
+  });
+
+  it("needs the name of a shim's output", () => {
+    const pi = { device: 'pi', metrics: {} };
+    expect(switchOf(pi, 'fan')).toEqual({ kind: 'gpio', output: 'fan' });
+    expect(() => switchOf(pi)).toThrow('pi:fan');
+  });
+
+  it.each([
+    ['tele/probe/SENSOR', '{"DS18B20":{"Temperature":3}}', 'has not reported an output'],
+    ['zigbee2mqtt/blind', '{"state":"STOP"}', 'has not reported an output'],
+    ['homie/box/air/temperature', '3', 'no switch commands'],
+  ])('are refused for %s', (topic, payload, reason) => {
+    expect(() => switchOf(deviceOf([topic, payload]))).toThrow(reason);
+  });
+});
