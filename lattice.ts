@@ -4,8 +4,10 @@ import { createProgram } from './cli/program.ts';
 import { overrideExits } from './core/command/options.ts';
 import { guardTerminal } from './core/command/terminal.ts';
 import { EXIT, errorLine, exitCodeOf } from './core/errors/index.ts';
+import { allowSlowLinks } from './core/net/index.ts';
 
 guardTerminal();
+allowSlowLinks();
 const program = createProgram(import.meta.filename);
 
 // Exit quietly on EPIPE, as in `lattice --help | head`. A command that must finish its work adds its own listener.

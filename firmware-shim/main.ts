@@ -2,6 +2,7 @@ import pino from 'pino';
 import { escapeControls } from '../core/command/terminal.ts';
 import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
+import { allowSlowLinks } from '../core/net/index.ts';
 import { hostService } from '../core/process/index.ts';
 import { encodeReading } from '../core/protocol/index.ts';
 import { systemClock } from '../core/time/index.ts';
@@ -27,6 +28,7 @@ export interface RunShimOptions {
  * CONFIG_UNREADABLE, CONFIG_INVALID, DATA_LOCKED and others.
  */
 export async function runShim(options: RunShimOptions = {}): Promise<number> {
+  allowSlowLinks();
   const file = options.configFile === undefined ? undefined : loadConfig(options.configFile, shimConfigSchema);
   if (options.once) return printOnce(options.sysfsRoot ?? file?.sysfsRoot ?? '/', file);
   if (file === undefined) throw new LatticeError('USAGE', 'The shim needs --config FILE, or --once.');

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { codeOf, messageOf } from '../core/errors/index.ts';
+import { allowSlowLinks } from '../core/net/index.ts';
 import { routeOverChannel } from '../core/net/mqtt/index.ts';
 import type { ChildMessage } from '../core/process/index.ts';
 import { systemClock } from '../core/time/index.ts';
@@ -9,6 +10,7 @@ import { startStore } from '../store/service.ts';
 import { createNodeLog } from './log.ts';
 
 /* Worker thread that runs the store, so that a query delays neither a PUBACK nor a heartbeat. Any message from the parent stops it. */
+allowSlowLinks();
 const parent = parentPort as MessagePort;
 const log = createNodeLog({ level: workerData.level, base: { part: 'store' } });
 if (workerData.broker !== undefined) routeOverChannel(workerData.broker);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { serviceOf, WEBHOOK_FORMATS } from '../webhooks/index.ts';
 
 const DAY_MS = 86_400_000;
 export const ALERT_RULES_MAX = 2_000;
@@ -17,9 +18,6 @@ export const ALERT_CONDITIONS = [
   { when: 'store unreachable', meaning: 'a gateway cannot write to its store' },
 ] as const;
 
-export const WEBHOOK_FORMATS = ['json', 'ntfy', 'slack'] as const;
-export type WebhookFormat = (typeof WEBHOOK_FORMATS)[number];
-
 export const alertNameSchema = z
   .string()
   .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
@@ -32,18 +30,32 @@ const urlSchema = (protocol: RegExp, example: string): z.ZodURL =>
 
 /** An additional destination for an alert rule's notifications, which are always published to MQTT too. */
 const alertDestinationSchema = z.discriminatedUnion('channel', [
-  z.strictObject({
-    channel: z.literal('webhook'),
-    url: urlSchema(/^https?$/, 'https://example.com/hook'),
-    /** Default: `slack` for hooks.slack.com, `ntfy` for ntfy.sh, otherwise `json`. */
-    format: z.enum(WEBHOOK_FORMATS).optional(),
-  }),
+  z
+    .strictObject({
+      channel: z.literal('webhook'),
+      url: urlSchema(/^https?$/, 'https://example.com/hook'),
+      /** Default: by the URL's host, otherwise `json`. */
+      format: z.enum(WEBHOOK_FORMATS).optional(),
+    })
+    .superRefine((webhook, context) => {
+      if (!URL.canParse(webhook.url)) return;
+      const { title, example, urlFault } = serviceOf(webhook);
+      const fault = urlFault?.(new URL(webhook.url));
+      if (fault)
+        context.addIssue({ code: 'custom', path: ['url'], message: `for ${title} ${fault}, as in ${example}` });
+    }),
   z.strictObject({
     channel: z.literal('email'),
     to: z.array(z.email().max(254)).min(1).max(10),
     smtp: urlSchema(/^smtps?$/, 'smtps://user:password@mail.example.com'),
-    /** Default: the first recipient. */
+    /** Default: the login if it is an address, otherwise the first recipient. */
     from: z.email().max(254).optional(),
+    /** The CA to trust, or the server's own certificate. */
+    ca: z
+      .string()
+      .max(8_000)
+      .regex(/^(?:\s*-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----)+\s*$/, 'must be PEM certificates')
+      .optional(),
   }),
 ]);
 export type AlertDestination = z.infer<typeof alertDestinationSchema>;

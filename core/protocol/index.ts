@@ -23,8 +23,6 @@ export {
   alertSilenceRequestSchema,
   alertsViewSchema,
   alertTestResultSchema,
-  WEBHOOK_FORMATS,
-  type WebhookFormat,
 } from './alert-rules.ts';
 export { type BrokerCommand, type BrokerReply, brokerCommandSchema, brokerReplySchema } from './broker-command.ts';
 export {

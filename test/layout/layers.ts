@@ -6,7 +6,7 @@ import { type Import, siblingsOf } from './imports.ts';
  */
 const LAYERS: Record<string, readonly (readonly string[])[]> = {
   core: [
-    ['bytes', 'collections', 'errors', 'random'],
+    ['bytes', 'collections', 'errors', 'random', 'webhooks'],
     ['expression', 'files'],
     ['command', 'config', 'protocol', 'time'],
     ['auth', 'clock-sync', 'data-files', 'process', 'wal'],

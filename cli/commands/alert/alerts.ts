@@ -1,14 +1,10 @@
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import {
-  type AlertDestination,
-  type AlertRuleRequest,
-  alertNameSchema,
-  type WebhookFormat,
-} from '../../../core/protocol/index.ts';
+import { type AlertRuleRequest, alertNameSchema } from '../../../core/protocol/index.ts';
 import { settingsOf } from '../../../gateway/alerts/core/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
+import { type DestinationOptions, destinationsOf } from './destinations.ts';
 import { addedText, historyText, listText, silenceText, testText } from './text.ts';
 
 interface Options {
@@ -21,15 +17,10 @@ interface RuleOptions extends Options {
   device?: string;
 }
 
-interface AddOptions extends RuleOptions {
+interface AddOptions extends RuleOptions, DestinationOptions {
   when: string;
   for?: number;
   hysteresis?: number;
-  webhook?: string[];
-  format?: WebhookFormat;
-  email?: string[];
-  smtp?: string;
-  from?: string;
   replace: boolean;
 }
 
@@ -80,16 +71,6 @@ export async function showHistory(
   const { name, device, limit } = options;
   const query = { rule: name || undefined, device: device || undefined, limit };
   return print(options, await callSite(options, ALERTS.history, { query }), historyText);
-}
-
-function destinationsOf({ webhook = [], format, email, smtp, from }: AddOptions): AlertDestination[] {
-  if (format !== undefined && webhook.length === 0) throw new LatticeError('USAGE', '--format needs --webhook.');
-  if (email === undefined && (from !== undefined || smtp !== process.env['LATTICE_SMTP_URL']))
-    throw new LatticeError('USAGE', '--smtp and --from need --email.');
-  const webhooks = webhook.map((url): AlertDestination => ({ channel: 'webhook', url, format }));
-  if (email === undefined) return webhooks;
-  if (smtp === undefined) throw new LatticeError('USAGE', '--email needs a mail server: --smtp or LATTICE_SMTP_URL.');
-  return [...webhooks, { channel: 'email', to: email, smtp, from }];
 }
 
 function ofRule({ name }: RuleOptions): { params: { name: string } } {

@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { meshOptions, run, whole } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
+import { destinationOptions } from './destination-options.ts';
 
 const load = () => import('./alerts.ts');
-const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
 
 function durationOf(text: string): number {
   const ms = durationMs(text);
@@ -47,7 +47,7 @@ Examples:
     );
   const ruleCommand = (name: string, description: string): Command =>
     meshOptions(alert.command(name)).description(description).argument('<name>', 'name of the rule');
-  ruleCommand('add', 'add an alert rule')
+  const add = ruleCommand('add', 'add an alert rule')
     .requiredOption('--when <condition>', 'the condition; see below')
     .option(
       '--for <duration>',
@@ -67,16 +67,8 @@ Examples:
       'how far back past the threshold a value must go to recover (default: depends on the metric)',
       hysteresisOf,
     )
-    .option('--webhook <url>', 'POST notifications to this URL; repeatable', gather)
-    .addOption(
-      new Option('--format <name>', 'webhook format (default: by host, else json)').choices(['json', 'ntfy', 'slack']),
-    )
-    .option('--email <address>', 'send notifications to this address; repeatable', gather)
-    .addOption(
-      new Option('--smtp <url>', 'mail server, as smtp[s]://USER:PASSWORD@HOST[:PORT]').env('LATTICE_SMTP_URL'),
-    )
-    .option('--from <address>', 'sender of e-mails (default: the first recipient)')
-    .option('--replace', 'replace the rule of this name, if there is one', false)
+    .option('--replace', 'replace the rule of this name, if there is one', false);
+  destinationOptions(add)
     .addHelpText('after', ADD_HELP)
     .action(run(async (options, name) => (await load()).addRule({ ...options, name })));
   meshOptions(alert.command('list'))

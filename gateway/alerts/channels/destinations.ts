@@ -3,9 +3,10 @@ import { isIP } from 'node:net';
 import { allSiteKeys, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
 import type { AlertDestination, AlertNotification, AlertRule } from '../../../core/protocol/index.ts';
+import { serviceOf } from '../../../core/webhooks/index.ts';
 import { sendEmail } from './email.ts';
 import { DeliveryError } from './message.ts';
-import { formatOf, sendWebhook } from './webhook.ts';
+import { sendWebhook } from './webhook.ts';
 
 const CIPHER = 'aes-256-gcm';
 const NONCE_BYTES = 12;
@@ -37,7 +38,7 @@ function describeDestination(destination: AlertDestination): AlertRule['destinat
   const host = hostOf(destination.url);
   return {
     channel: 'webhook',
-    label: `${formatOf(destination)} ${isIP(host) ? host : host.split('.').slice(-2).join('.')}`,
+    label: `${serviceOf(destination).name} ${isIP(host) ? host : host.split('.').slice(-2).join('.')}`,
   };
 }
 

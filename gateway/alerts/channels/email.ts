@@ -1,7 +1,9 @@
-import { errnoOf } from '../../../core/errors/index.ts';
+import { X509Certificate } from 'node:crypto';
+import type { ConnectionOptions } from 'node:tls';
+import { certificatesIn } from '../../../core/files/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import type { AlertDestination, AlertNotification } from '../../../core/protocol/index.ts';
-import { DeliveryError, loginOf, TIMEOUT_MS, titleOf } from './message.ts';
+import { connectionFault, DeliveryError, loginOf, TIMEOUT_MS, titleOf } from './message.ts';
 
 type Email = Extract<AlertDestination, { channel: 'email' }>;
 
@@ -10,28 +12,40 @@ const REASONS: Record<string, string> = {
   EAUTH: 'the mail server refused the login',
   EENVELOPE: 'the mail server refused the sender or a recipient',
   ETLS: 'the mail server offers no usable STARTTLS',
-  ETIMEDOUT: 'the mail server did not respond in time',
+  ETIMEDOUT: 'the mail server did not respond in time; a port that starts with TLS needs smtps://',
+  ECONNREFUSED: 'the mail server refused the connection',
+  EDNS: "the mail server's name was not found",
 };
+const LOGIN_OR_TLS_REQUIRED = 530;
+
+interface SmtpError {
+  code?: string;
+  /** The socket's error code, which Nodemailer replaces with one of its own. */
+  originalCode?: string;
+  responseCode?: number;
+}
 
 /** Rejects with a DeliveryError. */
-export async function sendEmail(
-  { smtp, to, from = to[0] as string }: Email,
-  notification: AlertNotification,
-): Promise<void> {
+export async function sendEmail(email: Email, notification: AlertNotification): Promise<void> {
+  const { smtp, to, ca } = email;
   const { createTransport } = await import('nodemailer');
   const url = new URL(smtp);
   const host = hostOf(smtp);
   const secure = url.protocol === 'smtps:';
   const auth = loginOf(url);
+  // Most providers accept only the login as the sender.
+  const from = email.from ?? (auth && /^[\w.+-]+@[\w-]+(?:\.[\w-]+)+$/.test(auth.user) ? auth.user : (to[0] as string));
+  // A relay on loopback rarely has a valid certificate, and its traffic does not leave the machine.
+  const isLocalRelay = isLoopback(host) && !secure && ca === undefined;
   // Passes explicit options instead of the URL: Nodemailer would read options from its query, including a program to run.
   const transport = createTransport({
     host,
     secure,
     port: Number(url.port) || (secure ? PORTS.implicitTls : PORTS.submission),
     ...(auth && { auth }),
-    // Requires TLS to send a password to another host. Skips TLS on loopback, where a relay rarely has a valid certificate.
-    ...(isLoopback(host) ? { ignoreTLS: true } : { requireTLS: auth !== undefined }),
-
+    ...(isLocalRelay
+      ? { opportunisticTLS: true, tls: { rejectUnauthorized: false } }
+      : { requireTLS: (auth ?? ca) !== undefined, tls: ca === undefined ? {} : trusting(ca) }),
     connectionTimeout: TIMEOUT_MS,
     greetingTimeout: TIMEOUT_MS,
     socketTimeout: TIMEOUT_MS,
@@ -49,13 +63,37 @@ export async function sendEmail(
       messageId: `<${id}@${from.slice(from.lastIndexOf('@') + 1)}>`,
       headers: { 'Auto-Submitted': 'auto-generated' },
     })
-    .catch((error: { responseCode?: number }) => {
-      const { responseCode } = error;
-      const code = errnoOf(error) ?? 'no code';
-      const reason = `${REASONS[code] ?? 'sending failed'} (${responseCode === undefined ? code : `SMTP ${responseCode}`})`;
-      throw new DeliveryError(reason, responseCode !== undefined && responseCode >= 500);
+    .catch((error: SmtpError) => {
+      throw new DeliveryError(reasonOf(error), (error.responseCode ?? 0) >= 500);
     })
     .finally(() => transport.close());
   // Marks a partial rejection as final, since a retry would send the message to the other recipients again.
   if (rejected.length > 0) throw new DeliveryError(`the mail server refused ${rejected.join(', ')}`, true);
+}
+
+/** Trusts a CA. If the server presents one of the given certificates itself, its host name need not match. */
+function trusting(pem: string): ConnectionOptions {
+  // Decodes the Base64 itself, since pasting into a form replaces the line breaks.
+  const ca = certificatesIn(pem).map((each) => {
+    try {
+      return new X509Certificate(Buffer.from(each.split('-----')[2] as string, 'base64'));
+    } catch {
+      throw new DeliveryError('the certificate given with --smtp-ca is damaged', true);
+    }
+  });
+  const { checkServerIdentity } = process.getBuiltinModule('node:tls');
+  return {
+    ca: ca.map(String),
+    allowPartialTrustChain: true,
+    checkServerIdentity: (host, peer) =>
+      ca.some(({ raw }) => raw.equals(peer.raw)) ? undefined : checkServerIdentity(host, peer),
+  };
+}
+
+function reasonOf({ code = 'no code', originalCode = code, responseCode }: SmtpError): string {
+  const reason =
+    responseCode === LOGIN_OR_TLS_REQUIRED
+      ? 'the mail server requires a login or TLS'
+      : (connectionFault(originalCode, 'give it or its CA with --smtp-ca') ?? REASONS[originalCode] ?? REASONS[code]);
+  return `${reason ?? 'sending failed'} (${responseCode === undefined ? originalCode : `SMTP ${responseCode}`})`;
 }

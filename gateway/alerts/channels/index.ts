@@ -1,2 +1,3 @@
 export { decryptDestinations, describeDestinations, encryptDestinations, sendTo } from './destinations.ts';
+export { callUrl } from './http.ts';
 export { DeliveryError } from './message.ts';

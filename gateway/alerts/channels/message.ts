@@ -23,3 +23,14 @@ export function titleOf({ state, rule, device, count }: AlertNotification): stri
 export function loginOf({ username, password }: URL): { user: string; pass: string } | undefined {
   return username === '' && password === '' ? undefined : { user: decode(username), pass: decode(password) };
 }
+
+/** Explains a TLS error code from Node.js; undefined for other codes. `howToTrust` is the remedy for an unknown issuer. */
+export function connectionFault(code: string, howToTrust: string): string | undefined {
+  if (/SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)/.test(code))
+    return `the certificate is not trusted; ${howToTrust}`;
+  if (/CERT_(?:HAS_EXPIRED|NOT_YET_VALID)/.test(code)) return "the certificate is not valid at this node's time";
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return 'the certificate is for another host name';
+  if (/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/.test(code))
+    return "the port does not start with TLS; check the URL's scheme";
+  return undefined;
+}

@@ -31,6 +31,7 @@ const device = outline<DeviceEntry>({
   lastSeenMs: 'number',
   metrics: 'object',
   input: 'string',
+  address: 'string',
   units: 'object',
   labels: 'object',
   roles: 'object',

@@ -1,25 +1,36 @@
 import { describe, expect, it } from 'vitest';
 import { createInputRouter, createInputs, descriptorOf, inputsSchema } from '../../../core/inputs/index.ts';
 import { decodeMessage } from '../../../core/protocol/index.ts';
-import { outputsOf, switchOf } from '../../../gateway/automations/switches.ts';
+import { outputsOf, type Switchable, switchOf } from '../../../gateway/automations/switches.ts';
 
 const config = inputsSchema.parse({ aliases: { z2m: 'zigbee2mqtt' } });
 
 /** The device that these messages describe. */
-function deviceOf(...messages) {
+function deviceOf(...messages: [topic: string, text: string][]): Switchable {
   const options = { site: 'home', timeZone: 'UTC', inputs: createInputs(config) };
-  const entry = { metrics: {} };
+  const entry: Switchable = { device: '', metrics: {} };
   for (const [topic, text] of messages) {
     const message = { topic, payload: Buffer.from(text), receivedMs: 1_800_000_000_000, account: '' };
-    const [{ device, input, address = entry.address, reading }] = decodeMessage(message, options);
+    const {
+      device,
+      input,
+      address = entry.address,
+      reading,
+    } = decodeMessage(message, options)[0] ?? expect.unreachable();
     Object.assign(entry, { device, input, address, metrics: { ...entry.metrics, ...reading?.metrics } });
   }
   return entry;
 }
 
-const rpc = (src, method, id) => JSON.stringify({ id: 1, src, method, params: { id, on: true } });
-const notify = (params) => JSON.stringify({ method: 'NotifyStatus', params });
-const zigbee = (node) => JSON.stringify({ ZbReceived: { '0x1234': { Device: '0x1234', Power: 0, ...node } } });
+function commandOf(entry: Switchable, channel?: string) {
+  const found = switchOf(entry, channel);
+  return found.kind === 'publish' ? found.command : expect.unreachable();
+}
+
+const rpc = (src: string, method: string, id: number) =>
+  JSON.stringify({ id: 1, src, method, params: { id, on: true } });
+const notify = (params: object) => JSON.stringify({ method: 'NotifyStatus', params });
+const zigbee = (node: object) => JSON.stringify({ ZbReceived: { '0x1234': { Device: '0x1234', Power: 0, ...node } } });
 
 describe('switch commands', () => {
   it.each([
@@ -63,18 +74,18 @@ describe('switch commands', () => {
     ['esphome/node/fan/vent/state', 'OFF', undefined, 'esphome/node/fan/vent/command', 'ON'],
     ['node/light/grow/state', '{"state":"OFF"}', 'grow', 'node/light/grow/command', '{"state":"ON"}'],
   ])('follow from a message on %s (%s, channel %s)', (stateTopic, state, channel, topic, payload) => {
-    const { command } = switchOf(deviceOf([stateTopic, state]), channel);
+    const command = commandOf(deviceOf([stateTopic, state]), channel);
     expect(command(true)).toEqual({ topic, payload });
     const off = payload.replace(
       /ON|\bon$|true|1(?=\}\})/,
-      (on) => ({ ON: 'OFF', on: 'off', true: 'false', 1: '0' })[on],
+      (on) => ({ ON: 'OFF', on: 'off', true: 'false', 1: '0' })[on] as string,
     );
     expect(command(false)).toEqual({ topic, payload: off });
     expect(createInputRouter(config)(topic), 'a command is not a reading').toBeUndefined();
   });
 
   it("lets a Shelly respond within its account's topics", () => {
-    const { command } = switchOf(deviceOf(['fan/status/switch:0', '{"id":0,"output":true}']));
+    const command = commandOf(deviceOf(['fan/status/switch:0', '{"id":0,"output":true}']));
     expect(descriptorOf('shelly-gen2').publish).toContain('%u/#');
     expect(JSON.parse(command(true).payload).src).toMatch(/^fan\//);
   });

@@ -1,12 +1,19 @@
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import type { AlertDestination, AlertNotification } from '../../../../core/protocol/index.ts';
+import {
+  type AlertDestination,
+  type AlertNotification,
+  alertRuleRequestSchema,
+} from '../../../../core/protocol/index.ts';
+import { serviceOf } from '../../../../core/webhooks/index.ts';
 import { decryptDestinations, encryptDestinations, sendTo } from '../../../../gateway/alerts/channels/index.ts';
-import { formatOf, sendWebhook } from '../../../../gateway/alerts/channels/webhook.ts';
+import { sendWebhook } from '../../../../gateway/alerts/channels/webhook.ts';
+import { certificateFolder, ownCertificate } from '../../../support/certificates.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 
 const { signal } = new AbortController();
@@ -57,13 +64,79 @@ describe('a webhook', () => {
     });
   });
 
-  it('has a format by its host', () => {
-    const hosts = ['ntfy.sh', 'hooks.slack.com', 'ntfy.sh.example'];
-    expect(hosts.map((host) => formatOf({ channel: 'webhook', url: `https://${host}/x` }))).toEqual([
-      'ntfy',
-      'slack',
-      'json',
+  const sent = async (more: object, summary = NOTIFICATION.summary) => {
+    await sendTo({ channel: 'webhook', url: webhook.url, ...more }, { ...NOTIFICATION, summary }, signal);
+    const { path, body, headers } = webhook.requests.at(-1) ?? expect.unreachable();
+    expect(headers['content-type']).toBe('application/json');
+    return { path, ...JSON.parse(body) };
+  };
+
+  it('gives Discord plain text without mentions, and waits until it is saved', async () => {
+    const summary = '# @everyone <@1> [a](b) *x* _y_ dew_point > -15';
+    expect(await sent({ format: 'discord', url: `${webhook.url}?thread_id=7` }, summary)).toEqual({
+      path: '/hook/s3cr3t?thread_id=7&wait=true',
+      content: '[FIRING] mode: freezer\n\\# @everyone \\<@1> [a]\\(b) \\*x\\* \\_y\\_ dew_point > -15',
+      allowed_mentions: { parse: [] },
+      flags: 4,
+    });
+    const { content } = await sent({ format: 'discord' }, `x${'🥶'.repeat(2_000)}`);
+    expect([content.length <= 2_000, content.isWellFormed()]).toEqual([true, true]);
+  });
+
+  it.each(['', '/', '/sendMessage'])("gives Telegram the URL's chat and plain text (path %j)", async (suffix) => {
+    const url = new URL(`/bot1:abc${suffix}?chat_id=-100&message_thread_id=4&parse_mode=HTML`, webhook.url).href;
+    expect(await sent({ format: 'telegram', url })).toEqual({
+      path: '/bot1:abc/sendMessage',
+      chat_id: '-100',
+      message_thread_id: 4,
+      text: `[FIRING] mode: freezer\n${NOTIFICATION.summary}`,
+      link_preview_options: { is_disabled: true },
+    });
+  });
+
+  it('gives Teams an Adaptive Card, beside the JSON fields that other flows read', async () => {
+    const { type, attachments, path, ...fields } = await sent({ format: 'teams' });
+    expect([type, fields]).toEqual(['message', NOTIFICATION]);
+    const runs = ['[FIRING] mode: freezer', NOTIFICATION.summary].map((text) => ({ type: 'TextRun', text }));
+    expect(attachments).toMatchObject([
+      {
+        contentType: 'application/vnd.microsoft.card.adaptive',
+        content: { type: 'AdaptiveCard', body: runs.map((run) => ({ type: 'RichTextBlock', inlines: [run] })) },
+      },
     ]);
+  });
+
+  it('retries when a Teams connector reports its rate limit with HTTP 200', async () => {
+    webhook.respond = (response) =>
+      void response.end('Microsoft Teams endpoint returned HTTP error 429 with ContextId');
+    await expect(send({ format: 'teams' })).rejects.toMatchObject({ isFinal: false, message: 'HTTP 429' });
+  });
+
+  it.each([
+    ['ntfy.sh/x', 'ntfy'],
+    ['ntfy.sh.example/x', 'json'],
+    ['example.com/a.webhook.office.com/x', 'json'],
+    ['hooks.slack.com/services/x', 'slack'],
+    ['discord.com/api/webhooks/1/x', 'discord'],
+    ['ptb.discordapp.com/api/v10/webhooks/1/x', 'discord'],
+    ['discord.com/api/webhooks/1/x/slack', 'slack'],
+    ['api.telegram.org/bot1:x/sendMessage?chat_id=1', 'telegram'],
+    ['prod-1.westeurope.logic.azure.com:443/workflows/x', 'teams'],
+    ['default1.2.environment.api.powerplatform.com:443/powerautomate/x', 'teams'],
+    ['farm.webhook.office.com/webhookb2/x', 'teams'],
+  ])('at %s has the format %s', (address, format) => {
+    expect(serviceOf({ url: `https://${address}` }).name).toBe(format);
+  });
+
+  it.each([
+    ['https://api.telegram.org/bot1:x/sendMessage', 'chat_id'],
+    ['https://t.me/farm_bot', "bot's token"],
+    ['https://discord.com/channels/1/2', 'that of a webhook'],
+    ['https://ntfy.sh', 'needs a topic'],
+    ['ntfy.sh/x', 'must be a URL'],
+  ])('is refused at %s', (url, reason) => {
+    const rule = { name: 'a', when: 'silent', destinations: [{ channel: 'webhook', url }] };
+    expect(alertRuleRequestSchema.safeParse(rule).error?.issues[0]?.message).toContain(reason);
   });
 
   it.each([
@@ -88,7 +161,7 @@ describe('an e-mail', () => {
   type Done = (error?: Error | null, result?: object) => void;
   const refusal = (responseCode: number): Error => Object.assign(new Error('no'), { responseCode });
 
-  async function mailServer(): Promise<{ mails: string[]; send: (to: string, password?: string) => Promise<void> }> {
+  async function mailServer(options = {}) {
     const { SMTPServer } = createRequire(import.meta.url)('smtp-server');
     const mails: string[] = [];
     const server = new SMTPServer({
@@ -103,14 +176,57 @@ describe('an e-mail', () => {
         mails.push(await text(stream));
         done();
       },
+      ...options,
     });
+    server.on('error', () => {});
     await once(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => new Promise((resolve) => server.close(resolve)));
     const { port } = server.server.address() as AddressInfo;
     const send = (to: string, password = 'p%40ss'): Promise<void> =>
       sendTo({ channel: 'email', to: [to], smtp: `smtp://ada:${password}@127.0.0.1:${port}` }, NOTIFICATION, signal);
-    return { mails, send };
+    const sendVia = (login: string, more = {}) =>
+      sendTo(
+        { channel: 'email', to: ['ops@example.com'], smtp: `${login}127.0.0.1:${port}`, ...more },
+        NOTIFICATION,
+        signal,
+      );
+    return { mails, send, sendVia };
   }
+
+  async function certificateFor(host: string) {
+    const { ca, files } = await ownCertificate(certificateFolder(), [host]);
+    return { ca, cert: readFileSync(files.certFile, 'utf8'), key: readFileSync(files.keyFile, 'utf8') };
+  }
+
+  it('uses STARTTLS on loopback if the server requires it, and is from the login', async () => {
+    const { cert, key } = await certificateFor('mail.example');
+    const { mails, sendVia } = await mailServer({ cert, key, allowInsecureAuth: false, disabledCommands: [] });
+    await sendVia('smtp://farm%40example.org:p%40ss@');
+    await sendVia('smtp://apikey:p%40ss@');
+    expect(mails.map((mail) => /^From: (.*)/m.exec(mail)?.[1])).toEqual(['farm@example.org', 'ops@example.com']);
+    await expect(sendVia('smtp://')).rejects.toThrow('requires a login or TLS (SMTP 530)');
+    await expect(sendVia('smtps://')).rejects.toThrow('does not start with TLS');
+  });
+
+  it('names an untrusted certificate, and trusts the given CA or certificate only', async () => {
+    const [own, other] = [await certificateFor('127.0.0.1'), await certificateFor('mail.example')];
+    const login = 'smtps://ada:p%40ss@';
+    const named = await mailServer({ cert: own.cert, key: own.key, secure: true });
+    await expect(named.sendVia(login)).rejects.toThrow('not trusted; give it or its CA with --smtp-ca');
+    await expect(named.sendVia(login, { ca: other.ca })).rejects.toThrow('not trusted');
+    await named.sendVia(login, { ca: own.ca.replaceAll('\n', ' ') });
+    const misnamed = await mailServer({ cert: other.cert, key: other.key, disabledCommands: [] });
+    await expect(misnamed.sendVia('smtp://ada:p%40ss@', { ca: other.ca })).rejects.toThrow('for another host name');
+    await misnamed.sendVia('smtp://ada:p%40ss@', { ca: other.cert });
+    expect([named.mails.length, misnamed.mails.length]).toEqual([1, 1]);
+  });
+
+  it('is not sent in plain text when a certificate is given', async () => {
+    const { ca } = await certificateFor('127.0.0.1');
+    const { mails, sendVia } = await mailServer();
+    await expect(sendVia('smtp://ada:p%40ss@', { ca })).rejects.toThrow('no usable STARTTLS');
+    expect(mails).toEqual([]);
+  });
 
   it('has the idempotency key as its Message-ID, and the summary in its body only', async () => {
     const { mails, send } = await mailServer();

@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
-import type { ALERT_CONDITIONS, AlertRuleRequest, WebhookFormat } from '../../../../../core/protocol/alert-rules.ts';
+import type { ALERT_CONDITIONS, AlertRuleRequest } from '../../../../../core/protocol/alert-rules.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
+import { DestinationFields, type DestinationForm, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
 import { durationMsOf } from './duration.ts';
 
 type Example = (typeof ALERT_CONDITIONS)[number]['when'];
@@ -17,18 +18,12 @@ const KINDS: Record<Example, [label: string, hint: string]> = {
   'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],
 };
 const THRESHOLD: Example = 'temperature > -15';
-const FORMATS = [
-  ['', 'Detect from the URL'],
-  ['json', 'JSON'],
-  ['ntfy', 'ntfy'],
-  ['slack', 'Slack'],
-] as const;
-const BLANK = { name: '', when: '', for: '', device: '', hysteresis: '', webhook: '', to: '', smtp: '', from: '' };
+const BLANK = { name: '', when: '', for: '', device: '', hysteresis: '' };
 
 export function NewRuleDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
   const [form, setForm] = useState(BLANK);
   const [kind, setKind] = useState<Example>(THRESHOLD);
-  const [format, setFormat] = useState<WebhookFormat | ''>('');
+  const [destinations, setDestinations] = useState(NO_DESTINATIONS);
   const bind = (key: keyof typeof BLANK) => ({
     value: form[key],
     onInput: (value: string) => setForm((old) => ({ ...old, [key]: value })),
@@ -38,7 +33,7 @@ export function NewRuleDialog({ onSaved, onClose }: { onSaved: () => void; onClo
     setForm({ ...form, when: example === THRESHOLD ? '' : example, hysteresis: '' });
   };
   const save = async (): Promise<void> => {
-    await gateway('/alerts/rules', { body: requestOf(form, format) });
+    await gateway('/alerts/rules', { body: requestOf(form, destinations) });
     onSaved();
   };
   return (
@@ -65,36 +60,22 @@ export function NewRuleDialog({ onSaved, onClose }: { onSaved: () => void; onClo
           {...bind('hysteresis')}
         />
       )}
-      <div class="field-row">
-        <TextField label="Webhook URL" placeholder="optional" {...bind('webhook')} />
-        <SelectField label="Format" value={format} options={FORMATS} onChange={setFormat} />
-      </div>
-      <TextField label="E-mail to" placeholder="optional" hint="Separate addresses with commas." {...bind('to')} />
-      {form.to.trim() !== '' && (
-        <div class="field-row">
-          <TextField label="SMTP server" placeholder="smtps://user:password@host" required {...bind('smtp')} />
-          <TextField label="Sender" placeholder="the first recipient" {...bind('from')} />
-        </div>
-      )}
+      <DestinationFields form={destinations} onChange={setDestinations} />
     </FormDialog>
   );
 }
 
-function requestOf(form: typeof BLANK, format: WebhookFormat | ''): AlertRuleRequest {
+function requestOf(form: typeof BLANK, destinations: DestinationForm): AlertRuleRequest {
   const text = (key: keyof typeof BLANK): string | undefined => form[key].trim() || undefined;
-  const [url, hysteresis] = [text('webhook'), text('hysteresis')];
+  const hysteresis = text('hysteresis');
   if (hysteresis !== undefined && !/^\d*\.?\d+$/.test(hysteresis))
     throw new Error('Hysteresis must be a number such as 0.5.');
-  const to = form.to.split(/[\s,;]+/).filter(Boolean);
   return {
     name: form.name.trim(),
     when: form.when,
     forMs: text('for') === undefined ? undefined : durationMsOf('Duration', form.for),
     device: text('device'),
     hysteresis: hysteresis === undefined ? undefined : Number(hysteresis),
-    destinations: [
-      ...(url === undefined ? [] : [{ channel: 'webhook', url, format: format || undefined } as const]),
-      ...(to.length === 0 ? [] : [{ channel: 'email', to, smtp: form.smtp.trim(), from: text('from') } as const]),
-    ],
+    destinations: destinationsOf(destinations),
   };
 }

@@ -1,0 +1,39 @@
+/** A notification as a service needs it. Only `text` and `json` may contain text from devices and users. */
+export interface Message {
+  title: string;
+  text: string;
+  state: 'firing' | 'resolved' | 'test';
+  /** The notification as it is published on MQTT. */
+  json: object;
+}
+
+export interface WebhookRequest {
+  /** Default: the destination's. */
+  url?: URL;
+  headers?: Record<string, string>;
+  /** An object is sent as JSON. */
+  body: string | object;
+}
+
+/** Everything that gateways, the CLI and the console need to know about a service that takes notifications over HTTP. */
+export interface WebhookService<Name extends string = string> {
+  /** The value of `--format`. */
+  name: Name;
+  title: string;
+  /** The form of the service's URLs, for help texts. */
+  example: string;
+  /** Matches the host and path of the URLs that get this format by default. */
+  urls?: RegExp;
+  /** Why the service could not deliver anything sent to this URL. */
+  urlFault?: (url: URL) => string | undefined;
+  request: (message: Message, url: URL) => WebhookRequest;
+  /** What to check after each HTTP status. */
+  hints?: Record<number, string>;
+  /** For a service that reports failures in the body of a 200 response: the status that the body stands for, if any. */
+  statusIn?: (body: string) => number | undefined;
+}
+
+/** Shortens a text to `lengthMax` UTF-16 units, since services refuse a longer message as a whole. */
+export function truncated(text: string, lengthMax: number): string {
+  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 1).replace(/[\uD800-\uDBFF]$/, '')}…`;
+}

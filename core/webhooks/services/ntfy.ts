@@ -1,0 +1,22 @@
+import { truncated, type WebhookService } from '../descriptor.ts';
+
+/* https://docs.ntfy.sh/publish/ */
+
+/** Tags that name an emoji are shown as one. */
+const STYLES = {
+  firing: { priority: 'high', tags: 'warning' },
+  resolved: { priority: 'default', tags: 'white_check_mark' },
+  test: { priority: 'default', tags: 'bell' },
+};
+/** A message over 4,096 bytes becomes an attachment, and a UTF-16 unit takes up to 3. */
+const LENGTH_MAX = 1_365;
+
+export const ntfy: WebhookService<'ntfy'> = {
+  name: 'ntfy',
+  title: 'ntfy',
+  example: 'https://ntfy.sh/TOPIC',
+  urls: /^ntfy\.sh\//,
+  urlFault: ({ pathname }) => (pathname === '/' ? 'needs a topic' : undefined),
+  request: ({ title, text, state }) => ({ headers: { title, ...STYLES[state] }, body: truncated(text, LENGTH_MAX) }),
+  hints: { 401: 'check the login or token', 403: 'the topic needs a login with write access' },
+};
