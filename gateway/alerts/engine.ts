@@ -1,11 +1,12 @@
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
-import type { AlertsStatus } from '../../core/protocol/index.ts';
+import { type AlertsStatus, shardOf } from '../../core/protocol/index.ts';
 import { type Random, randomDigits } from '../../core/random/index.ts';
 import { type Clock, type ClockStep, delay, type TimeTrust } from '../../core/time/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
+import type { Operation } from '../cluster/coordination/index.ts';
 import type { Transport } from '../cluster/transport/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { STEP_SPREAD_MS } from '../devices/registry/index.ts';
@@ -13,22 +14,27 @@ import { BrokerOutage } from './broker-outage.ts';
 import { Committer } from './committer.ts';
 import { CLOCK_STEP_MS, isAboutDevices, type Report, type Rule, type SiteView } from './core/index.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { Evaluator } from './evaluator.ts';
+import { Evaluator, type NewEvent } from './evaluator.ts';
+import { Fallback, type FallbackOptions } from './fallback.ts';
 import { InboxWriter } from './inbox-writer.ts';
 import { Mirror } from './mirror.ts';
-import { QuorumAlarm } from './quorum-alarm.ts';
-import { HEAD_KEY } from './records.ts';
+import type { Head } from './records.ts';
 import { Reports } from './reports.ts';
 import { Targets, type TargetsOptions } from './targets.ts';
 import { activeAlerts, deliveriesOf } from './views.ts';
 import { Watcher } from './watcher.ts';
 
-const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, fullRound: 1_000, quorum: 5_000 };
+const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, fullRound: 1_000, probe: 2_000, save: 5_000 };
 /** After a start, other gateways and the devices need this long to connect. */
 const WARM_UP_MS = 15_000;
+/** For this long, the leader waits for a gateway that may have changes to merge, which spares most duplicates. */
+const MERGE_WAIT_MS = 8_000;
+/** Nodes that are found down within this time of losing the KV store count as down since that loss. */
+const BACKDATE_MS = 20_000;
+const ANNOUNCED = { max: 1_000, perCommit: 50 };
 const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 
-export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'> {
+export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'>, Pick<FallbackOptions, 'disk'> {
   site: string;
   gateway: string;
   keys: SiteKeyRing;
@@ -47,15 +53,19 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   log: Logger;
 }
 
-/** Runs alerting in one gateway. Each gateway evaluates its own readings; the leader also keeps the state and delivers notifications. */
+/**
+ * Runs alerting in one gateway. Each gateway evaluates its own readings; the leader also keeps the state and delivers
+ * notifications. A gateway without a quorum does both.
+ */
 export class Engine {
   readonly mirror: Mirror;
   readonly watcher: Watcher;
   readonly reports: Reports;
   readonly targets: Targets;
-  readonly quorum: QuorumAlarm;
   gateways: readonly string[];
   readonly #options: EngineOptions;
+  readonly #fallback: Fallback;
+  readonly #committer: Committer;
   readonly #writer: InboxWriter;
   readonly #evaluator: Evaluator;
   readonly #dispatcher: Dispatcher;
@@ -63,7 +73,15 @@ export class Engine {
   readonly #stopped = new AbortController();
   #stops: (() => void)[] = [];
   #running: Promise<void>[] = [];
+  #isLeader = false;
+  /** Present while this gateway keeps the state, and aborted when it stops doing so or the mode changes. */
   #tenure: AbortController | undefined;
+  #mode: Fallback['mode'] = 'shared';
+  #mergeWaitMs: number | undefined;
+  #startedMs = 0;
+  readonly #users: (() => boolean)[] = [];
+  readonly #announced: NewEvent[] = [];
+  #unannounced = 0;
   #seenMs = new Map<string, number>();
   #isCaughtUp = false;
   #rulesVersion = 0;
@@ -77,12 +95,14 @@ export class Engine {
 
   constructor(options: EngineOptions) {
     const { site, gateway, agreement, detector, stores, clock, random, log } = options;
-    const group = agreement.coordinator;
-    const mirror = new Mirror({ group, clock, log });
+    const mirror = new Mirror({ group: agreement.coordinator, clock, log });
+    const onChange = (): void => this.#onMirrored();
+    const group = new Fallback({ ...options, group: agreement.coordinator, mirror, onChange });
     const committer = new Committer(group, mirror);
     const targets = new Targets({ ...options, mirror }, this.signal);
     this.#options = options;
     [this.mirror, this.targets, this.gateways] = [mirror, targets, [gateway]];
+    [this.#fallback, this.#committer] = [group, committer];
     this.#writer = new InboxWriter({
       group,
       mirror,
@@ -92,8 +112,14 @@ export class Engine {
     });
     this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector });
     this.reports = new Reports(agreement.transport, clock);
-    this.quorum = new QuorumAlarm({ site, mirror, targets, clock });
-    this.#evaluator = new Evaluator({ site, mirror, committer, stores: stores.length, nowMs: () => clock.wallMs() });
+    this.#evaluator = new Evaluator({
+      site,
+      mirror,
+      committer,
+      stores: stores.length,
+      nowMs: () => clock.wallMs(),
+      isMine: (rule, device) => this.#isMine(rule, device),
+    });
     this.#outage = new BrokerOutage(options.keys);
     this.#dispatcher = new Dispatcher({ mirror, committer, targets, clock, trust: options.trust, random, log });
   }
@@ -102,10 +128,36 @@ export class Engine {
     return this.#stopped.signal;
   }
 
+  /** Whether the KV store is unavailable to this gateway, for want of a quorum or of disk space. */
+  get isAlone(): boolean {
+    return this.#fallback.mode !== 'shared';
+  }
+
+  /** Whether this gateway acts for the site: it leads, or no reachable gateway does and it sorts first among those on their own. */
+  get isActing(): boolean {
+    if (!this.isAlone) return this.#isLeader;
+    const own = this.#options.gateway;
+    return !this.#peers().some(({ gateway, role }) => role === 'leader' || (role === 'alone' && gateway < own));
+  }
+
+  /** Keeps `isAlone` and `isActing` current while `isNeeded` holds, even without alert rules. It is asked when a key changes. */
+  keepRunning(isNeeded: () => boolean): void {
+    this.#users.push(isNeeded);
+    this.#wake();
+  }
+
+  /** Queues an event that no rule's state machine produces. */
+  announce(event: NewEvent): void {
+    if (this.#announced.length < ANNOUNCED.max) this.#announced.push(event);
+    else this.#unannounced++;
+    this.#wake();
+  }
+
   start(): void {
     const { agreement, clock, trust } = this.#options;
     const { signal } = this;
-    this.#warmMs = clock.monotonicMs() + WARM_UP_MS;
+    this.#startedMs = clock.monotonicMs();
+    this.#warmMs = this.#startedMs + WARM_UP_MS;
     this.#stops = [
       this.reports.listen(),
       ...(trust === undefined ? [] : [trust.onStep((step) => this.#onStep(step))]),
@@ -114,27 +166,35 @@ export class Engine {
         this.#wake();
       }),
       agreement.onLeadership((token) => {
-        this.#tenure?.abort();
-        this.#tenure = token === undefined ? undefined : new AbortController();
+        this.#isLeader = token !== undefined;
+        if (!this.isAlone) this.#renewTenure();
       }),
     ];
     const isInUse = (): boolean => this.#isInUse();
     const hasUnsent = (): boolean => this.#writer.unsent > 0;
+    const needsProbe = (): boolean => isInUse() || this.#users.some((isNeeded) => isNeeded());
+    const canAnnounce = (): boolean => this.#announced.length > 0 && this.mirror.revision > 0;
     const canLead = (): boolean => this.#isReporting && isInUse();
     // Sends status reports to peers even without rules, since a peer needs one as soon as it sees the first rule.
     const needsReport = (): boolean => {
-      const isNeeded = isInUse() || this.gateways.length > 1;
+      const isNeeded = needsProbe() || this.gateways.length > 1;
       this.#isReporting &&= isNeeded;
       return isNeeded;
     };
+    const fallback = this.#fallback;
     this.#running = [
-      this.mirror.run(signal, () => this.#onMirrored()),
-      // Ticks in its own loop, because the flush loop below blocks while there is no quorum.
+      fallback.start(signal).then(() => this.#every(INTERVAL_MS.probe, needsProbe, () => fallback.check(signal))),
+      this.#every(
+        INTERVAL_MS.save,
+        () => fallback.isUnsaved,
+        () => fallback.save(),
+      ),
+      // Ticks in its own loop, because the flush loop below blocks until a write times out.
       this.#every(INTERVAL_MS.round, isInUse, async () => this.#tick()),
       this.#every(INTERVAL_MS.flush, hasUnsent, () => this.#writer.flush(signal)),
       this.#every(INTERVAL_MS.report, needsReport, () => this.#report()),
       this.#every(INTERVAL_MS.round, canLead, () => this.#lead()),
-      this.#every(INTERVAL_MS.quorum, isInUse, () => this.#checkQuorum()),
+      this.#every(INTERVAL_MS.round, canAnnounce, () => this.#commitAnnounced()),
     ];
   }
 
@@ -154,6 +214,7 @@ export class Engine {
     this.#tenure?.abort();
     for (const stop of this.#stops.splice(0)) stop();
     await Promise.all([...this.#running, this.#dispatcher.idle()]);
+    await this.#fallback.save();
   }
 
   /** Undefined while the site has never had a rule. */
@@ -167,18 +228,58 @@ export class Engine {
       pending: active.length - firing,
       firing,
       deliveries: deliveriesOf(mirror),
-      unsent: this.#writer.unsent,
-      discarded: this.#writer.discarded + this.watcher.untracked + this.#evaluator.untracked,
+      unsent: this.#writer.unsent + this.#announced.length,
+      discarded: this.#writer.discarded + this.watcher.untracked + this.#evaluator.untracked + this.#unannounced,
+      ...(this.isAlone && { alone: this.cause() }),
     };
+  }
+
+  /** Why this gateway is on its own. */
+  cause(): string {
+    const { gateway } = this.#options;
+    const reports = this.reports.fresh();
+    const full = reports.filter(({ isDiskFull }) => isDiskFull).map((report) => report.gateway);
+    const missing = this.gateways.filter((name) => !reports.some((report) => report.gateway === name));
+    if (full.length > 0) return `The disk of ${full.join(', ')} is full, so changes cannot be saved`;
+    if (missing.length > 0) return `The gateways have lost their quorum: ${gateway} cannot reach ${missing.join(', ')}`;
+    return `${gateway} cannot write to the KV store (${this.#fallback.failure?.reason ?? 'starting'})`;
+  }
+
+  #peers(): Report[] {
+    return this.reports.fresh().filter(({ gateway }) => gateway !== this.#options.gateway);
+  }
+
+  #isMine({ condition }: Rule, device: string): boolean {
+    if (!this.isAlone) return true;
+    if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
+    const shard = shardOf(this.#options.site, device);
+    return !this.#peers().some(({ currentShards }) => currentShards.includes(shard));
+  }
+
+  #renewTenure(): void {
+    const isKeeping = this.#mode === 'shared' ? this.#isLeader : this.#mode === 'alone';
+    this.#tenure?.abort();
+    this.#tenure = isKeeping && !this.signal.aborted ? new AbortController() : undefined;
+  }
+
+  async #commitAnnounced(): Promise<void> {
+    const events = this.#announced.slice(0, ANNOUNCED.perCommit);
+    const enqueue = (head: Head): Operation[] => events.flatMap((event) => this.#evaluator.enqueue(event, head));
+    await this.#committer.commit(enqueue, this.signal);
+    this.#announced.splice(0, events.length);
   }
 
   #isInUse(): boolean {
     const { revision, rules, states, inbox, queue } = this.mirror;
     const records = rules.size + states.size + inbox.size + queue.size;
-    return revision === 0 || records > 0 || this.watcher.isHolding || this.quorum.isLost;
+    return revision === 0 || records > 0 || this.watcher.isHolding || this.isAlone;
   }
 
   #onMirrored(): void {
+    if (this.#mode !== this.#fallback.mode) {
+      this.#mode = this.#fallback.mode;
+      this.#renewTenure();
+    }
     this.#writer.forgetApplied();
     // Updates the rule evaluator's time after a rule change, since it needs the current time before it evaluates its first rule.
     if (this.#rulesVersion !== this.mirror.rulesVersion) this.#tick();
@@ -226,14 +327,15 @@ export class Engine {
     const own = await this.#options.report();
     this.#isCaughtUp = own.currentShards.length > 0;
     const currentShards = this.mirror.revision > 0 ? own.currentShards : [];
-    return { ...own, currentShards, gateway: this.#options.gateway, lagging: [...this.watcher.lagging] };
+    const role = this.isAlone ? 'alone' : this.#isLeader ? 'leader' : 'follower';
+    return { ...own, currentShards, role, gateway: this.#options.gateway, lagging: [...this.watcher.lagging] };
   }
 
   async #lead(): Promise<void> {
     const { clock } = this.#options;
     const signal = this.#tenure?.signal;
     const isSettled = this.reports.isSettled();
-    if (signal === undefined || this.mirror.revision === 0) return;
+    if (signal === undefined || this.mirror.revision === 0 || this.#awaitsMerge()) return;
     const isFull = clock.monotonicMs() - this.#fullRoundMs >= INTERVAL_MS.fullRound;
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
     await this.#evaluator.round(isFull ? this.#siteView() : undefined, isSettled, signal).catch((error: unknown) => {
@@ -242,6 +344,15 @@ export class Engine {
       throw error;
     });
     this.#dispatcher.poll(signal);
+  }
+
+  #awaitsMerge(): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const peers = this.#peers();
+    const isStarting = nowMs - this.#startedMs < MERGE_WAIT_MS && peers.length < this.gateways.length - 1;
+    const isExpected = !this.isAlone && (isStarting || peers.some(({ role }) => role === 'alone'));
+    this.#mergeWaitMs = isExpected ? (this.#mergeWaitMs ?? nowMs) : undefined;
+    return this.#mergeWaitMs !== undefined && nowMs - this.#mergeWaitMs < MERGE_WAIT_MS;
   }
 
   #onStep(step: ClockStep): void {
@@ -273,17 +384,9 @@ export class Engine {
     const reports = this.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
     const isCovered = (rule: Rule): boolean => this.#outage.covers(rule, clock.wallMs());
-    return { gateways: this.gateways, reports, seenMs, seenLagMs, isWarm, isCovered };
-  }
-
-  async #checkQuorum(): Promise<void> {
-    const { agreement, gateway } = this.#options;
-    if (this.mirror.rules.size === 0 && !this.quorum.isLost) return;
-    const hasQuorum = await agreement.coordinator.get(HEAD_KEY, { signal: this.signal }).then(
-      () => true,
-      () => false,
-    );
-    const isSpeaker = this.reports.fresh().every((report) => report.gateway >= gateway);
-    if (!this.signal.aborted) await this.quorum.note(hasQuorum, isSpeaker, this.signal);
+    const lostForMs = clock.monotonicMs() - (this.#fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
+    const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;
+    const alone = this.isAlone ? { cause: this.cause(), downSinceMs } : undefined;
+    return { gateways: this.gateways, reports, seenMs, seenLagMs, isWarm, isCovered, alone };
   }
 }

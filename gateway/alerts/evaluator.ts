@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { codeOf } from '../../core/errors/index.ts';
 import { ALERT_HISTORY_MAX } from '../../core/protocol/index.ts';
 import type { ClockStep } from '../../core/time/index.ts';
@@ -34,6 +35,13 @@ const QUEUE_MAX = 5_000;
  */
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
 
+export type NewEvent = Omit<EventRecord, 'sequence' | 'queuedMs'>;
+
+/** An id that depends only on what happened, so that gateways that report it independently use the same one. */
+export function eventId(ruleId: string, facts: unknown): string {
+  return `${ruleId}-${createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, 16)}`;
+}
+
 export interface EvaluatorOptions {
   site: string;
   mirror: Mirror;
@@ -41,9 +49,11 @@ export interface EvaluatorOptions {
   /** The number of stores to which alert history is written. */
   stores: number;
   nowMs: () => number;
+  /** Whether this gateway runs an alert's timers. Without a quorum, another reachable gateway may do that. */
+  isMine: (rule: Rule, device: string) => boolean;
 }
 
-/** Runs on the leader: advances each rule's alerts, and commits the new state together with the resulting notifications. */
+/** Runs on the leader, or on a gateway that is on its own: advances each rule's alerts, and commits the new state together with the resulting notifications. */
 export class Evaluator {
   /** Counts the breaches that were ignored because their rule already had ALERTS_PER_RULE_MAX alerts. */
   untracked = 0;
@@ -81,7 +91,7 @@ export class Evaluator {
   }
 
   #step(name: string, head: Head, site: SiteView | undefined, isSettled: boolean): Operation[] {
-    const { mirror } = this.#options;
+    const { mirror, isMine } = this.#options;
     const rule = mirror.rules.get(name);
     const state = mirror.states.get(name);
     if (state !== undefined && state.ruleId !== rule?.id) return this.#retire(name, state, head);
@@ -91,19 +101,20 @@ export class Evaluator {
     if (rule === undefined) return consumed;
     const nowMs = this.#options.nowMs();
     const before = mirror.alertsOf(rule);
-    const observations = [
-      ...entries.flatMap(([, entry]) => (entry.ruleId === rule.id ? entry.observations : [])),
-      ...(site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled)),
-    ];
+    const reported = entries.flatMap(([, entry]) => (entry.ruleId === rule.id ? entry.observations : []));
+    const derived = site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled);
+    const observations = [...reported, ...derived.filter(({ device }) => isMine(rule, device))];
+    const observed = new Set(observations.map(({ device }) => device));
+    const parts = Map.groupBy(before, ([device]) => observed.has(device) || isMine(rule, device));
     // Node conditions do not wait for readings, since a dead node is the usual reason why readings are late.
     const isCurrent = isAboutDevices(rule.condition)
       ? isSettled && entries.length === waiting.length
       : site?.isWarm === true;
     const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
-    const { alerts, transitions, untracked } = step(rule, before, input);
+    const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
     this.untracked += untracked;
-    const events = transitions.map((transition) => this.#event(rule, transition, head));
-    return [...consumed, ...stateWrites(rule, before, alerts), ...events];
+    const events = transitions.flatMap((transition) => this.#event(rule, transition, head));
+    return [...consumed, ...stateWrites(rule, before, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }
 
   /** Ends the alerts of a removed or changed rule. Only the history and MQTT are notified, not the rule's destinations. */
@@ -113,7 +124,7 @@ export class Evaluator {
     const rule = { name, id: ruleId, when, condition: parseCondition(when), destinations: [] };
     return [
       { op: 'delete', range: { prefix: statePrefix(name) } },
-      ...endAll(alerts, nowMs()).map((transition) => this.#event(rule, transition, head, reason)),
+      ...endAll(alerts, nowMs()).flatMap((transition) => this.#event(rule, transition, head, reason)),
     ];
   }
 
@@ -122,20 +133,22 @@ export class Evaluator {
     transition: Transition,
     head: Head,
     reason?: string,
-  ): Operation {
-    const { site, stores, nowMs } = this.#options;
-    const { isSilenced, isReminder } = transition;
+  ): Operation[] {
+    const { isSilenced, isReminder, atMs } = transition;
+    const members = transition.members.map(([device, { sinceMs }]) => `${device} ${sinceMs}`).sort();
+    const id = eventId(rule.id, { ...transition, atMs: isReminder ? atMs : 0, members, reason });
+    const notification = notificationOf(rule, transition, { id, site: this.#options.site, reason });
+    return this.enqueue({ notification, isSilenced, isReminder, targets: isSilenced ? [] : targetsOf(rule) }, head);
+  }
+
+  /** The write that adds an event to the history and the delivery queue; none if the history has it already. */
+  enqueue(event: NewEvent, head: Head): Operation[] {
+    const { mirror, stores, nowMs } = this.#options;
+    if (mirror.eventWithId(event.notification.id) !== undefined) return [];
     const sequence = ++head.sequence;
-    const targets: Target[] = [
-      ...(isSilenced ? [] : targetsOf(rule)),
-      ...Array.from({ length: isReminder ? 0 : stores }, (_, at): Target => `store/${at}`),
-    ];
-    const queuedMs = nowMs();
-    // Includes the time, because restoring a backup resets the sequence and receivers would discard a reused id.
-    const id = `${rule.id}-${sequence}-${Math.floor(queuedMs).toString(36)}`;
-    const notification = notificationOf(rule, transition, { id, site, reason });
-    const record: EventRecord = { sequence, queuedMs, notification, isSilenced, isReminder, targets };
-    return put(eventKey(sequence), record);
+    const copies = Array.from({ length: event.isReminder ? 0 : stores }, (_, at): Target => `store/${at}`);
+    const record: EventRecord = { ...event, sequence, queuedMs: nowMs(), targets: [...event.targets, ...copies] };
+    return [put(eventKey(sequence), record)];
   }
 
   #trim(head: Head): Operation[] {

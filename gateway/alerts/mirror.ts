@@ -2,12 +2,13 @@ import type { Logger } from 'pino';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import type { Coordinator, KeyValue } from '../cluster/coordination/index.ts';
+import type { Coordinator, KeyValue, Operation } from '../cluster/coordination/index.ts';
 import { type Alert, parseCondition, type Rule, type RuleRecord } from './core/index.ts';
 import { type Bucket, type EventRecord, type Head, type InboxEntry, PREFIX } from './records.ts';
 
 const RETRY_MS = 500;
 const CATCH_UP = { pollMs: 5, timeoutMs: 5_000 };
+const BOOKKEEPING = new RegExp(`^${PREFIX}(senders|probes)/`);
 const NO_HEAD: Head = { sequence: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 };
 
 export interface RuleState {
@@ -24,6 +25,8 @@ export interface MirrorOptions {
 
 /** This gateway's copy of the alert keys, kept current by a watch. It stays readable without a quorum. */
 export class Mirror {
+  /** Every key as it is stored; the other maps are parsed from these. */
+  readonly records = new Map<string, KeyValue>();
   readonly rules = new Map<string, Rule>();
   /** Both maps are keyed by rule name. A rule's `inbox` entries are in write order. */
   readonly states = new Map<string, RuleState>();
@@ -47,14 +50,23 @@ export class Mirror {
     this.#options = options;
   }
 
-  async run(signal: AbortSignal, onChange: () => void): Promise<void> {
+  /** Loads the keys, and resolves with their revision. */
+  async read(signal: AbortSignal): Promise<number> {
+    const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, { signal });
+    signal.throwIfAborted();
+    this.load(keyValues, revision);
+    return revision;
+  }
+
+  /** Follows the KV store until the signal aborts. `loaded` is the result of `read`, if the caller has just done that. */
+  async run(signal: AbortSignal, onChange: () => void, loaded?: number): Promise<void> {
     const { group, clock, log } = this.#options;
-    while (!signal.aborted) {
+    for (let known = loaded; !signal.aborted; known = undefined) {
       try {
-        const { keyValues, revision } = await group.range({ prefix: PREFIX }, { signal });
-        this.#load(keyValues, revision);
+        const revision = known ?? (await this.read(signal));
         onChange();
         for await (const batch of group.watch({ prefix: PREFIX }, { fromRevision: revision + 1, signal })) {
+          if (signal.aborted) return;
           for (const event of batch.events) {
             if (event.type === 'put') this.#apply(event.keyValue.key, event.keyValue);
             else this.#apply(event.key, undefined);
@@ -83,7 +95,36 @@ export class Mirror {
     return state?.ruleId === id ? state.alerts : new Map();
   }
 
-  #load(keyValues: readonly KeyValue[], revision: number): void {
+  eventWithId(id: string): EventRecord | undefined {
+    for (const event of this.events.values()) if (event.notification.id === id) return event;
+    return undefined;
+  }
+
+  /** The records without the delivered history, except for the events after a sequence number. */
+  essentials(after = Number.POSITIVE_INFINITY): KeyValue[] {
+    return [...this.records.values()].filter(({ key }) => {
+      const event = this.events.get(key);
+      return event === undefined ? !BOOKKEEPING.test(key) : event.targets.length > 0 || event.sequence > after;
+    });
+  }
+
+  /** Changes only this copy. The revision stays, since it counts the KV store's changes. */
+  applyLocally(operations: readonly Operation[]): void {
+    const { revision } = this;
+    for (const operation of operations) {
+      if (operation.op === 'put') {
+        const { key, value } = operation;
+        const createRevision = this.records.get(key)?.createRevision ?? Number.MAX_SAFE_INTEGER;
+        this.#apply(key, { key, value, createRevision, modRevision: revision, version: 1, leaseId: '' });
+      } else if ('key' in operation.range) this.#apply(operation.range.key, undefined);
+      else if ('prefix' in operation.range) {
+        for (const key of this.records.keys()) if (key.startsWith(operation.range.prefix)) this.#apply(key, undefined);
+      }
+    }
+  }
+
+  load(keyValues: readonly KeyValue[], revision: number): void {
+    this.records.clear();
     for (const map of [this.rules, this.states, this.inbox, this.open, this.events, this.queue, this.#buckets])
       map.clear();
     [this.head, this.headRevision] = [NO_HEAD, 0];
@@ -94,6 +135,7 @@ export class Mirror {
 
   #apply(key: string, stored: KeyValue | undefined): void {
     const [kind, name = ''] = key.slice(PREFIX.length).split('/');
+    assign(this.records, key, stored);
     try {
       const value: unknown = stored && JSON.parse(stored.value);
       if (kind === 'head') [this.head, this.headRevision] = [(value as Head) ?? NO_HEAD, stored?.modRevision ?? 0];

@@ -13,6 +13,7 @@ export const ruleKey = (name: string): string => `${PREFIX}rules/${name}`;
 export const statePrefix = (name: string): string => `${PREFIX}state/${name}/`;
 export const inboxKey = (name: string, batch: string): string => `${PREFIX}inbox/${name}/${batch}`;
 export const senderKey = (gateway: string): string => `${PREFIX}senders/${gateway}`;
+export const probeKey = (gateway: string): string => `${PREFIX}probes/${gateway}`;
 export const eventKey = (sequence: number): string => `${PREFIX}events/${String(sequence).padStart(12, '0')}`;
 
 /** The sequence and delivery counters. Each leader write is a compare-and-swap on this record, which fences out a deposed leader. */

@@ -17,7 +17,7 @@ import { RuleBook, type RuleRequest } from './rule-book.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { type WarningSources, warningsOf } from './warnings.ts';
 
-const NO_QUORUM = 'The gateways have no quorum: the state shown may be outdated, and notifications are delayed.';
+const ALONE = 'This gateway notifies on its own, and shows only the alerts that it knows.';
 /** A new rule is checked against a device's latest values only if the device was last seen within this time. */
 const LATEST_AGE_MS_MAX = 300_000;
 
@@ -38,7 +38,7 @@ export class AlertService {
     this.#book = new RuleBook({ ...options, group: options.agreement.coordinator, mirror, newId: () => this.#newId() });
   }
 
-  /** Throws COORDINATION_UNAVAILABLE if this gateway has not had a quorum since its start, as do `rules` and `history`. */
+  /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
   async view(): Promise<AlertsView> {
     const { mirror } = this.engine;
     const rules = await this.rules();
@@ -120,7 +120,10 @@ export class AlertService {
 
   #viewOf(record: RuleRecord, sources: WarningSources): AlertRule {
     const rule = { ...record, condition: parseCondition(record.when) };
-    const warnings = [...(this.engine.quorum.isLost ? [NO_QUORUM] : []), ...warningsOf(rule, sources)];
+    const warnings = [
+      ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}`] : []),
+      ...warningsOf(rule, sources),
+    ];
     return ruleView(rule, warnings, this.#options.clock.wallMs());
   }
 

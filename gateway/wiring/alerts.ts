@@ -1,4 +1,8 @@
 import { statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import { codeOf, errnoOf, messageOf } from '../../core/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../core/files/index.ts';
 import { SHARD_COUNT } from '../../core/protocol/index.ts';
 import { AlertService, type AlertServiceOptions } from '../alerts/index.ts';
 import type { GatewayConfig } from '../config.ts';
@@ -12,6 +16,7 @@ const LOW_WEAR_FACTOR = 10;
 /** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */
 const SEEN_SLACK_MS = 2_000;
 const LOSSES_MAX = 32;
+const FULL_PERCENT = 99.9;
 
 export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' | 'stores'> {
   config: GatewayConfig;
@@ -39,6 +44,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     clock,
     random: deps.random.fork('alerts'),
     log: deps.log,
+    disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
     devices: fleet.state.devices,
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
     trust: site.timeTrust,
@@ -51,17 +57,35 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
         .status(owns)
         .gaps.sort((a, b) => b.toMs - a.toMs)
         .slice(0, LOSSES_MAX);
+      const percent = await diskPercent(config.dataDir);
       return {
         currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
         brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
         isStoreUp: readings.replicator.status().every(({ isUp }) => isUp),
-        diskPercent: await diskPercent(config.dataDir),
+        diskPercent: percent,
+        isDiskFull: (percent ?? 0) >= FULL_PERCENT || codeOf(readings.fault) === 'DISK_FULL',
         losses: gaps.map(({ node, cause, toMs }) => ({ node, cause, atMs: toMs })),
       };
     },
   });
   readings.watcher = service.engine.watcher;
   return service;
+}
+
+/** An unreadable file is ignored, since the KV store has the original. */
+function alertFile(path: string, log: Logger): AlertServiceOptions['disk'] {
+  return {
+    save: (text) => writeProtectedFile(path, text),
+    load: async () => {
+      try {
+        const saved = JSON.parse((await readProtectedFile(path)).toString());
+        return saved.version === 1 && Array.isArray(saved.records) ? saved : undefined;
+      } catch (error) {
+        if (errnoOf(error) !== 'ENOENT') log.warn({ path, reason: messageOf(error) }, 'ignoring an unreadable file');
+        return undefined;
+      }
+    },
+  };
 }
 
 /** The disk's usage in percent, computed as `df` does. */

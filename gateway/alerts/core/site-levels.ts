@@ -17,6 +17,14 @@ export const reportSchema = z.object({
   losses: z.array(z.object({ node: z.string(), cause: z.string(), atMs: z.number() })),
   /** Some devices whose latest readings were too old to evaluate. */
   lagging: z.array(z.string()),
+  /** This field and the following ones are absent in reports from 0.2.0. */
+  role: z.enum(['leader', 'follower', 'alone']).optional(),
+  isDiskFull: z.boolean().optional(),
+  /** The gateway stores readings, and its last call of the heartbeat URL did not fail. */
+  canCall: z.boolean().optional(),
+  upMs: z.number().optional(),
+  /** The last time at which the gateway is known to have run before its start. */
+  lastRanMs: z.number().optional(),
 });
 export type Report = z.infer<typeof reportSchema>;
 
@@ -32,6 +40,8 @@ export interface SiteView {
   isWarm: boolean;
   /** Whether a `silent` rule is suppressed, because a `node down` rule already reports the broker outage behind the silence. */
   isCovered: (rule: Rule) => boolean;
+  /** Present while this gateway is on its own. Noticing that takes time, so nodes count as down since `downSinceMs`. */
+  alone?: { cause: string; downSinceMs: number | undefined } | undefined;
 }
 
 type Reading = Pick<Observation, 'value' | 'detail'> & { level: Level | undefined };
@@ -49,6 +59,8 @@ export function siteLevels(
 ): Observation[] {
   if (!site.isWarm) return [];
   const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
+  const isNodeDown = rule.condition.kind === 'node down';
+  if (isNodeDown) nodes?.set('site', site.alone ? { level: 'breach', detail: site.alone.cause } : { level: 'clear' });
   const observations: Observation[] = [];
   for (const [device, { phase, lastMs }] of alerts) {
     if (phase === 'over' || (nodes ?? site.seenMs).has(device)) continue;
@@ -57,9 +69,11 @@ export function siteLevels(
       observations.push({ device, level: 'gone', atMs: nowMs });
   }
   for (const [device, { level, ...rest }] of nodes ?? []) {
+    const sinceMs = isNodeDown && level === 'breach' ? site.alone?.downSinceMs : undefined;
+    const atMs = sinceMs === undefined ? nowMs : Math.max(sinceMs, (alerts.get(device)?.lastMs ?? 0) + 1);
     // Sets `isLate`: node state is only sampled, so it may have changed long ago, for example before a site restart.
-    if (level !== undefined && matches(rule.device, device))
-      observations.push({ device, level, atMs: nowMs, isLate: true, ...rest });
+    if (level !== undefined && (device === 'site' || matches(rule.device, device)))
+      observations.push({ device, level, atMs, isLate: true, ...rest });
   }
   if (rule.condition.kind !== 'silent') return observations;
   return [...observations, ...silentLevels(rule, alerts, site, nowMs, isSettled)];

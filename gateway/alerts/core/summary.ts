@@ -52,6 +52,11 @@ function singleText({ condition, when }: Described, { state, atMs }: Transition,
     case 'silent':
       return pick(`${name} has been silent for ${duration(atMs - sinceMs)}`, `${name} is reporting again`);
     case 'node down':
+      if (name === 'site')
+        return pick(
+          `${detail}`,
+          detail?.includes('quorum') ? 'The gateways have a quorum again' : 'Changes can be saved again',
+        );
       return pick(`${name} is down`, `${name} is up again`);
     case 'disk':
       return pick(`${name}: the disk is ${value}% full`, `${name}: the disk is back at ${end?.value}%`);

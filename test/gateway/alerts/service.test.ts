@@ -11,7 +11,6 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  site.hasQuorum = true;
   await site.stop();
   expect(site.errors).toEqual([]);
 });
@@ -218,20 +217,6 @@ describe('failures', () => {
     await report(-20);
     expect(site.states).toEqual(['firing', 'resolved']);
     expect(site.sent[1]?.id).not.toBe(site.sent[0]?.id);
-  });
-
-  it('of the quorum are notified at once, and delay the other alerts', async () => {
-    await site.add({ when: WARM });
-    await site.add({ name: 'nodes', when: 'node down' });
-    site.hasQuorum = false;
-    await report(0);
-    await report(-20, 60 * S);
-    expect(site.summaries).toEqual([expect.stringMatching(/^firing: .*lost their quorum/)]);
-    site.hasQuorum = true;
-    await site.pass(10 * S);
-    expect(site.sent.map(({ rule, state }) => `${rule} ${state}`).sort()).toEqual([
-      ...['nodes firing', 'nodes resolved', 'rule firing', 'rule resolved'],
-    ]);
   });
 });
 

@@ -12,7 +12,7 @@ import {
   type StampedReading,
 } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { StepLog, VirtualClock } from '../../../core/time/index.ts';
+import { delay, StepLog, VirtualClock } from '../../../core/time/index.ts';
 import type { Report } from '../../../gateway/alerts/core/index.ts';
 import { AlertService } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
@@ -46,7 +46,13 @@ export class Site {
   readonly points: Point[] = [];
   readonly errors: string[] = [];
   isBrokerUp = true;
-  hasQuorum = true;
+  /** The gateways that cannot reach the KV store, and those that can read it but not write. */
+  readonly cutOff = new Set<string>();
+  readonly fullDisks = new Set<string>();
+  /** Gateways do not reach each other, and each has every shard. */
+  isPartitioned = false;
+  /** The content of each gateway's alerts.json. */
+  readonly disks = new Map<string, string>();
   report: Partial<Report> = {};
   readonly #gateways = new Map<string, Gateway>();
   readonly #author = { name: 'gateway', key: createSigningKey() };
@@ -89,6 +95,10 @@ export class Site {
     return this.#gateways.values().next().value as Gateway;
   }
 
+  serviceOf(name: string): AlertService {
+    return (this.#gateways.get(name) as Gateway).service;
+  }
+
   add(rule: Omit<AlertRuleRequest, 'name'> & { name?: string }): ReturnType<AlertService['add']> {
     return this.settle(this.service.add(alertRuleRequestSchema.parse({ name: 'rule', ...rule }), 'ada'));
   }
@@ -97,7 +107,7 @@ export class Site {
   send(
     device: string,
     metrics: Record<string, MetricValue>,
-    { ageMs = 0, waitedMs = 0, isBackfill = false } = {},
+    { ageMs = 0, waitedMs = 0, isBackfill = false, via = '' } = {},
   ): void {
     const receivedMs = this.clock.wallMs() - waitedMs;
     const tsMs = receivedMs - ageMs;
@@ -112,7 +122,7 @@ export class Site {
     };
     const lastSeenMs = isBackfill ? tsMs : receivedMs;
     this.devices.set(device, { site: 'home', device, availability: undefined, meta: undefined, lastSeenMs, metrics });
-    const { service, detector, table } = this.#first;
+    const { service, detector, table } = this.#gateways.get(via) ?? this.#first;
     const batch = batchOf([reading], table, isBackfill ? FLAGS.history : FLAGS.fed);
     batch.receivedMs[0] = receivedMs;
     service.engine.watcher.note(batch, 0);
@@ -145,7 +155,10 @@ export class Site {
   async kill(name: string): Promise<void> {
     const gateway = this.#gateways.get(name) as Gateway;
     this.#gateways.delete(name);
+    const saved = this.disks.get(name);
     await this.settle(gateway.service.engine.stop());
+    // Discards what a clean stop saves.
+    if (saved !== undefined) this.disks.set(name, saved);
     this.#first?.lead(++this.#boots);
   }
 
@@ -160,8 +173,21 @@ export class Site {
     const { group } = this;
     const unavailable = (): Promise<never> =>
       Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
+    const timeOut = (options?: { timeoutMs?: number; signal?: AbortSignal }): Promise<never> =>
+      delay(this.clock, options?.timeoutMs ?? 5_000, options?.signal).then(unavailable);
+    const { cutOff, clock } = this;
+    async function* watch(...given: Parameters<typeof group.watch>): ReturnType<typeof group.watch> {
+      for await (const batch of group.watch(...given)) {
+        while (cutOff.has(name) && !given[1].signal.aborted) await delay(clock, STEP_MS, given[1].signal);
+        yield batch;
+      }
+    }
     const coordinator = new Proxy(group, {
-      get: (_, key: 'get' | 'watch') => (this.hasQuorum || key === 'watch' ? group[key].bind(group) : unavailable),
+      get: (_, key: 'get' | 'put' | 'transaction' | 'watch') => {
+        if (key === 'watch') return watch;
+        const isRefused = cutOff.has(name) || (this.fullDisks.has(name) && (key === 'put' || key === 'transaction'));
+        return isRefused ? (...given: object[]) => timeOut(given.at(-1)) : group[key].bind(group);
+      },
     });
     const listen =
       <T>(set: (listener: T) => void) =>
@@ -179,6 +205,13 @@ export class Site {
       clock: this.clock,
       random: seededRandom(`${name}-${++this.#boots}`),
       detector: () => detector,
+      disk: {
+        load: async () => JSON.parse(this.disks.get(name) ?? 'null') ?? undefined,
+        save: async (text) => {
+          if (this.fullDisks.has(name)) throw new LatticeError('DISK_FULL', 'The disk is full.');
+          this.disks.set(name, text);
+        },
+      },
       trust: this.#trust,
       log: pino({ level: 'error' }, { write: (line) => this.errors.push(line) }),
       agreement: {
@@ -186,7 +219,7 @@ export class Site {
         onLeadership: listen((listener) => Object.assign(gateway, { lead: listener })),
         onMembers: listen((listener) => listener(this.#names)),
         transport: {
-          isUp: (peer) => this.#gateways.has(peer),
+          isUp: (peer) => this.#gateways.has(peer) && !this.isPartitioned,
           onFrame: (_, listener) => listen(() => Object.assign(gateway, { onFrame: listener }))(undefined),
           send: (peer, _, bytes) =>
             this.#gateways.get(peer)?.onFrame?.(name, Buffer.from(bytes), undefined) === undefined,
@@ -197,10 +230,11 @@ export class Site {
         lastSeen: () => this.#lastSeen(),
       },
       report: async () => ({
-        currentShards: this.#first === gateway ? [...Array(SHARD_COUNT).keys()] : [],
+        currentShards: this.#first === gateway || this.isPartitioned ? [...Array(SHARD_COUNT).keys()] : [],
         brokers: [{ id: 'broker-1', isUp: true }],
         isStoreUp: true,
         diskPercent: 50,
+        isDiskFull: this.fullDisks.has(name),
         losses: [],
         ...this.report,
       }),
