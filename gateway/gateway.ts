@@ -377,7 +377,7 @@ class Gateway {
     storeRoutes(api, this.#config, this.#deps.clock);
     deviceRoutes(api, admin, (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined);
     inputRoutes(api, this.#siteInputs(this.#inspector), admin);
-    metricRoutes(api, site, createSiteMetrics(site, this.#fleet, registry), admin);
+    metricRoutes(api, site, createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector), admin);
     decodeRoutes(
       api,
       () => withRules(inputs, this.#readings.intake.addedRules),

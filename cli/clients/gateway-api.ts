@@ -4,7 +4,7 @@ import { type Call, callGateways, findAtGateways, type Operation } from '../../c
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
-import { countedIssueSchema } from '../../core/protocol/index.ts';
+import { countedIssueSchema, metricSettingSchema } from '../../core/protocol/index.ts';
 
 type Gateway = Endpoints['gateways'][number];
 
@@ -30,6 +30,7 @@ const liveDeviceSchema = z.object({
   labels: z.record(z.string(), z.string()).optional(),
   roles: z.record(z.string(), z.string()).optional(),
   issues: z.array(countedIssueSchema).optional(),
+  settings: z.record(z.string(), metricSettingSchema).optional(),
 });
 export type LiveDevice = z.infer<typeof liveDeviceSchema>;
 

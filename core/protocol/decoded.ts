@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { deviceMetaSchema } from './device-meta.ts';
+import { metricSettingSchema } from './metric-settings.ts';
 
 /** The payload of the `decoded` topic: a device's changes since the previous such message. */
 export const decodedSchema = z.object({
@@ -9,6 +10,10 @@ export const decodedSchema = z.object({
   units: z.record(z.string(), z.string()).optional(),
   availability: z.enum(['online', 'offline']).optional(),
   meta: deviceMetaSchema.optional(),
+  settings: z
+    .record(z.string(), metricSettingSchema)
+    .optional()
+    .describe('The metric settings, if the device has or had any. Its `state` topic then has the raw values.'),
 });
 export type Decoded = z.infer<typeof decodedSchema>;
 

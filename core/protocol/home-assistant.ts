@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { DeviceMeta } from './device-meta.ts';
+import type { MetricSetting } from './metric-settings.ts';
 import { metricOf } from './metrics.ts';
 import type { MetricValue } from './reading.ts';
 import { meshTopic } from './topics.ts';
@@ -26,6 +27,7 @@ export interface DiscoveredDevice {
   /** The units of metrics that are not in the metric table. */
   units?: Record<string, string> | undefined;
   labels?: Record<string, string> | undefined;
+  settings?: Record<string, MetricSetting> | undefined;
   /** Whether the device publishes `availability`. Announcing an unused topic would show the device as unavailable forever. */
   hasAvailability: boolean;
   softwareVersion: string;
@@ -116,6 +118,7 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
     return { p: 'sensor', ...common, val_tpl: template(name, `(${value} | string)[:${STATE_LENGTH_MAX}]`, keep) };
   }
   const metric = metricOf(name);
+  const { label, counter = metric?.haDeviceClass === 'energy' } = input.settings?.[name] ?? {};
   // Keep the channel number, so that sensors of one kind get distinct names. A path such as `inside.temperature` keeps its own
   // name.
   const number = /_\d+$/.exec(name)?.[0].replace('_', ' ') ?? '';
@@ -123,11 +126,12 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
   return {
     p: 'sensor',
     ...common,
-    ...(metric === undefined || /[./]/.test(name) ? {} : { name: `${metric.label}${number}` }),
+    ...(metric === undefined || label !== undefined || /[./]/.test(name) ? {} : { name: `${metric.label}${number}` }),
     val_tpl: template(name, value),
     ...(metric?.haDeviceClass === undefined ? {} : { dev_cla: metric.haDeviceClass }),
     ...(unit ? { unit_of_meas: unit } : {}),
-    stat_cla: metric?.haDeviceClass === 'energy' ? 'total_increasing' : 'measurement',
+    // Home Assistant does not accept an energy sensor as a measurement.
+    stat_cla: counter ? 'total_increasing' : metric?.haDeviceClass === 'energy' ? 'total' : 'measurement',
     ...(metric === undefined ? {} : { sug_dsp_prc: metric.decimals }),
   };
 }

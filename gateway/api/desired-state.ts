@@ -4,9 +4,11 @@ import { codeOf, type ErrorCode, LatticeError } from '../../core/errors/index.ts
 import { FLEET, SHADOWS } from '../../core/operations/desired-state.ts';
 import { parseShadowRequest } from '../../core/protocol/index.ts';
 import type { Sites } from '../devices/multi-site/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
 import { type Shadows, shadowStatusOf } from '../devices/shadows/index.ts';
 import { notFound, sendErrorWith } from './errors.ts';
 import { router } from './router.ts';
+import { assertReadsCalibration, withWarning } from './shadow-calibration.ts';
 
 export type Fleet = Pick<Sites, 'rollOut' | 'desired' | 'status'>;
 export type ShadowsApi = Pick<Shadows, 'get' | 'desire' | 'settle'>;
@@ -29,7 +31,11 @@ export function fleetRoutes(app: FastifyInstance, fleet: Fleet): void {
   route(FLEET.status, () => fleet.status());
 }
 
-export function shadowRoutes(app: FastifyInstance, shadows: ShadowsApi): void {
+export function shadowRoutes(
+  app: FastifyInstance,
+  shadows: ShadowsApi,
+  entryOf: (site: string, device: string) => DeviceEntry | undefined,
+): void {
   const plugin = async (scope: FastifyInstance): Promise<void> => {
     const route = router(scope, {
       invalid: (error) => new LatticeError('SHADOW_INVALID', z.prettifyError(error)),
@@ -38,13 +44,15 @@ export function shadowRoutes(app: FastifyInstance, shadows: ShadowsApi): void {
     });
     route(SHADOWS.get, ({ params: { site, device } }) => {
       const found = shadows.get(site, device);
-      if (found !== undefined) return found;
+      if (found !== undefined) return withWarning(found, device, entryOf(site, device));
       throw new LatticeError('SHADOW_UNKNOWN', `${site}/${device} has no shadow.`);
     });
-    route(SHADOWS.update, async ({ params, user }, { body }) => {
+    route(SHADOWS.update, async ({ params: { site, device }, user }, { body }) => {
       // Parses the body again, to check the limits that the route's schema cannot express.
       const asked = parseShadowRequest(body);
-      const document = await shadows.desire(params.site, params.device, asked, user);
+      const entry = entryOf(site, device);
+      assertReadsCalibration(entry, asked.state.desired, shadows.get(site, device)?.state.reported);
+      const document = withWarning(await shadows.desire(site, device, asked, user), device, entry);
       return asked.clientToken === undefined ? document : { ...document, clientToken: asked.clientToken };
     });
     route(SHADOWS.settle, ({ params, body, user }) =>

@@ -87,7 +87,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   }
   if (runQuery !== undefined) route(GATEWAY.query, ({ query }) => runQuery(query.q));
   if (fleet !== undefined) fleetRoutes(app, fleet);
-  if (shadows !== undefined) shadowRoutes(app, shadows);
+  if (shadows !== undefined) shadowRoutes(app, shadows, options.device);
   if (delivery !== undefined) deliveryRoutes(route, delivery);
   if (artifacts !== undefined) void app.register(artifactRoutes(artifacts, rollouts, keys));
   if (rollouts !== undefined) rolloutRoutes(route, rollouts);

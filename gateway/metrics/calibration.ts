@@ -61,6 +61,7 @@ export class Calibration implements Stage {
     const shape = batch.shapes[index] as Shape;
     const period = this.#settings()?.at(shape.device.key, atMs);
     if (period === undefined) return;
+    batch.flags[index] = (batch.flags[index] as number) | FLAGS.decoded | FLAGS.adjusted;
     let program = PROGRAM.get(shape);
     if (program?.period !== period) program = PROGRAM.set(shape, programOf(shape, period));
     const { steps } = program;

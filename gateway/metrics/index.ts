@@ -1,2 +1,2 @@
 export { Calibration, forEachOutOfRange } from './calibration.ts';
-export { CLEAR_ALL, type DeviceChange, MetricSettings, type Period } from './settings.ts';
+export { CLEAR_ALL, type DeviceChange, METRIC_COLLECTION, MetricSettings, type Period } from './settings.ts';

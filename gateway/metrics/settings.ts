@@ -12,7 +12,7 @@ import type { SharedState } from '../cluster/crdt/index.ts';
  * One CRDT document per device, with a leaf `=OPTION.METRIC` per option, so that concurrent changes to different options are both
  * kept. A leaf lists the option's versions in the order in which they were written. See docs/design/pipeline.md.
  */
-const COLLECTION = 'metric';
+export const METRIC_COLLECTION = 'metric';
 type Version = [sinceMs: number, value: number | string | boolean | null];
 
 const VERSIONS_MAX = 32;
@@ -57,9 +57,9 @@ export class MetricSettings {
   constructor(options: MetricSettingsOptions) {
     this.#options = options;
     const { state } = options.shared;
-    for (const { key } of state.docs(COLLECTION)) this.#periods.set(key, NOT_READ);
+    for (const { key } of state.docs(METRIC_COLLECTION)) this.#periods.set(key, NOT_READ);
     state.onChange(({ collection, key }) => {
-      if (collection !== COLLECTION) return;
+      if (collection !== METRIC_COLLECTION) return;
       this.#periods.set(key, NOT_READ);
       for (const listener of this.#listeners) listener(key);
     });
@@ -130,11 +130,11 @@ export class MetricSettings {
 
   #forgetCleared(): void {
     const { shared, nowMs } = this.#options;
-    for (const doc of shared.state.docs(COLLECTION)) {
+    for (const doc of shared.state.docs(METRIC_COLLECTION)) {
       for (const { leaf, value } of [...doc.leaves()]) {
         const last = versionsOf(value).at(-1);
         if (last?.[1] === null && last[0] < nowMs() - CLEARED_AGE_MS_MAX)
-          shared.write({ collection: COLLECTION, key: doc.key, leaf }, undefined);
+          shared.write({ collection: METRIC_COLLECTION, key: doc.key, leaf }, undefined);
       }
     }
   }
@@ -143,7 +143,7 @@ export class MetricSettings {
   #write([key, metric, change]: DeviceChange, sinceMs: number): boolean {
     const { shared } = this.#options;
     const written = METRIC_OPTIONS.filter((option) => {
-      const place = { collection: COLLECTION, key, leaf: `=${option}.${metric}` };
+      const place = { collection: METRIC_COLLECTION, key, leaf: `=${option}.${metric}` };
       const value = change[option];
       const earlier = versionsOf(shared.state.leaf(place)?.value);
       if (value === undefined || value === (earlier.at(-1)?.[1] ?? null)) return false;
@@ -159,7 +159,7 @@ export class MetricSettings {
   }
 
   #read(key: string, atMs: number): Period | undefined {
-    const doc = this.#options.shared.state.doc(COLLECTION, key);
+    const doc = this.#options.shared.state.doc(METRIC_COLLECTION, key);
     if (doc === undefined) return undefined;
     const aheadMs = this.#options.nowMs() + AHEAD_MS_MAX;
     const [settings, sinceMs] = [new Map<string, MetricSetting>(), new Map<string, number>()];

@@ -14,7 +14,7 @@ export const FLAGS = {
   inherited: 16,
   /** Its timestamp derives from the receive time. */
   receiveTimed: 32,
-  /** The message is not in Lattice's own JSON format, or a stage changed the reading, so its values are republished for live views. */
+  /** The message is not in Lattice's own JSON format, or the reading is `adjusted`, so its values are republished for live views. */
   decoded: 64,
   /** Its device was removed after it was received: it is stored, but leaves no live state. */
   removed: 128,
@@ -22,6 +22,8 @@ export const FLAGS = {
   known: 256,
   /** The values are current, but the device's hub sent them on its behalf, so the device's last-seen time is not updated. */
   unheard: 512,
+  /** Its device has or had metric settings, so live views must take its values from a gateway. */
+  adjusted: 1_024,
 } as const;
 
 /** An absent value in an integer column. */

@@ -1,5 +1,5 @@
 import { type MetricValue, rawFieldOf, storedMetrics } from '../../core/protocol/index.ts';
-import { FLAGS, NONE, type ReadingBatch } from './batch.ts';
+import { NONE, type ReadingBatch } from './batch.ts';
 import { Shape } from './rows.ts';
 
 /** A step of ingestion that rewrites readings after decoding, before anything else sees them. */
@@ -60,7 +60,6 @@ export class Reshape {
     if (count > scratch.length) scratch = new Float64Array(2 * count);
     for (let field = 0; field < count; field++) scratch[field] = batch.values[first + field] as number;
     this.shape.units = batch.shapes[index]?.units;
-    batch.flags[index] = (batch.flags[index] as number) | FLAGS.decoded;
     batch.pop();
     batch.add(this.shape);
     const { values } = batch;

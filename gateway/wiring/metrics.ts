@@ -1,17 +1,31 @@
 import { SiteMetrics } from '../admin/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
-import type { DeviceRegistry } from '../devices/registry/index.ts';
+import type { SiteInspector } from '../pipeline/trace/index.ts';
 import type { FleetParts } from './fleet.ts';
+import type { Readings } from './readings.ts';
 
 /** Call it once the fleet's state is open. */
-export function createSiteMetrics(site: string, fleet: FleetParts, registry: DeviceRegistry): SiteMetrics {
+export function createSiteMetrics(
+  site: string,
+  fleet: FleetParts,
+  { registry, discovery }: Readings,
+  inspector: SiteInspector,
+): SiteMetrics {
   const state = fleet.state as FleetState;
+  state.settings.onChange((key) => {
+    const device = registry.find(...(key.split('/') as [string, string]));
+    if (device !== undefined) discovery.noteDescribed(device);
+  });
   return new SiteMetrics({
     site,
     settings: state.settings,
     device: (name) => fleet.device(site, name, registry.get(site, name)),
     devices: () => fleet.devices(registry.entries()),
     statedUnit: (device, metric) => state.devices.statedUnit(site, device, metric),
-    warnings: async () => [],
+    warnings: async () =>
+      (await inspector.withoutMetricSettings()).map(
+        (name) =>
+          `${name} is offline or not yet upgraded. A gateway of 0.2.0 ignores metric settings and stores raw values.`,
+      ),
   });
 }

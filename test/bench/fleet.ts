@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { isInstalled } from '../support/peers.ts';
 import { goalsOf, memoryGrowth, type Results } from './fleet/goals.ts';
 import { type Cost, measure, type Run } from './fleet/measure.ts';
+import { setMetrics } from './fleet/metric-settings.ts';
 import { startLattice } from './ingest/lattice.ts';
 import { nodeRedFolder } from './ingest/node-red.ts';
 import { startPeer } from './ingest/peer.ts';
@@ -34,6 +35,7 @@ const SYSTEMS: Record<string, (folder: string) => Promise<Side>> = {
     return { ...side, ca: side.endpoints.ca };
   },
   tasmota: serve,
+  metrics: serve,
 };
 const PEERS = ['lean', 'node-red'];
 
@@ -57,6 +59,7 @@ Systems
   node-red   Mosquitto, Node-RED and InfluxDB; the first run installs Node-RED into .artifacts/
   tls        serve, with the devices on TLS
   tasmota    serve, with Tasmota's topics and payloads
+  metrics    serve, with a calibration and a valid range for each of up to 1,000 devices
 
   --quick         shorter runs, of serve and lean only
   --case LOAD     only this load; repeatable
@@ -69,6 +72,7 @@ Systems
 Examples:
   $ npm run bench:fleet -- --quick
   $ npm run bench:fleet -- --case home --system serve --system node-red
+  $ npm run bench:fleet -- --case peak-40k --system serve --system metrics
   $ npm run bench:fleet -- --minutes 20`;
 
 const options = readOptions(HELP, {
@@ -115,8 +119,15 @@ async function runOne(parent: string, load: Omit<Run, 'isTasmota'>, system: stri
   const times = { warmUpS: share * load.warmUpS, measureS: soakS || share * load.measureS };
   const folder = mkdtempSync(join(parent, `${system}-`));
   const side = await (SYSTEMS[system] as (typeof SYSTEMS)[string])(folder);
+  const { endpoints } = side as Awaited<ReturnType<typeof serve>>;
+  const prepare = system === 'metrics' ? () => setMetrics(endpoints, load.devices) : undefined;
   try {
-    return await measure(side, { ...load, ...times, isTasmota: system === 'tasmota' }, folder, !PEERS.includes(system));
+    return await measure(
+      side,
+      { ...load, ...times, prepare, isTasmota: system === 'tasmota' },
+      folder,
+      !PEERS.includes(system),
+    );
   } finally {
     await side.stop();
     rmSync(folder, { recursive: true, force: true });

@@ -8,6 +8,7 @@ import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
 import { queryStore } from '../../clients/store-query.ts';
+import { settingText } from '../../views/metric-setting.ts';
 import { unreadTable } from '../../views/unread-topics.ts';
 import { withLabels } from './labels.ts';
 
@@ -74,6 +75,7 @@ function detailsOf({
   roles = {},
   meta = {},
   issues = [],
+  settings = {},
   label,
   location,
 }: Device): [string[], string[][]][] {
@@ -83,7 +85,8 @@ function detailsOf({
   });
   return [
     [['METRIC', 'VALUE', 'ROLE'], values],
-    [['METRIC', 'SENT AS'], Object.entries(labels)],
+    [['METRIC', 'SENT AS'], Object.entries(labels).filter(([name]) => settings[name]?.label === undefined)],
+    [['METRIC', 'SETTINGS'], Object.entries(settings).map(([name, setting]) => [name, settingText(setting)])],
     [
       ['PROPERTY', 'VALUE'],
       Object.entries({ ...meta, ...(label && { label }), ...(location && { location }) }).map(([key, value]) => [

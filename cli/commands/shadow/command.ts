@@ -12,6 +12,8 @@ A shadow holds desired and reported state and their delta. Without a quorum, a c
 reachable devices. It commits when quorum returns, unless the same setting changed meanwhile: \`get\` shows that
 conflict and \`settle\` resolves it.
 
+Only the shim applies calibration; \`lattice metric set\` corrects any device.
+
 Examples:
   $ lattice shadow set pi intervalMs 1000
   $ lattice shadow get pi`,

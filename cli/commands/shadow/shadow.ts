@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { table } from '../../../core/command/output.ts';
+import { oneLine, table } from '../../../core/command/output.ts';
 import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
@@ -71,6 +71,7 @@ function ofDevice({ data, site = loadEndpoints(resolve(data)).site }: ShadowOpti
 
 function print({ json }: ShadowOptions, document: ShadowDocument): void {
   process.stdout.write(`${json ? JSON.stringify(document) : lines(document).join('\n')}\n`);
+  if (document.warning !== undefined) process.stderr.write(`Warning: ${oneLine(document.warning, 500)}\n`);
 }
 
 function lines({ state, version, waiting = [], conflicts = {} }: ShadowDocument): string[] {

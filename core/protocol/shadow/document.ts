@@ -56,6 +56,8 @@ export const shadowDocumentSchema = z.object({
   waiting: z.array(z.string()).exactOptional(),
   /** Settings with conflicting concurrent writes, for an operator to resolve. */
   conflicts: z.record(z.string(), conflictSchema).exactOptional(),
+  /** Why a desired setting may have no effect. Only over HTTP. */
+  warning: z.string().exactOptional(),
 });
 export type ShadowDocument = z.infer<typeof shadowDocumentSchema>;
 

@@ -10,7 +10,7 @@ const RETRY_MS = 1_000;
 const PAUSE_MS_MIN = 5_000;
 const PAUSE_MS_MAX = 600_000;
 
-const entrySchema = decodedSchema.pick({ units: true, availability: true, meta: true }).extend({
+const entrySchema = decodedSchema.pick({ units: true, availability: true, meta: true, settings: true }).extend({
   site: z.string(),
   device: z.string(),
   lastSeenMs: z.number().optional(),

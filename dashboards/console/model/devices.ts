@@ -33,7 +33,7 @@ export interface DeviceDetails {
 }
 
 /** A device's last state, as cached by the gateways. */
-export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta'> {
+export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta' | 'settings'> {
   lastSeenMs?: number | undefined;
   tsMs?: number | undefined;
 }
@@ -57,6 +57,8 @@ interface Device {
   /** Only the values in the last reading, whereas `values` also keeps metrics from earlier readings. */
   lastValues: Decoded['values'];
   units?: Record<string, string>;
+  /** Defined while a gateway republishes all of the device's readings, with its metric settings applied. */
+  settings?: Decoded['settings'];
   /** A summary of the device's imported history, shown until its first live reading. */
   imported?: ImportedDevice;
   sparkMetric: string | undefined;
@@ -102,14 +104,16 @@ export class DeviceTable {
   }
 
   reading(id: string, reading: Reading, now: Instant, count = 1): void {
+    if (this.#devices.get(id)?.settings !== undefined) return;
     this.decoded(id, { readings: count, ts: reading.tsMs, values: valuesOf(reading) }, now);
   }
 
-  decoded(id: string, { readings, ts, values, units, availability, meta }: Decoded, now: Instant): void {
+  decoded(id: string, { readings, ts, values, units, availability, meta, settings }: Decoded, now: Instant): void {
     if (meta !== undefined) this.meta(id, meta, now);
     if (availability !== undefined) this.availability(id, availability, now);
     if (readings === 0 && Object.keys(values).length === 0) return;
     const device = this.#device(id, now);
+    device.settings = settings;
     mergeValues(device, values, units);
     // Zero readings means that a hub changed a value without hearing from the device, so the device does not count as seen.
     if (readings === 0) return;
@@ -129,9 +133,14 @@ export class DeviceTable {
   }
 
   /** Merges a gateway's cached state; live messages take precedence. */
-  restore(id: string, { lastSeenMs, tsMs, values, units, availability, meta }: LastReading, now: Instant): void {
+  restore(
+    id: string,
+    { lastSeenMs, tsMs, values, units, availability, meta, settings }: LastReading,
+    now: Instant,
+  ): void {
     if (!this.#devices.has(id) && this.#devices.size >= this.#max) return;
     const device = this.#device(id, now);
+    device.settings = settings;
     device.meta = device.hasLiveReport ? (device.meta ?? meta) : (meta ?? device.meta);
     device.availability = device.hasLiveReport
       ? (device.availability ?? availability)
@@ -378,6 +387,13 @@ function stateOf(device: Device, now: Instant): DeviceState {
   return ageMs > limitMs ? 'silent' : 'online';
 }
 
+/** The units and labels, with those that the user has set. */
+function settingsOf({ units, settings = {} }: Device): Pick<DeviceRow, 'units' | 'labels'> {
+  const texts = (option: 'unit' | 'label'): Record<string, string> =>
+    Object.fromEntries(Object.entries(settings).flatMap(([name, { [option]: text }]) => (text ? [[name, text]] : [])));
+  return { units: { ...units, ...texts('unit') }, labels: texts('label') };
+}
+
 function rowOf(device: Device, now: Instant): DeviceRow {
   const spark = device.spark.values();
   const older = Object.keys(device.values).filter((name) => !Object.hasOwn(device.lastValues, name));
@@ -399,6 +415,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
       device.imported && { values: device.imported.values, importedUntilMs: device.imported.importedUntilMs }),
     ...(older.length > 0 && { older }),
     ...(device.units && { units: device.units }),
+    ...(device.settings && settingsOf(device)),
     spark: device.sparkMetric === undefined || spark.length < 2 ? null : { metric: device.sparkMetric, values: spark },
   };
 }

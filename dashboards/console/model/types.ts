@@ -187,6 +187,8 @@ export interface DeviceRow {
   older?: string[];
   /** Units of the metrics that are not in the metric table. */
   units?: Readonly<Record<string, string>>;
+  /** The labels that an operator has given to metrics. */
+  labels?: Readonly<Record<string, string>>;
   /** One metric's values over the last minutes, oldest first. */
   spark: { metric: string; values: number[] } | null;
 }

@@ -3,6 +3,7 @@ import { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from '../../../co
 import type { FeedMessages } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts';
+import { METRIC_COLLECTION } from '../../metrics/index.ts';
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
 
 const COLLECTION = 'input';
@@ -27,6 +28,7 @@ export class SharedStore implements DeclarationStore {
   readonly #clock: Pick<Clock, 'wallMs'>;
   #opened: SharedState | undefined;
   #isUnsaved = false;
+  #hasCaughtUp = false;
   /**
    * Ascending buffer positions that broker cursors must not pass until other gateways have the device declarations (units,
    * discovery data) made after them.
@@ -78,12 +80,17 @@ export class SharedStore implements DeclarationStore {
   }
 
   /**
-   * Returns a promise if decoding third-party messages must wait for device declarations (units, discovery data) that this
-   * gateway missed while it was down.
+   * Returns a promise if decoding must wait for device declarations (units, discovery data) or metric settings that this
+   * gateway missed while it was down. Lattice's own topics need only the settings, so they wait just once on a site without any.
    */
   ready(messages: FeedMessages): Promise<void> | undefined {
     if (this.#opened?.isCatchingUp !== true) return undefined;
-    return [...messages].every(({ topic }) => topic.startsWith('mesh/')) ? undefined : this.#opened.caughtUp();
+    const [setting] = this.#opened.state.docs(METRIC_COLLECTION);
+    if (this.#hasCaughtUp && setting === undefined && [...messages].every(({ topic }) => topic.startsWith('mesh/')))
+      return undefined;
+    return this.#opened.caughtUp().then(() => {
+      this.#hasCaughtUp = true;
+    });
   }
 
   /**

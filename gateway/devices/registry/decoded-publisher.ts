@@ -14,7 +14,7 @@ const NO_TIME = TIME_QUALITIES.indexOf('none');
 
 export interface DecodedPublisherOptions {
   clock: Clock;
-  deviceOf: (site: string, device: string) => Pick<DeviceEntry, 'availability' | 'meta'> | undefined;
+  deviceOf: (site: string, device: string) => Pick<DeviceEntry, 'availability' | 'meta' | 'settings'> | undefined;
   /** QoS 0; never throws. */
   publish: (topic: string, payload: string) => void;
 }
@@ -23,6 +23,7 @@ interface Pending {
   readings: number;
   /** NaN if the device sent no timestamp. */
   tsMs: number;
+  isAdjusted: boolean;
   /** The field sets of the readings since the last published message. The values to publish come from the device's live state. */
   shapes: readonly Shape[];
 }
@@ -58,13 +59,14 @@ export class DecodedPublisher {
     const isUntimed = batch.has(index, FLAGS.receiveTimed) && batch.timeQuality[index] === NO_TIME;
     if (!batch.has(index, FLAGS.unheard)) pending.readings++;
     pending.tsMs = isUntimed ? Number.NaN : (batch.tsMs[index] as number);
+    pending.isAdjusted = batch.has(index, FLAGS.adjusted);
     if (!pending.shapes.includes(shape)) pending.shapes = pending.shapes.slice(1 - SHAPES_MAX).concat(shape);
   }
 
   #pendingOf(device: LiveDevice): Pending | undefined {
     const known = this.#pending.get(device);
     if (known !== undefined || this.#pending.size >= PENDING_MAX) return known;
-    const pending = { readings: 0, tsMs: Number.NaN, shapes: [] };
+    const pending = { readings: 0, tsMs: Number.NaN, isAdjusted: false, shapes: [] };
     this.#pending.set(device, pending);
     this.#timer.arm();
     return pending;
@@ -80,7 +82,9 @@ export class DecodedPublisher {
       const entry = deviceOf(site, name);
       if (entry === undefined) continue;
       const { availability, meta } = entry;
-      publish(meshTopic(site, name, 'decoded'), JSON.stringify({ ...messageOf(device, pending), availability, meta }));
+      const settings = pending.isAdjusted ? (entry.settings ?? {}) : undefined;
+      const message = { ...messageOf(device, pending), availability, meta, settings };
+      publish(meshTopic(site, name, 'decoded'), JSON.stringify(message));
     }
     if (this.#pending.size > 0) this.#timer.arm();
   }

@@ -136,6 +136,7 @@ export class Discovery {
         metrics: device.samples(),
         units: known?.units,
         labels: known?.labels,
+        settings: known?.settings,
         hasAvailability: device.availability !== undefined,
         softwareVersion,
       },

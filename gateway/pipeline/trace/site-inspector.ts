@@ -38,6 +38,8 @@ const BROKER_TIMEOUT_MS = 2_000;
 const GATEWAY_TIMEOUT_MS = 2 * BROKER_TIMEOUT_MS + 500;
 const ARM = defineMethod({ name: 'trace.arm', request: inquirySchema, reply: z.null() });
 const UNREAD = defineMethod({ name: 'inputs.unread', request: z.string().nullable(), reply: unreadListSchema });
+/** Gateways of 0.2.0 lack this method. */
+const METRICS = defineMethod({ name: 'metrics.supported', request: z.null(), reply: z.string() });
 const INSPECT = defineMethod({ name: 'trace.inspect', request: inquirySchema, reply: findingsSchema });
 
 /**
@@ -62,6 +64,7 @@ export class SiteInspector {
     this.#rpc = agreement && new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
     this.#rpc?.handle(INSPECT, (inquiry) => this.#findings(inquiry));
     this.#rpc?.handle(UNREAD, async (sampled) => options.unread(sampled ?? undefined));
+    this.#rpc?.handle(METRICS, async () => config.id);
     this.#rpc?.handle(ARM, async (inquiry) => {
       watch.inspect(inquiry);
       return null;
@@ -90,6 +93,12 @@ export class SiteInspector {
     const limit = { deadlineMs: BROKER_TIMEOUT_MS };
     const others = await this.#askPeers((rpc, peer) => rpc.call(peer, UNREAD, sampled ?? null, limit));
     return [this.#options.unread(sampled), ...others];
+  }
+
+  /** The other gateways that do not confirm that they apply metric settings: they are offline, or too old. */
+  async withoutMetricSettings(): Promise<string[]> {
+    const able = await this.#askPeers((rpc, peer) => rpc.call(peer, METRICS, null, { deadlineMs: BROKER_TIMEOUT_MS }));
+    return this.#members.filter((name) => name !== this.#options.config.id && !able.includes(name));
   }
 
   stop(): void {

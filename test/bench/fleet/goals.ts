@@ -26,7 +26,10 @@ export function goalsOf(results: Results, busyPerS: number): OwnFigure[] {
   }
   for (const [load, { serve, lean, ...others }] of Object.entries(results)) {
     if (serve === undefined) continue;
-    const missing = [serve, others['tls'], others['tasmota']].reduce((sum, cost) => sum + (cost?.missing ?? 0), 0);
+    const missing = [serve, others['tls'], others['tasmota'], others['metrics']].reduce(
+      (sum, cost) => sum + (cost?.missing ?? 0),
+      0,
+    );
     figures.push(atMost(`${load}: acknowledged and not stored`, missing, 'readings', 0));
     if (load === 'busy') {
       figures.push(atLeast('busy: stored', serve.storedPerS, 'readings/s', KEEPS_UP_SHARE * busyPerS));
@@ -37,6 +40,10 @@ export function goalsOf(results: Results, busyPerS: number): OwnFigure[] {
         figures.push(atMost(`${load}: CPU, against the lean peer's`, serve.cpuPercent / lean.cpuPercent, 'times', 2));
       figures.push(atMost(`${load}: memory`, serve.memoryMb, 'MB', LIMITS[load].memoryMb));
       figures.push(atMost(`${load}: written for a reading`, serve.diskBytesEach, 'bytes', LIMITS[load].diskBytes));
+    }
+    if (others['metrics']) {
+      const ratio = others['metrics'].cpuUsEach / serve.cpuUsEach;
+      figures.push(atMost(`${load}: CPU for a reading, with metric settings`, ratio, 'times', 1.1));
     }
     for (const variant of ['tls', 'tasmota']) {
       const cost = others[variant];

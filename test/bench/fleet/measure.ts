@@ -18,6 +18,8 @@ export interface Run extends Fleet {
   measureS: number;
   /** Seconds of latency measurement. It runs after the CPU measurement, which its queries would distort. */
   latencyS?: number;
+  /** Runs once the load has started, before the warm-up. */
+  prepare?: (() => Promise<void>) | undefined;
 }
 
 export interface Cost {
@@ -57,6 +59,7 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
     await load.open(side);
     const connectS = rounded((clock.monotonicMs() - openMs) / 1_000, 1);
     load.start();
+    await run.prepare?.();
     await delay(clock, 1_000 * run.warmUpS);
     const first = await counters();
     const memoriesMb: number[] = [];

@@ -12,15 +12,16 @@ interface MetricChartProps {
   /** Where the span ends. Default: now. */
   endMs?: number | undefined;
   unit?: string | undefined;
+  label?: string | undefined;
   value?: number | undefined;
   /** The newest value's timestamp, which lets it be drawn before the store has it. */
   atMs?: number | undefined;
 }
 
-export function MetricChart({ device, metric, spanMs, endMs, unit, value, atMs }: MetricChartProps) {
+export function MetricChart({ device, metric, spanMs, endMs, unit, value, atMs, ...props }: MetricChartProps) {
   const range = endMs === undefined ? { spanMs } : { fromMs: Math.max(0, endMs - spanMs), toMs: endMs + 1 };
   const { data, error } = useHistories([{ device, metric }], range, 300);
-  const { label } = shown(metric, 0);
+  const label = props.label ?? shown(metric, 0).label;
   const format = (each: number): string => withUnit(metric, each, unit);
   const stored = data?.histories[0]?.points ?? [];
   const { fromMs = 0, toMs = 0, bucketMs = 0 } = data ?? {};

@@ -4,11 +4,16 @@ import { useNow } from '../live.ts';
 const SPARK = { width: 110, height: 28, margin: 3 };
 
 /** A metric's value with its label and unit. `unit` is for metrics outside the metric table. */
-export function Value(props: { metric: string; value: number | boolean | string | null; unit?: string | undefined }) {
+export function Value(props: {
+  metric: string;
+  value: number | boolean | string | null;
+  unit?: string | undefined;
+  label?: string | undefined;
+}) {
   const { label, text, symbol } = shown(props.metric, props.value, props.unit);
   return (
     <span class="value" data-metric={props.metric}>
-      <small>{label}</small> <b>{text}</b>
+      <small>{props.label ?? label}</small> <b>{text}</b>
       {symbol !== '' && <small> {symbol}</small>}
     </span>
   );

@@ -69,9 +69,14 @@ test('lets a gateway that connects decode once it has what its peer has', async 
   await owner.save(1);
   a.setPeers(['b'], ['b']);
   b.setPeers(['a'], ['a']);
-  expect(newcomer.ready(batchOn('mesh/v1/home/d/state'))).toBeUndefined();
-  await newcomer.ready(batchOn('zigbee2mqtt/d'));
+  await newcomer.ready(batchOn('mesh/v1/home/d/state'));
   expect(newcomer.get('s', 'unit')).toBe('kPa');
+
+  b.setPeers(['a', 'c'], ['a', 'c']);
+  expect(newcomer.ready(batchOn('mesh/v1/home/d/state'))).toBeUndefined();
+  expect(newcomer.ready(batchOn('zigbee2mqtt/d'))).toBeDefined();
+  b.write({ collection: 'metric', key: 'home/d', leaf: '=offset.level' }, [[0, 1]]);
+  expect(newcomer.ready(batchOn('mesh/v1/home/d/state'))).toBeDefined();
 });
 
 test('limits a scope, and makes room by dropping the history of deleted declarations', async () => {

@@ -12,6 +12,7 @@ import { Inputs } from '../topics/inputs.tsx';
 import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
+import { MetricsCard } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, unitOf, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
@@ -22,6 +23,7 @@ interface Entry extends Pick<DeviceRow, 'units'> {
   metrics: DeviceRow['values'];
   lastSeenMs?: number;
   input?: string;
+  settings?: Record<string, { label?: string }>;
 }
 
 const HOUR_MS = 3_600_000;
@@ -38,7 +40,7 @@ const CHARTS_AT_FIRST = 8;
 export function DevicePage({ site, name }: { site: string; name: string }) {
   const route = deviceRoute(site, name);
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
-  const { data: entry, error } = useApi<Entry>(`/api/gateway${route}`);
+  const { data: entry, error, reload } = useApi<Entry>(`/api/gateway${route}`);
   const isOperator = useIsOperator();
   if (row === undefined && entry === undefined) {
     return (
@@ -59,7 +61,11 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   }
   const values = { ...entry?.metrics, ...row?.values };
   const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
-  const units = { ...entry?.units, ...row?.units };
+  // The entry is reloaded after a change to the metric settings, whereas the row follows with the next reading.
+  const units = { ...row?.units, ...entry?.units };
+  const labels = Object.fromEntries(
+    Object.entries(entry?.settings ?? {}).flatMap(([metric, { label }]) => (label ? [[metric, label]] : [])),
+  );
   return (
     <Page
       title={row?.name ?? name}
@@ -77,11 +83,12 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
             ]}
           />
-          {Object.keys(values).length > 0 && <Values values={values} units={units} />}
+          {Object.keys(values).length > 0 && <Values values={values} units={units} labels={labels} />}
         </div>
       </Card>
       <Inputs account={name} />
-      <History name={name} row={row} values={values} units={units} />
+      <History name={name} row={row} values={values} units={units} labels={labels} />
+      <MetricsCard route={route} name={name} onSaved={reload} />
       <Rejections route={route} refreshMs={10_000} />
       <div class="columns">
         <ShadowCard route={route} />
@@ -96,7 +103,8 @@ function History({
   row,
   values,
   units,
-}: { name: string; row: DeviceRow | undefined } & Pick<DeviceRow, 'values' | 'units'>) {
+  labels,
+}: { name: string; row: DeviceRow | undefined } & Pick<DeviceRow, 'values' | 'units' | 'labels'>) {
   const endMs = row?.importedUntilMs;
   const [spanMs = SPANS[endMs === undefined ? 0 : 2][0], setSpanMs] = useState<number>();
   const [isAll, setIsAll] = useState(false);
@@ -134,6 +142,7 @@ function History({
               spanMs={spanMs}
               endMs={endMs}
               unit={unitOf(units, metric)}
+              label={unitOf(labels, metric)}
               value={values[metric] === null ? undefined : Number(values[metric])}
               atMs={timeOf(metric)}
             />

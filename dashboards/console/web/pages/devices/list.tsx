@@ -88,7 +88,9 @@ export function DeviceList() {
             {
               label: 'Latest values',
               class: 'wide',
-              cell: ({ values, units }) => <Values values={values} units={units} max={VALUES_MAX} />,
+              cell: ({ values, units, labels }) => (
+                <Values values={values} units={units} labels={labels} max={VALUES_MAX} />
+              ),
             },
             { label: 'Trend', class: 'no-phone', cell: ({ spark }) => spark && <Spark values={spark.values} /> },
             {

@@ -12,13 +12,14 @@ export function StateBadge({ row: { state, lastSeenMs, importedUntilMs } }: { ro
 export function Values({
   values,
   units,
+  labels,
   max = Number.POSITIVE_INFINITY,
-}: Pick<DeviceRow, 'values'> & { units: DeviceRow['units'] | undefined; max?: number }) {
+}: Pick<DeviceRow, 'values'> & { units: DeviceRow['units'] | undefined; labels?: DeviceRow['labels']; max?: number }) {
   const entries = Object.entries(values);
   return (
     <div class="values">
       {entries.slice(0, max).map(([metric, value]) => (
-        <Value key={metric} metric={metric} value={value} unit={unitOf(units, metric)} />
+        <Value key={metric} metric={metric} value={value} unit={unitOf(units, metric)} label={unitOf(labels, metric)} />
       ))}
       {entries.length > max && <span class="hint">+{entries.length - max} more</span>}
     </div>

@@ -6,7 +6,7 @@ import { useResource } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { jsonObjectOf, patchBetween } from './json-object.ts';
 
-type Shadow = Pick<ShadowDocument, 'state' | 'version' | 'waiting' | 'conflicts'>;
+type Shadow = Pick<ShadowDocument, 'state' | 'version' | 'waiting' | 'conflicts' | 'warning'>;
 
 const REFRESH_MS = 5_000;
 
@@ -26,6 +26,11 @@ export function ShadowCard({ route }: { route: string }) {
   return (
     <Card title="Shadow" id="shadow" actions={edit}>
       <Loaded resource={shadow}>{(data) => <Settings shadow={data} />}</Loaded>
+      {shadow.data?.warning && (
+        <p class="card-body" role="status">
+          {shadow.data.warning}
+        </p>
+      )}
       {editing && (
         <EditDialog route={route} shadow={editing} onSaved={shadow.reload} onClose={() => setEditing(undefined)} />
       )}

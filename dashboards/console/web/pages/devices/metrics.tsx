@@ -1,0 +1,128 @@
+import { useState } from 'preact/hooks';
+import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
+import { ApiError, gateway, queryString } from '../../api.ts';
+import { Card, FormDialog, Loaded, Table, TextField, Time } from '../../components/index.ts';
+import { count } from '../../format.ts';
+import { useResource } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+
+const REFRESH_MS = 5_000;
+const PAGE_SIZE = 25;
+const FIELDS = [
+  ['label', 'Label', undefined],
+  ['scale', 'Scale', 'The value is raw × scale + offset.'],
+  ['offset', 'Offset', 'For a sensor that reads 0.7 too high, enter -0.7.'],
+  ['min', 'Minimum', 'A corrected value below the minimum or above the maximum is unavailable.'],
+  ['max', 'Maximum', undefined],
+  ['unit', 'Unit', undefined],
+] as const;
+type Option = (typeof FIELDS)[number][0];
+
+export function MetricsCard({ route, name, onSaved }: { route: string; name: string; onSaved: () => void }) {
+  const load = (signal: AbortSignal): Promise<MetricView[]> =>
+    gateway<MetricView[]>(`/device-metrics${queryString({ device: name })}`, { signal }).catch((error: unknown) => {
+      if (error instanceof ApiError && error.code === 'ACCOUNT_NOT_FOUND') return [];
+      throw error;
+    });
+  const metrics = useResource(route, load, REFRESH_MS);
+  const [editing, setEditing] = useState<MetricView>();
+  const [warnings, setWarnings] = useState<string[]>([]);
+  const isOperator = useIsOperator();
+  const saved = (changed: MetricChanged): void => {
+    setWarnings(changed.warnings);
+    metrics.reload();
+    onSaved();
+  };
+  if (metrics.data?.length === 0) return null;
+  return (
+    <Card title="Metrics" id="metrics">
+      {warnings.length > 0 && (
+        <p class="card-body" role="status">
+          {warnings.join(' ')}
+        </p>
+      )}
+      <Loaded resource={metrics}>
+        {(rows) => (
+          <Table
+            label="Metrics"
+            rows={rows}
+            rowKey={({ metric }) => metric}
+            pageSize={PAGE_SIZE}
+            columns={[
+              { label: 'Metric', cell: ({ metric }) => metric },
+              { label: 'Value', cell: ({ value, unit = '' }) => (value === null ? 'unavailable' : `${value} ${unit}`) },
+              { label: 'Raw value', cell: ({ raw }) => String(raw ?? '–') },
+              { label: 'Settings', class: 'wide', cell: (view) => settingsText(view) || '–' },
+              {
+                label: 'Since',
+                cell: (view) => (settingsText(view) && view.sinceMs ? <Time atMs={view.sinceMs} /> : '–'),
+              },
+              { label: 'Out of range', class: 'num', cell: ({ outOfRange }) => count(outOfRange) },
+              isOperator && {
+                label: 'Actions',
+                class: 'row-actions',
+                cell: (view) => (
+                  <button
+                    type="button"
+                    class="quiet"
+                    aria-label={`Adjust ${view.metric}`}
+                    onClick={() => setEditing(view)}
+                  >
+                    Adjust
+                  </button>
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+      {editing && <AdjustDialog route={route} view={editing} onSaved={saved} onClose={() => setEditing(undefined)} />}
+    </Card>
+  );
+}
+
+function settingsText({ settings }: MetricView): string {
+  return Object.entries(settings)
+    .map(([option, value]) => `${option} ${JSON.stringify(value)}`)
+    .join(', ');
+}
+
+function AdjustDialog(props: {
+  route: string;
+  view: MetricView;
+  onSaved: (changed: MetricChanged) => void;
+  onClose: () => void;
+}) {
+  const { metric, value, unit, settings } = props.view;
+  const [edited, setEdited] = useState<Partial<Record<Option, string>>>({});
+  const isShown = (option: Option): boolean => {
+    if (option === 'label' || settings[option] !== undefined) return true;
+    return typeof (value ?? 0) === 'number' && (option === 'unit' ? unit : settings.formula) === undefined;
+  };
+  const save = async (): Promise<void> => {
+    // Sends only the edited options, so that a concurrent change to another one is kept.
+    const changes = FIELDS.flatMap(([option, label]): [Option, string | number | null][] => {
+      const text = edited[option]?.trim();
+      if (text === undefined) return [];
+      if (text === '' || option === 'label' || option === 'unit') return [[option, text || null]];
+      if (!Number.isFinite(Number(text))) throw new Error(`${label} must be a number, such as -0.7.`);
+      return [[option, Number(text)]];
+    });
+    if (changes.length > 0)
+      props.onSaved(await gateway(`${props.route}/metrics`, { body: { metric, ...Object.fromEntries(changes) } }));
+  };
+  return (
+    <FormDialog title={`Adjust ${metric}`} submitLabel="Save" onSubmit={save} onClose={props.onClose}>
+      <p class="hint">Changes apply from the next reading. Empty a field to remove its setting.</p>
+      {FIELDS.filter(([option]) => isShown(option)).map(([option, label, hint]) => (
+        <TextField
+          key={option}
+          label={label}
+          hint={hint}
+          value={edited[option] ?? String(settings[option] ?? '')}
+          onInput={(text) => setEdited((old) => ({ ...old, [option]: text }))}
+        />
+      ))}
+    </FormDialog>
+  );
+}

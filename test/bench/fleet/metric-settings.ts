@@ -1,0 +1,25 @@
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { type Endpoints, SITE } from '../../../core/local-mesh/index.ts';
+import { METRIC_SETTINGS, type MetricView } from '../../../core/operations/metrics.ts';
+import { eventually } from '../../support/eventually.ts';
+
+const CALIBRATIONS = 1_000;
+const AT_ONCE = 25;
+
+/** Calibrates and limits the temperature of up to 1,000 devices, once that many have reported. */
+export async function setMetrics(endpoints: Endpoints, deviceCount: number): Promise<void> {
+  const count = Math.min(deviceCount, CALIBRATIONS);
+  const views = await eventually(async (): Promise<MetricView[]> => {
+    const all = await callGateways(endpoints, METRIC_SETTINGS.list, { query: {} });
+    const found = all.filter(({ metric }) => metric === 'temperature');
+    if (found.length < count) throw new Error(`Only ${found.length} devices have reported.`);
+    return found.slice(0, count);
+  }, 60_000);
+  for (let from = 0; from < count; from += AT_ONCE) {
+    const changes = views.slice(from, from + AT_ONCE).map(({ device, metric }) => {
+      const body = { metric, offset: -0.7, min: -50, max: 80 };
+      return callGateways(endpoints, METRIC_SETTINGS.set, { params: { site: SITE, device }, body });
+    });
+    await Promise.all(changes);
+  }
+}

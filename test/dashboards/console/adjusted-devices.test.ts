@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import type { Reading } from '../../../core/protocol/index.ts';
+import { DeviceTable } from '../../../dashboards/console/model/devices.ts';
+
+test('shows a device with metric settings as the gateway republishes it, not as it sent its readings', () => {
+  const devices = new DeviceTable();
+  const now = { wallMs: 1, monotonicMs: 1 };
+  const settings = { level: { scale: 0.1, unit: 'cm', label: 'Tank' } };
+  devices.decoded('d', { readings: 1, values: { level: 12.3 }, settings }, now);
+  devices.reading('d', { metrics: { level: 123 } } as unknown as Reading, now);
+  expect(devices.row('d', now)).toMatchObject({
+    readings: 1,
+    values: { level: 12.3 },
+    units: { level: 'cm' },
+    labels: { level: 'Tank' },
+  });
+});
