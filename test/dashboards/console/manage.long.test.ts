@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import mqtt, { type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { queryStore } from '../../../cli/clients/store-query.ts';
 import {
   consoleCredentials,
   DELEGATION_HEADER,
@@ -213,6 +214,35 @@ describe('devices', () => {
       { by: 'ada' },
       { by: 'ada' },
     ]);
+  });
+});
+
+describe('metric settings', () => {
+  it('correct the next reading, in the store and in the console, and are audited', async () => {
+    const client = await connect(mesh.endpoints);
+    const publish = (temperature: number) =>
+      client.publishAsync('mesh/v1/home/cold-room/state', JSON.stringify({ temperature }), { qos: 1 });
+    const views = async () => (await bob.send('GET', '/api/gateway/device-metrics?device=cold-room')).body;
+    await publish(21.7);
+    await expect.poll(views, POLL).toMatchObject([{ value: 21.7 }]);
+    await cli('metric', 'set', 'cold-room', 'temperature', '--offset', '-0.7');
+    const range = { metric: 'temperature', min: -50 };
+    expect((await bob.send('POST', `${DEVICES}/cold-room/metrics`, range)).status).toBe(403);
+    await ada.send('POST', `${DEVICES}/cold-room/metrics`, range);
+    await publish(-127);
+    await publish(22.7);
+    const settings = { offset: -0.7, min: -50 };
+    await expect.poll(views, POLL).toMatchObject([{ value: 22, raw: 22.7, outOfRange: 1, settings }]);
+    await expect.poll(async () => (await listed('cold-room')).values, POLL).toEqual({ temperature: 22 });
+    const query = `SELECT "temperature", "temperature~raw" FROM "reading" WHERE "device" = 'cold-room'`;
+    const stored = async () => (await queryStore(mesh.endpoints, query))[0]?.values.map((row) => row.slice(1));
+    await expect.poll(stored, POLL).toEqual([
+      [21.7, null],
+      [null, -127],
+      [22, 22.7],
+    ]);
+    expect(await audited('metric.set')).toMatchObject([{ offset: -0.7 }, { min: -50, by: 'ada' }]);
+    expect((await cli('metric', 'clear', 'cold-room', 'temperature', '--min')).settings).toEqual({ offset: -0.7 });
   });
 });
 
