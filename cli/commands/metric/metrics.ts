@@ -8,8 +8,8 @@ import {
   type MetricView,
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
+import { METRIC_OPTIONS } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { settingText } from '../../views/metric-setting.ts';
 import { SETTABLE } from './settable.ts';
 
 interface Options extends Record<string, unknown> {
@@ -44,7 +44,7 @@ async function change(device: string, body: SetRequest, options: Options): Promi
 
 export function printChanged(changed: MetricChanged, { json }: { json: boolean }): number {
   const { device, metric, warnings } = changed;
-  const text = `${metric} of ${device} has ${settingText(changed.settings) || 'no settings'}, from its next reading on.`;
+  const text = `${metric} of ${device} has ${settingsText(changed) || 'no settings'}, from its next reading on.`;
   process.stdout.write(`${json ? JSON.stringify(changed) : oneLine(text, 2_000)}\n`);
   for (const warning of json ? [] : warnings) process.stderr.write(`Warning: ${warning}\n`);
   return EXIT.ok;
@@ -52,7 +52,7 @@ export function printChanged(changed: MetricChanged, { json }: { json: boolean }
 
 function rowOf(view: MetricView): string[] {
   const { device, metric, value, raw, unit, outOfRange, sinceMs } = view;
-  const settings = settingText(view.settings);
+  const settings = settingsText(view);
   return [
     device,
     metric,
@@ -62,4 +62,9 @@ function rowOf(view: MetricView): string[] {
     settings === '' || sinceMs === undefined ? '-' : `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
     settings || '-',
   ];
+}
+
+function settingsText({ settings }: MetricView): string {
+  const set = METRIC_OPTIONS.filter((option) => settings[option] !== undefined);
+  return set.map((option) => `${option} ${JSON.stringify(settings[option])}`).join(', ');
 }
