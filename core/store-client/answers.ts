@@ -3,6 +3,7 @@ import { z } from 'zod';
 export const storeCountSchema = z.object({
   points: z.number(),
   numbered: z.number(),
+  deleted: z.object({ points: z.number(), numbered: z.number() }).optional(),
   /** Whether the store's retention may have deleted some readings, in which case a low count does not prove a loss. */
   mayHaveExpired: z.boolean(),
   mayCountTwice: z.literal(true).optional(),

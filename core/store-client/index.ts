@@ -22,7 +22,7 @@ export {
   unreachableAt,
 } from './http-client.ts';
 export { type ImportedDevice, importedDevices } from './imported-devices.ts';
-export { policyDurationMs } from './influxql-reader.ts';
+export { COUNT_DELETED, policyDurationMs } from './influxql-reader.ts';
 export { type LocalRequest, type LocalResponse, LocalStore, localStoreAt } from './local-store.ts';
 export { MetricsQlReader } from './metricsql-reader.ts';
 export { PLACED_BY, Placement, partOf, type StoreGroupConfig, storeGroupSchema } from './placement.ts';

@@ -17,6 +17,9 @@ import {
 } from './reader.ts';
 import { type StoreDeps, withoutLogin } from './target.ts';
 
+/** The number of readings that were deleted on purpose, with a sequence number and in all. */
+export const COUNT_DELETED = `SELECT sum("numbered"), sum("readings") FROM "${MEASUREMENTS.deletion}"`;
+
 const UNIT_MS: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000 };
 const bucketsSchema = z.object({
   buckets: z.array(z.object({ retentionRules: z.array(z.object({ everySeconds: z.number() })) })),
@@ -62,7 +65,9 @@ export class InfluxQlReader implements EngineReader {
   /** Counts the field `tq`, which every reading has, and `seq`, which only numbered ones have. */
   async countReadings(): Promise<ReadingCount> {
     const [series] = await this.query(`SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"`);
-    return { numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) };
+    const counts = { numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) };
+    const [, numbered, points] = (hasPolicies(this.#target) && (await this.#numbers(COUNT_DELETED))[0]) || [];
+    return points === undefined ? counts : { ...counts, deleted: { points, numbered: numbered ?? 0 } };
   }
 
   async retentionMs(): Promise<number | undefined> {

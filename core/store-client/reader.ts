@@ -26,6 +26,8 @@ export interface ReadingCount {
   /** All readings, and those with a sequence number. */
   points: number;
   numbered: number;
+  /** The same for the readings that were deleted on purpose; absent if there are none. */
+  deleted?: { points: number; numbered: number };
   /** The oldest reading's timestamp, for a store whose retention is always on. */
   oldestMs?: number | undefined;
   /** A reading that was written twice may have been counted twice. */

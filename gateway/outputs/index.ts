@@ -15,8 +15,9 @@ export {
   repairSide,
   rollupMembers,
 } from './create.ts';
+export { EmbeddedStoreClient } from './embedded-client/store.ts';
 export { type Policy, readPolicies, settlePolicy } from './policies.ts';
-export { type RepairCounts, type RepairSide, repair } from './repair/index.ts';
+export { type ExactSeries, pointsOf, type RepairCounts, type RepairSide, repair } from './repair/index.ts';
 export { repairPairs, type StorePair } from './repair-pairs.ts';
 export type {
   FencedStore,

@@ -2,6 +2,7 @@ import { existsSync, statSync } from 'node:fs';
 import { release } from '../../core/bytes/index.ts';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import type { EraseRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -9,6 +10,7 @@ import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';
 import type { Compactor } from './compactor.ts';
 import type { Damage } from './damage/index.ts';
+import { planErasure } from './erasure.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import type { IngestResult } from './ingest/index.ts';
@@ -135,6 +137,14 @@ export class ColumnarEngine implements Engine {
     const range = { fromNs: String(fromNs), toNs: String(toNs) };
     const keys = series.map(({ key }) => key);
     await this.#change({ type: 'deleteRange', database, measurement, keys, ...range });
+  }
+
+  async erase(request: EraseRequest): Promise<number | undefined> {
+    while (this.#compactor.isFull) await this.#compactor.room();
+    const database = this.database(request.database);
+    const { change, nextMs } = database === undefined ? {} : planErasure(database, request);
+    if (change !== undefined) await this.#change(change);
+    return nextMs;
   }
 
   async write(request: WriteRequest): Promise<WriteOutcome> {

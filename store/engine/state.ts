@@ -148,8 +148,13 @@ export class StoreState {
       }
       case 'deleteRange': {
         const range = { keys: change.keys, fromNs: BigInt(change.fromNs), toNs: BigInt(change.toNs) };
+        // Freezes first, so that no flush holds one of the tombstones without the rewritten points.
+        if (change.rewrite !== undefined && this.points.active.tables.size > 0) this.freeze();
         this.#deleteRollups(database, change.measurement, range);
         for (const measurement of measurementsOf(database, change.measurement)) this.#deleteRange(measurement, range);
+        for (const { policy, lines } of change.rewrite ?? []) {
+          this.replay({ database: database.name, policy, body: Buffer.from(lines), stampUnitNs: 1n }, 0);
+        }
         break;
       }
     }

@@ -1,3 +1,4 @@
+import type { EraseRequest } from '../../core/history/index.ts';
 import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
@@ -219,6 +220,8 @@ export interface Engine {
     fromNs: bigint,
     toNs: bigint,
   ): Promise<void>;
+  /** Does one step of a deletion of single values from this store's own data. Resolves with where to continue, unless it is done. */
+  erase(request: EraseRequest): Promise<number | undefined>;
   write(request: WriteRequest): Promise<WriteOutcome>;
   /** Removes expired files and returns the number of points removed. Queries hide expired points even before that. */
   expire(): Promise<number>;

@@ -1,4 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import type { EraseRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../core/store-client/index.ts';
 import {
@@ -103,6 +104,10 @@ export class GroupEngine implements Engine {
 
   write(request: WriteRequest): Promise<WriteOutcome> {
     return this.#fanOut.write(request);
+  }
+
+  erase(request: EraseRequest): Promise<number | undefined> {
+    return this.#own.erase(request);
   }
 
   expire(): Promise<number> {

@@ -5,6 +5,7 @@ type Source = Select['sources'][number];
 
 /** Whether a statement may need a measurement's series. Matches by name only, ignoring database and policy. */
 export function isWanted(statement: Statement, measurement: string): boolean {
+  if (statement.type === 'dropMeasurement') return statement.name === measurement;
   if (!('sources' in statement)) return false;
   // SHOW and DELETE without FROM cover every measurement.
   return statement.sources.length === 0 || statement.sources.some((source) => names(source, measurement));

@@ -1,9 +1,11 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DEFAULT_POLICY } from '../engine/index.ts';
 import { showGrants, showQueries, showUsers } from './administration.ts';
 import type { PolicyOptions, Statement } from './ast.ts';
 import { showCardinality } from './cardinality.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
+import { countDeleted } from './count-deleted.ts';
 import { selectInto } from './into.ts';
 import { removePoints } from './remove.ts';
 import type { StatementResult } from './result.ts';
@@ -74,9 +76,11 @@ async function change(statement: Change, context: QueryContext): Promise<void> {
     case 'dropDatabase':
       await engine.dropDatabase(statement.name);
       break;
-    case 'dropMeasurement':
-      await engine.dropMeasurement(databaseOf(context, undefined).name, statement.name);
+    case 'dropMeasurement': {
+      const drop = (): Promise<void> => engine.dropMeasurement(databaseOf(context, undefined).name, statement.name);
+      await (statement.name === MEASUREMENTS.reading ? countDeleted(undefined, context, drop) : drop());
       break;
+    }
     case 'delete':
     case 'dropSeries':
       await removePoints(statement, context);

@@ -1,6 +1,8 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { Expr, MeasurementSource } from './ast.ts';
 import { databaseOf, type QueryContext } from './context.ts';
+import { countDeleted } from './count-deleted.ts';
 import { refsOf } from './expression.ts';
 import { splitTime, TIME_MAX_NS, TIME_MIN_NS } from './plan/index.ts';
 import { seriesByMeasurement } from './show.ts';
@@ -13,6 +15,14 @@ interface Removal {
 
 /** DELETE, with an optional time range, and DROP SERIES. Both cover every policy of the request's database. */
 export async function removePoints(statement: Removal, context: QueryContext): Promise<void> {
+  const hasReadings = seriesByMeasurement(statement, context, databaseOf(context, undefined).defaultPolicy).some(
+    ({ measurement }) => measurement.name === MEASUREMENTS.reading,
+  );
+  const run = (): Promise<void> => remove(statement, context);
+  await (hasReadings ? countDeleted(statement.where, context, run) : run());
+}
+
+async function remove(statement: Removal, context: QueryContext): Promise<void> {
   const { engine, nowNs } = context;
   const database = databaseOf(context, undefined);
   const { fromNs, toNs, rest } = splitTime(statement.where, nowNs);
@@ -23,6 +33,12 @@ export async function removePoints(statement: Removal, context: QueryContext): P
   const names = new Set(refsOf(rest).map(({ name }) => name));
   for (const policy of database.policies) {
     for (const { measurement, series } of seriesByMeasurement(statement, context, policy)) {
+      // The counts of earlier deletions go only when they are named, or those would show as losses.
+      if (
+        measurement.name === MEASUREMENTS.deletion &&
+        !statement.sources.some(({ match }) => match === measurement.name)
+      )
+        continue;
       if ([...names].some((name) => measurement.fields.has(name))) {
         throw new LatticeError('QUERY_SYNTAX', 'fields not supported in WHERE clause during deletion');
       }

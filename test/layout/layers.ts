@@ -13,7 +13,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['encryption', 'net'],
     ['tls'],
     ['accounts', 'gateway-client', 'store-client'],
-    ['device', 'line-protocol'],
+    ['device', 'history', 'line-protocol'],
     ['inputs'],
     ['local-mesh', 'trace'],
     ['operations'],

@@ -18,7 +18,7 @@ import {
   meshFilter,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
-import type { Series } from '../../../core/store-client/index.ts';
+import { COUNT_DELETED, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
@@ -56,6 +56,8 @@ export interface MeshStatus {
   storeCount?: number | undefined;
   /** All readings in the store, with or without a sequence number. */
   storePoints?: number;
+  /** Readings that were deleted on purpose: all, and those with a sequence number. Absent if there are none. */
+  storeDeleted?: { points: number; numbered: number };
   /** How many of `storeLacks` an operator has acknowledged. */
   storeLacksAcknowledged?: number;
   /** Readings that the gateways wrote but the store lacks. */
@@ -119,7 +121,13 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
 
 type StoreAnswer = Pick<
   MeshStatus,
-  'storePoints' | 'storeLacksAcknowledged' | 'storeCount' | 'storeLetsGo' | 'storeMayCountTwice' | 'storeError'
+  | 'storeDeleted'
+  | 'storePoints'
+  | 'storeLacksAcknowledged'
+  | 'storeCount'
+  | 'storeLetsGo'
+  | 'storeMayCountTwice'
+  | 'storeError'
 >;
 
 /** Compares the store's count with the readings written, allowing for retention. */
@@ -128,7 +136,11 @@ export function withStore(parts: MeshStatus, store: StoreAnswer): MeshStatus {
   const { stored, unnumbered } = parts.account;
   const { stored: counted = 0, overwritten = 0 } = parts.delivery?.counts ?? {};
   const points = counted - (parts.delivery?.storedRetries ?? 0);
-  const shortfall = Math.max(stored - unnumbered - store.storeCount, points - (store.storePoints ?? points));
+  const deleted = store.storeDeleted ?? { points: 0, numbered: 0 };
+  const shortfall = Math.max(
+    stored - unnumbered - store.storeCount - deleted.numbered,
+    points - (store.storePoints ?? points) - deleted.points,
+  );
   const storeLacks = store.storeLetsGo ? 0 : Math.max(0, shortfall - overwritten);
   return { ...parts, ...store, storeLacks, closed: parts.closed && storeLacks <= (store.storeLacksAcknowledged ?? 0) };
 }
@@ -204,7 +216,10 @@ async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
     ]);
     const storeCount = Number(series[0]?.values[0]?.[1] ?? 0);
     const storePoints = Number(series[0]?.values[0]?.[2] ?? 0);
-    return { storeCount, storePoints, ...(hasRetention(policies) && { storeLetsGo: true }) };
+    // Asked after the count, so that a deletion in between does not show as a loss.
+    const [, numbered, points] = (await queryStore(endpoints, COUNT_DELETED))[0]?.values[0] ?? [];
+    const deleted = points ? { storeDeleted: { points: Number(points), numbered: Number(numbered) } } : {};
+    return { storeCount, storePoints, ...deleted, ...(hasRetention(policies) && { storeLetsGo: true }) };
   } catch (error) {
     return { storeError: messageOf(error) };
   }
@@ -218,6 +233,7 @@ async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promis
     return {
       storeCount: answer.numbered,
       storePoints: answer.points,
+      ...(answer.deleted && { storeDeleted: answer.deleted }),
       ...(answer.mayHaveExpired && { storeLetsGo: true }),
       ...(answer.mayCountTwice && { storeMayCountTwice: true }),
     };
@@ -305,6 +321,7 @@ function storeLines(mesh: MeshStatus): string[] {
   const advice = storeLacks > storeLacksAcknowledged ? lackOf(mesh) : 'acknowledged';
   return [
     `Store    ${count(storePoints)} readings${where}${mesh.storeLetsGo ? '; retention applies' : ''}`,
+    ...(mesh.storeDeleted ? [`Store    ${count(mesh.storeDeleted.points)} readings were deleted on purpose`] : []),
     ...(mesh.storeMayCountTwice
       ? ['Store    may count resent readings twice; run it with -dedup.minScrapeInterval=1ms']
       : []),

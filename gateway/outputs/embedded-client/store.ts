@@ -1,5 +1,6 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { ERASE_PATH, type EraseRequest, type EraseResponse, eraseResponseSchema } from '../../../core/history/index.ts';
 import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
 import {
   type Answer,
@@ -113,6 +114,15 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
       if (response === undefined || 'minutes' in response) return response;
       if ('error' in response) throw new LatticeError('STORE_REJECTED', `${this.name}: ${response.error}`);
     }
+  }
+
+  async erase(request: Omit<EraseRequest, 'database'>, signal?: AbortSignal): Promise<EraseResponse> {
+    const body = JSON.stringify({ ...request, database: this.database });
+    const answer = await this.#http.send({ method: 'POST', path: ERASE_PATH, body }, signal);
+    const response = answer.status === 200 ? tryParseJson(answer.body, eraseResponseSchema) : undefined;
+    if (response !== undefined) return response;
+    const fault = answer.status === 404 ? 'must be upgraded first' : `returned HTTP ${answer.status}`;
+    throw new LatticeError('STORE_UNREACHABLE', `${this.name} ${fault}.`);
   }
 
   noteComplete(signal?: AbortSignal): Promise<void> {

@@ -1,2 +1,2 @@
-export { type RepairCounts, type RepairOptions, repair } from './repair.ts';
+export { pointsOf, type RepairCounts, type RepairOptions, repair } from './repair.ts';
 export type { ExactSeries, RepairSide, RepairWriteOptions } from './side.ts';

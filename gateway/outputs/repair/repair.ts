@@ -224,7 +224,7 @@ function joined(hours: ReadonlyMap<number, Lack>): (Lack & { fromMs: number; toM
   return stretches;
 }
 
-function pointsOf({ measurement, fields }: RepairPlace, { tags, columns, rows }: ExactSeries): Point[] {
+export function pointsOf({ measurement, fields }: RepairPlace, { tags, columns, rows }: ExactSeries): Point[] {
   const types = new Map(fields.map(({ name, type }) => [name, type]));
   const present = Object.fromEntries(Object.entries(tags).filter(([, value]) => value !== ''));
   return rows.map(({ timeNs, values }) => {

@@ -16,7 +16,16 @@ export type Change =
   | { type: 'dropExpired'; database: string; policy: string; measurement: string; keys: string[] }
   /** The backlog remaining after a rollup run. */
   | { type: 'rolledUp'; database: string; backlog: StoredBacklog }
-  | { type: 'deleteRange'; database: string; measurement: string; keys: string[]; fromNs: string; toNs: string };
+  | {
+      type: 'deleteRange';
+      database: string;
+      measurement: string;
+      keys: string[];
+      fromNs: string;
+      toNs: string;
+      /** Line protocol to write after the delete. It is in the same record, so that a crash cannot separate them. */
+      rewrite?: { policy?: string; lines: string }[];
+    };
 
 export type JournalRecord =
   | { type: 'write'; nowMs: number; request: WriteRequest }

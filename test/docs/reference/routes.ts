@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { eraseRequestSchema } from '../../../core/history/index.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
@@ -110,6 +111,7 @@ const STORE: Api = {
       'Roll up changed readings, and report the time for retention.',
       rollupRequestSchema,
     ),
+    'POST /store/erase': internal("Delete a part of a device's readings from this store.", eraseRequestSchema),
     'POST /store/group/schema': internal("Get this member's databases and retention policies."),
     'POST /store/group/series': internal('List its series.', group.placeSchema),
     'POST /store/group/columns': internal('Read its raw points.', group.columnsSchema),

@@ -106,8 +106,9 @@ describe('a store in the same process', () => {
     const remote = await started(startEmbedded(settings));
     const [byRows, byLines] = [clientOf(local.url), clientOf(remote.url)];
     const settled = <T>(work: Promise<T>) => work.catch((error: Error) => error.message.replace(/127[\d.:]+/, ''));
+    // Leaves out the counts of deletions, which have each store's own time.
     const contentsOf = (client: EmbeddedStoreClient) =>
-      Promise.all(['', '"1m".', '"1h".'].map((policy) => settled(client.readExact(`SELECT * FROM ${policy}/./`))));
+      Promise.all(['', '"1m".', '"1h".'].map((policy) => settled(client.readExact(`SELECT * FROM ${policy}/^[^d]/`))));
     const countersOf = async ({ url }: TestServer) => {
       const { series, pointsWritten, pointsDropped, pointsQuarantined } = (await (
         await fetch(`${url}/health`)

@@ -35,6 +35,9 @@ describe('reconciliation with the store', () => {
 
   it('does not balance when the store lacks some or is down', () => {
     expect(withStore(parts, { storeCount: 40 })).toMatchObject({ closed: false, storeLacks: 60 });
+    const deleted = (numbered: number) => ({ storeCount: 40, storeDeleted: { points: numbered, numbered } });
+    expect(withStore(parts, deleted(60))).toMatchObject({ closed: true, storeLacks: 0 });
+    expect(withStore(parts, deleted(59))).toMatchObject({ closed: false, storeLacks: 1 });
     expect(withStore(parts, { storeError: 'away' })).toMatchObject({ closed: false, storeError: 'away' });
   });
 });
