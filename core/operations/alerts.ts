@@ -19,6 +19,11 @@ export const ALERTS = {
     audit: 'alert.add',
     body: rules.alertRuleRequestSchema,
   }),
+  edit: operation('POST /alerts/rules/:name', "Change some of an alert rule's settings.", {
+    ...ofRule,
+    audit: 'alert.edit',
+    body: rules.alertRuleChangeSchema,
+  }),
   remove: operation('DELETE /alerts/rules/:name', 'Remove an alert rule.', {
     ...ofRule,
     audit: 'alert.remove',

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { serviceOf, WEBHOOK_FORMATS } from '../webhooks/index.ts';
+import { deviceLabelSchema } from './device-labels.ts';
 
 const DAY_MS = 86_400_000;
 export const ALERT_RULES_MAX = 2_000;
@@ -9,7 +10,7 @@ export const ALERT_TOPIC_PREFIX = 'lattice/alerts/';
 
 /** One example of each kind of condition, for help texts and forms. */
 export const ALERT_CONDITIONS = [
-  { when: 'temperature > -15', meaning: 'a metric crosses a threshold (>, >=, <, <=, ==, !=)' },
+  { when: 'any temperature < 2', meaning: 'a quantity or a metric crosses a threshold (>, >=, <, <=, ==, !=)' },
   { when: 'silent', meaning: 'a device sends no readings' },
   { when: 'anomaly', meaning: "the anomaly detector flags a metric ('anomaly co2' for one metric)" },
   { when: 'node down', meaning: 'a broker or gateway stops reporting' },
@@ -71,12 +72,29 @@ export const alertRuleRequestSchema = z.strictObject({
     .max(30 * DAY_MS, 'must be at most 30 days')
     .optional(),
   device: patternSchema.optional(),
+  /** More patterns. Default, without `device` too: all devices. */
+  devices: z.array(patternSchema).max(50).optional(),
+  exclude: z.array(patternSchema).max(50).optional(),
+  /** Only devices in one of these locations, ignoring case. */
+  locations: z.array(deviceLabelSchema.shape.location.unwrap().min(1)).max(20).optional(),
   /** How far back past the threshold the value must go to recover. The default depends on the metric. */
   hysteresis: z.number().min(0).optional(),
   destinations: z.array(alertDestinationSchema).max(8).default([]),
   replace: z.boolean().default(false),
 });
 export type AlertRuleRequest = z.input<typeof alertRuleRequestSchema>;
+
+/** Absent settings are kept, and `destinations` are added to the rule's. */
+export const alertRuleChangeSchema = alertRuleRequestSchema
+  .omit({ name: true, device: true, replace: true })
+  .partial({ when: true })
+  .extend({
+    /** Null restores the default. */
+    hysteresis: z.number().min(0).nullable().optional(),
+    /** By label. */
+    removeDestinations: z.array(z.string()).max(8).default([]),
+  });
+export type AlertRuleChange = z.input<typeof alertRuleChangeSchema>;
 
 export const alertSilenceRequestSchema = z.strictObject({
   forMs: z
@@ -104,8 +122,14 @@ export const alertRuleSchema = z.object({
   name: z.string(),
   when: z.string(),
   forMs: z.number(),
+  /** The rule's one pattern, or else the three lists below as one text. They are absent in responses from 0.2.0. */
   device: z.string(),
+  devices: z.array(z.string()).optional(),
+  exclude: z.array(z.string()).optional(),
+  locations: z.array(z.string()).optional(),
+  /** 0 if the comparisons have different defaults. */
   hysteresis: z.number(),
+  hasDefaultHysteresis: z.boolean().optional(),
   /** `label` has no secret: a webhook's format and host, or the recipients of an e-mail. */
   destinations: z.array(z.object({ channel: z.enum(['webhook', 'email']), label: z.string() })),
   silences: z.array(alertSilenceSchema),
@@ -116,7 +140,17 @@ export const alertRuleSchema = z.object({
 });
 export type AlertRule = z.infer<typeof alertRuleSchema>;
 
+const aboutMetric = {
+  /** The field that the alert is about, if it is about one. */
+  metric: z.string().optional(),
+  /** The field has stopped arriving, although its device still reports. */
+  isMissing: z.boolean().optional(),
+  /** The alert keeps firing and recovering, which is not notified until it settles. */
+  isFlapping: z.boolean().optional(),
+};
+
 const activeAlertSchema = z.object({
+  ...aboutMetric,
   rule: z.string(),
   /** A device or a node. */
   device: z.string(),
@@ -138,6 +172,7 @@ export const alertEventSchema = z.object({
   state: z.enum(['firing', 'resolved']),
   atMs: z.number(),
   value: z.number().optional(),
+  ...aboutMetric,
   /** How many devices the event is about. */
   count: z.number(),
   /** One line of plain text. */
@@ -156,6 +191,12 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true 
   when: z.string(),
   /** When the condition began to hold. */
   sinceMs: z.number(),
+  /** The device's label and location, and the symbol of the unit of `value`. */
+  label: z.string().optional(),
+  location: z.string().optional(),
+  unit: z.string().optional(),
+  /** Reported after it ended: it lasted from `sinceMs` to `atMs`, and `value` is the peak. */
+  isPast: z.boolean().optional(),
   /** The first 20 affected devices. */
   devices: z.array(z.string()),
 });
@@ -184,6 +225,8 @@ export const alertsStatusSchema = z.object({
   /** For this gateway: state changes waiting for a quorum, and those discarded at a limit since startup. */
   unsent: z.number(),
   discarded: z.number(),
+  /** Why this gateway notifies on its own. */
+  alone: z.string().optional(),
 });
 export type AlertsStatus = z.infer<typeof alertsStatusSchema>;
 

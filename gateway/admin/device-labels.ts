@@ -5,8 +5,8 @@ import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/a
 import type { Coordinator } from '../cluster/coordination/index.ts';
 
 /** The KV key prefix for device labels, with one key for each device of the site. */
-const PREFIX = 'lattice/labels/devices/';
-/** The exclusive end of the PREFIX key range: '0' follows '/' in ASCII. */
+export const LABELS_PREFIX = 'lattice/labels/devices/';
+/** The exclusive end of the LABELS_PREFIX key range: '0' follows '/' in ASCII. */
 const END = 'lattice/labels/devices0';
 /** Written with each change, so that a poll needs to read only this key. */
 const CHANGED_KEY = 'lattice/labels/changed';
@@ -21,9 +21,9 @@ export async function readLabels(
   const revision = (await group.get(CHANGED_KEY))?.modRevision ?? 0;
   if (revision === knownRevision) return { revision };
   const labels: [string, DeviceLabel][] = [];
-  for (let from = PREFIX; ; ) {
+  for (let from = LABELS_PREFIX; ; ) {
     const { keyValues, hasMore } = await group.range({ from, to: END }, { limit: PAGE_KEYS });
-    for (const { key, value } of keyValues) labels.push([key.slice(PREFIX.length), labelIn(value)]);
+    for (const { key, value } of keyValues) labels.push([key.slice(LABELS_PREFIX.length), labelIn(value)]);
     if (!hasMore) return { revision, labels };
     from = `${keyValues.at(-1)?.key}\0`;
   }
@@ -36,7 +36,7 @@ export async function changeLabel(
   change: DeviceLabel,
   { act, details }: Act,
 ): Promise<DeviceLabel> {
-  const key = PREFIX + device;
+  const key = LABELS_PREFIX + device;
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const before = await log.group.get(key);
     const { label, location } = { ...labelIn(before?.value), ...change };
@@ -57,6 +57,6 @@ export async function changeLabel(
   throw new LatticeError('COORDINATION_REJECTED', `Others are changing the label of ${device}; try again.`);
 }
 
-function labelIn(value = '{}'): DeviceLabel {
+export function labelIn(value = '{}'): DeviceLabel {
   return tryParseJson(value, deviceLabelSchema) ?? {};
 }

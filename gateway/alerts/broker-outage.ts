@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { decryptDestinations } from './channels/index.ts';
-import { isSilenced, matches, type Report, type Rule } from './core/index.ts';
+import { isSilenced, type Report, type Rule, selects } from './core/index.ts';
 
 /** After a broker outage, devices get their `silent` rule's duration to report again, but no longer than this. */
 const GRACE_MS_MAX = 900_000;
@@ -21,7 +21,7 @@ export class BrokerOutage {
     const reportedBy = [...rules].filter(
       (rule) =>
         rule.condition.kind === 'node down' &&
-        brokers.some(({ id }) => matches(rule.device, id) && !isSilenced(rule, id, nowMs)),
+        brokers.some(({ id }) => selects(rule.selector, id) && !isSilenced(rule, id, nowMs)),
     );
     this.#last = { atMs: nowMs, reportedBy };
   }

@@ -12,7 +12,16 @@ import type { FleetState } from '../devices/live-state/index.ts';
 import { STEP_SPREAD_MS } from '../devices/registry/index.ts';
 import { BrokerOutage } from './broker-outage.ts';
 import { Committer } from './committer.ts';
-import { CLOCK_STEP_MS, isAboutDevices, type Report, type Rule, type SiteView } from './core/index.ts';
+import {
+  CLOCK_STEP_MS,
+  isAboutDevices,
+  isOld,
+  type Report,
+  type Rule,
+  type SiteView,
+  subjectOf,
+} from './core/index.ts';
+import { Directory, type DirectoryOptions } from './directory.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Evaluator, type NewEvent } from './evaluator.ts';
 import { Fallback, type FallbackOptions } from './fallback.ts';
@@ -42,6 +51,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
     transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
   };
   devices: Pick<FleetState['devices'], 'entries' | 'lastSeen'>;
+  entryOf: DirectoryOptions['entryOf'];
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
@@ -59,6 +69,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
  */
 export class Engine {
   readonly mirror: Mirror;
+  readonly directory: Directory;
   readonly watcher: Watcher;
   readonly reports: Reports;
   readonly targets: Targets;
@@ -110,12 +121,17 @@ export class Engine {
       bootId: randomDigits(random, 1, 16),
       onQueued: () => this.#wake(),
     });
-    this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector });
+    const onMoved = (device: string): void => this.watcher.moved(device);
+    const directory = new Directory({ ...options, group: agreement.coordinator, onMoved, signal: this.signal });
+    const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
+    this.directory = directory;
+    this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector, directory, hasOldPeer });
     this.reports = new Reports(agreement.transport, clock);
     this.#evaluator = new Evaluator({
       site,
       mirror,
       committer,
+      directory,
       stores: stores.length,
       nowMs: () => clock.wallMs(),
       isMine: (rule, device) => this.#isMine(rule, device),
@@ -252,7 +268,7 @@ export class Engine {
   #isMine({ condition }: Rule, device: string): boolean {
     if (!this.isAlone) return true;
     if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
-    const shard = shardOf(this.#options.site, device);
+    const shard = shardOf(this.#options.site, subjectOf(device).device);
     return !this.#peers().some(({ currentShards }) => currentShards.includes(shard));
   }
 
@@ -281,6 +297,7 @@ export class Engine {
       this.#renewTenure();
     }
     this.#writer.forgetApplied();
+    if (this.mirror.rules.size > 0) void this.directory.load();
     // Updates the rule evaluator's time after a rule change, since it needs the current time before it evaluates its first rule.
     if (this.#rulesVersion !== this.mirror.rulesVersion) this.#tick();
     this.#rulesVersion = this.mirror.rulesVersion;
@@ -387,6 +404,6 @@ export class Engine {
     const lostForMs = clock.monotonicMs() - (this.#fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
     const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;
     const alone = this.isAlone ? { cause: this.cause(), downSinceMs } : undefined;
-    return { gateways: this.gateways, reports, seenMs, seenLagMs, isWarm, isCovered, alone };
+    return { gateways: this.gateways, reports, seenMs, seenLagMs, isWarm, isCovered, alone, directory: this.directory };
   }
 }

@@ -7,6 +7,7 @@ import type { Committer } from './committer.ts';
 import {
   endAll,
   isAboutDevices,
+  type Names,
   notificationOf,
   parseCondition,
   type Rule,
@@ -14,6 +15,7 @@ import {
   siteLevels,
   step,
   type Transition,
+  writtenWhen,
 } from './core/index.ts';
 import type { Mirror, RuleState } from './mirror.ts';
 import {
@@ -46,6 +48,7 @@ export interface EvaluatorOptions {
   site: string;
   mirror: Mirror;
   committer: Committer;
+  directory: Names;
   /** The number of stores to which alert history is written. */
   stores: number;
   nowMs: () => number;
@@ -121,7 +124,7 @@ export class Evaluator {
   #retire(name: string, { ruleId, when, alerts }: RuleState, head: Head): Operation[] {
     const { mirror, nowMs } = this.#options;
     const reason = `the rule was ${mirror.rules.has(name) ? 'changed' : 'removed'}`;
-    const rule = { name, id: ruleId, when, condition: parseCondition(when), destinations: [] };
+    const rule = { name, id: ruleId, when: writtenWhen(when), condition: parseCondition(when), destinations: [] };
     return [
       { op: 'delete', range: { prefix: statePrefix(name) } },
       ...endAll(alerts, nowMs()).flatMap((transition) => this.#event(rule, transition, head, reason)),
@@ -137,7 +140,8 @@ export class Evaluator {
     const { isSilenced, isReminder, atMs } = transition;
     const members = transition.members.map(([device, { sinceMs }]) => `${device} ${sinceMs}`).sort();
     const id = eventId(rule.id, { ...transition, atMs: isReminder ? atMs : 0, members, reason });
-    const notification = notificationOf(rule, transition, { id, site: this.#options.site, reason });
+    const { site, directory } = this.#options;
+    const notification = notificationOf(rule, transition, { id, site, reason, names: directory });
     return this.enqueue({ notification, isSilenced, isReminder, targets: isSilenced ? [] : targetsOf(rule) }, head);
   }
 

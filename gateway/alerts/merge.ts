@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../cluster/coordination/index.ts';
 import type { Change } from './committer.ts';
-import type { Alert, Rule } from './core/index.ts';
+import { type Alert, type Rule, subjectOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { type EventRecord, eventKey, type Head, probeKey, put, stateWrites } from './records.ts';
 
@@ -77,14 +77,17 @@ function rank(alert: Alert | undefined): number {
 }
 
 /** Whether the alert fires, and the other side has not reported its recovery. */
-function owesRecovery(rule: Rule, device: string, alert: Alert | undefined, { events }: Mirror): boolean {
+function owesRecovery(rule: Rule, key: string, alert: Alert | undefined, { events }: Mirror): boolean {
   if (alert?.phase !== 'firing') return false;
+  const { device, ...subject } = subjectOf(key);
   return ![...events.values()].some(
-    ({ notification: { rule: name, state, atMs, devices }, isSilenced }) =>
+    ({ notification: { rule: name, state, atMs, devices, metric, isMissing }, isSilenced }) =>
       name === rule.name &&
       state === 'resolved' &&
       isSilenced === (alert.isMuted ?? false) &&
       atMs > (alert.firedAtMs ?? alert.sinceMs) &&
-      devices.includes(device),
+      devices.includes(device) &&
+      isMissing === subject.isMissing &&
+      (metric === undefined || metric === (subject.metric ?? metric)),
   );
 }

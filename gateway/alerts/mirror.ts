@@ -3,7 +3,7 @@ import { getOrCreate } from '../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { Coordinator, KeyValue, Operation } from '../cluster/coordination/index.ts';
-import { type Alert, parseCondition, type Rule, type RuleRecord } from './core/index.ts';
+import { type Alert, type Rule, type RuleRecord, ruleOf } from './core/index.ts';
 import { type Bucket, type EventRecord, type Head, type InboxEntry, PREFIX } from './records.ts';
 
 const RETRY_MS = 500;
@@ -142,7 +142,7 @@ export class Mirror {
       else if (kind === 'state') this.#applyBucket(key, name, value as Bucket | undefined);
       else if (kind === 'rules') {
         const record = value as RuleRecord | undefined;
-        assign(this.rules, name, record && { ...record, condition: parseCondition(record.when) });
+        assign(this.rules, name, record && ruleOf(record));
         this.rulesVersion++;
       } else if (kind === 'inbox') {
         const entries = getOrCreate(this.inbox, name, () => new Map());

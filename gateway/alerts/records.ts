@@ -1,6 +1,6 @@
 import { type AlertDeliveries, type AlertNotification, fnv1a } from '../../core/protocol/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
-import type { Alert, Alerts, Observation, Rule } from './core/index.ts';
+import { type Alert, type Alerts, type Observation, type Rule, storedWhen } from './core/index.ts';
 
 /* The keys and values in the KV store. docs/design/alerts.md has the table. */
 
@@ -63,12 +63,13 @@ export function stateWrites(
   for (const [device, alert] of after) if (before.get(device) !== alert) changed.add(bucketOf(device));
   for (const device of before.keys()) if (!after.has(device)) changed.add(bucketOf(device));
   if (changed.size === 0) return [];
+  const when = storedWhen(rule.when);
   const buckets = Map.groupBy(after, ([device]) => bucketOf(device));
   return [...changed].map((bucket) => {
     const key = `${statePrefix(rule.name)}${bucket}`;
     const alerts = buckets.get(bucket);
     if (alerts === undefined) return { op: 'delete', range: { key } };
-    return put(key, { ruleId: rule.id, when: rule.when, alerts } satisfies Bucket);
+    return put(key, { ruleId: rule.id, when, alerts } satisfies Bucket);
   });
 }
 

@@ -1,19 +1,39 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
-import { ALERT_RULES_MAX, type AlertSilenceRequest, type alertRuleRequestSchema } from '../../core/protocol/index.ts';
+import {
+  ALERT_RULES_MAX,
+  type AlertSilenceRequest,
+  type alertRuleChangeSchema,
+  type alertRuleRequestSchema,
+} from '../../core/protocol/alert-rules.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
-import { describeDestinations, encryptDestinations } from './channels/index.ts';
-import { isInForce, type RuleRecord, settingsOf } from './core/index.ts';
+import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
+import {
+  isAboutDevices,
+  isInForce,
+  matches,
+  movedSelector,
+  movedWhen,
+  type RuleRecord,
+  ruleOf,
+  selectorText,
+  settingsOf,
+  storedWhen,
+  writtenWhen,
+} from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { put, ruleKey } from './records.ts';
 
 const SILENCES_MAX = 100;
+const DESTINATIONS_MAX = 8;
 
 export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
+export type RuleChange = z.output<typeof alertRuleChangeSchema>;
 
 export interface RuleBookOptions {
   group: Coordinator;
@@ -34,29 +54,91 @@ export class RuleBook {
 
   /** Throws ALERT_RULE_INVALID, ALERT_RULE_EXISTS. */
   add(request: RuleRequest, by: string): Promise<RuleRecord> {
-    const { mirror, keys, clock, newId } = this.#options;
+    const { mirror } = this.#options;
     const { name } = request;
-    const settings = settingsOf(request);
+    const { hasDefaultHysteresis: _, ...settings } = settingsOf(request);
     const destinations = describeDestinations(request.destinations);
-    return this.#change(name, { act: ALERTS.add.audit, details: { ...settings, destinations, by } }, (known) => {
-      if (known !== undefined && !request.replace)
-        throw new LatticeError('ALERT_RULE_EXISTS', `The rule ${name} exists.`);
-      if (known === undefined && mirror.rules.size >= ALERT_RULES_MAX)
-        throw new LatticeError('ALERT_RULE_INVALID', `A site can have at most ${ALERT_RULES_MAX} rules.`);
-      const isSame = known?.when === settings.when && known.device === settings.device;
-      const { id, createdAtMs } = isSame ? known : { id: newId(), createdAtMs: Math.floor(clock.wallMs()) };
-      const secret = encryptDestinations(request.destinations, keys);
-      return {
+    return this.#change(
+      name,
+      { act: ALERTS.add.audit, details: { ...settings, when: writtenWhen(settings.when), destinations, by } },
+      (known) => {
+        if (known !== undefined && !request.replace)
+          throw new LatticeError('ALERT_RULE_EXISTS', `The rule ${name} exists.`);
+        if (known === undefined && mirror.rules.size >= ALERT_RULES_MAX)
+          throw new LatticeError('ALERT_RULE_INVALID', `A site can have at most ${ALERT_RULES_MAX} rules.`);
+        return this.#record(request, known, by);
+      },
+    );
+  }
+
+  /** Throws ALERT_RULE_INVALID, ALERT_RULE_UNKNOWN. */
+  edit(
+    name: string,
+    { destinations: added, removeDestinations, ...change }: RuleChange,
+    by: string,
+  ): Promise<RuleRecord> {
+    const details = { ...change, destinations: describeDestinations(added), removeDestinations, by };
+    return this.#change(name, { act: ALERTS.edit.audit, details: JSON.parse(JSON.stringify(details)) }, (known) => {
+      const old = ruleOf(existing(name, known));
+      const labels = old.destinations.map(({ label }) => label);
+      const unknown = removeDestinations.find((label) => !labels.includes(label));
+      if (unknown !== undefined)
+        throw new LatticeError(
+          'ALERT_RULE_INVALID',
+          `${name} has no such destination. It has: ${labels.join('; ') || 'none'}.`,
+        );
+      const kept = this.#destinationsOf(old).filter((_, at) => !removeDestinations.includes(labels[at] as string));
+      const destinations = [...new Map([...kept, ...added].map((each) => [JSON.stringify(each), each])).values()];
+      if (destinations.length > DESTINATIONS_MAX)
+        throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${DESTINATIONS_MAX} destinations.`);
+      // A setting at its default follows a new condition.
+      const defaults = settingsOf({ when: old.when });
+      const isDefault =
+        old.hasDefaultHysteresis ?? (old.hysteresis === defaults.hysteresis && storedWhen(old.when) === old.when);
+      const {
+        when = old.when,
+        forMs = old.forMs === defaults.forMs ? undefined : old.forMs,
+        hysteresis = isDefault ? null : old.hysteresis,
+        devices = old.selector.devices,
+        exclude = old.selector.exclude,
+        locations = old.selector.locations,
+      } = change;
+      const request = {
         name,
-        id,
-        ...settings,
+        when,
+        forMs,
+        hysteresis: hysteresis ?? undefined,
+        devices,
+        exclude,
+        locations,
         destinations,
-        secret,
-        silences: known?.silences ?? [],
-        createdBy: by,
-        createdAtMs,
       };
+      return this.#record(request, known, by);
     });
+  }
+
+  /** Makes the rules and their silences treat `to` as they treated `from`. Their alerts on other devices continue. */
+  async moveDevice(from: string, to: string, by: string, isMerge: boolean): Promise<void> {
+    const moved = (record: RuleRecord): RuleRecord => {
+      const { when, selector } = ruleOf(record);
+      const silences = record.silences.flatMap((silence) =>
+        !isMerge && matches(silence.device, from) && !matches(silence.device, to)
+          ? [silence, { ...silence, device: to }]
+          : [silence],
+      );
+      const device = selectorText(movedSelector(selector, from, to, isMerge));
+      return { ...record, when: storedWhen(movedWhen(when, from, to)), device, silences };
+    };
+    const { keyValues } = await this.#options.group.range({ prefix: ruleKey('') });
+    for (const { value } of keyValues) {
+      const record = JSON.parse(value) as RuleRecord;
+      if (!isAboutDevices(ruleOf(record).condition) || isDeepStrictEqual(moved(record), record)) continue;
+      await this.#change(
+        record.name,
+        { act: ALERTS.edit.audit, details: { from, to, by } },
+        (known) => known && moved(known),
+      );
+    }
   }
 
   /** Throws ALERT_RULE_UNKNOWN, as do the methods below. */
@@ -83,6 +165,31 @@ export class RuleBook {
 
   noteTest(name: string, by: string): Promise<RuleRecord> {
     return this.#change(name, { act: ALERTS.test.audit, details: { by } }, (known) => existing(name, known));
+  }
+
+  #record(request: Omit<RuleRequest, 'replace'>, known: RuleRecord | undefined, by: string): RuleRecord {
+    const { keys, clock, newId } = this.#options;
+    const settings = settingsOf(request);
+    const isSame = known?.when === settings.when && known.device === settings.device;
+    const { id, createdAtMs } = isSame ? known : { id: newId(), createdAtMs: Math.floor(clock.wallMs()) };
+    return {
+      name: request.name,
+      id,
+      ...settings,
+      destinations: describeDestinations(request.destinations),
+      secret: encryptDestinations(request.destinations, keys),
+      silences: known?.silences ?? [],
+      createdBy: by,
+      createdAtMs,
+    };
+  }
+
+  #destinationsOf({ secret }: RuleRecord): RuleRequest['destinations'] {
+    try {
+      return decryptDestinations(secret, this.#options.keys);
+    } catch (error) {
+      throw new LatticeError('ALERT_RULE_INVALID', `The rule cannot be edited: ${messageOf(error)}.`);
+    }
   }
 
   async #change<T extends RuleRecord | undefined>(

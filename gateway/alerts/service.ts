@@ -10,16 +10,14 @@ import type {
 import { randomDigits } from '../../core/random/index.ts';
 import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import { matches, parseCondition, type RuleRecord } from './core/index.ts';
+import { clarifiedWhen, type RuleRecord, ruleOf, writtenWhen } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine.ts';
 import { targetsOf } from './records.ts';
-import { RuleBook, type RuleRequest } from './rule-book.ts';
+import { RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { type WarningSources, warningsOf } from './warnings.ts';
 
 const ALONE = 'This gateway notifies on its own, and shows only the alerts that it knows.';
-/** A new rule is checked against a device's latest values only if the device was last seen within this time. */
-const LATEST_AGE_MS_MAX = 300_000;
 
 export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
@@ -58,16 +56,19 @@ export class AlertService {
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
-    const record = await this.#book.add(request, by);
-    await this.engine.refreshReport();
-    const nowMs = this.#options.clock.wallMs();
-    const sources = this.#sources();
-    const rule = this.engine.mirror.rules.get(record.name);
-    for (const [device, { metrics, lastSeenMs = 0 }] of sources.devices) {
-      if (rule !== undefined && nowMs - lastSeenMs < LATEST_AGE_MS_MAX && matches(rule.device, device))
-        this.engine.watcher.seed(rule, device, metrics, lastSeenMs);
-    }
-    return this.#viewOf(record, sources);
+    return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when) }, by));
+  }
+
+  async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
+    const isSame = change.when === undefined || change.when === this.engine.mirror.rules.get(name)?.when;
+    return this.#started(
+      await this.#book.edit(name, isSame ? change : { ...change, when: this.#clarified(change.when as string) }, by),
+    );
+  }
+
+  /** Call when a device of this site is renamed or merged into another. */
+  moveDevice(from: string, to: string, by: string, isMerge = false): Promise<void> {
+    return this.#book.moveDevice(from, to, by, isMerge);
   }
 
   remove(name: string, by: string): Promise<void> {
@@ -87,19 +88,20 @@ export class AlertService {
     const { site, clock } = this.#options;
     const { targets, signal } = this.engine;
     const rule = await this.#book.noteTest(name, by);
+    const when = writtenWhen(rule.when);
     const atMs = Math.floor(clock.wallMs());
     const notification: AlertNotification = {
       id: `test-${this.#newId()}`,
       site,
       rule: name,
-      when: rule.when,
+      when,
       state: 'test',
       atMs,
       sinceMs: atMs,
       device: 'site',
       devices: [],
       count: 0,
-      summary: `This is a test of the rule ${name} (${rule.when})`,
+      summary: `This is a test of the rule ${name} (${when})`,
     };
     const results = targetsOf(rule).map((target) => {
       const destination = targets.labelOf(target, name);
@@ -111,6 +113,22 @@ export class AlertService {
     return { results: await Promise.all(results) };
   }
 
+  /** Checks a new or changed rule against the devices' latest values. */
+  async #started(record: RuleRecord): Promise<AlertRule> {
+    const { engine } = this;
+    await Promise.all([engine.refreshReport(), engine.directory.load()]);
+    const sources = this.#sources();
+    const rule = engine.mirror.rules.get(record.name);
+    if (rule !== undefined) for (const entry of sources.devices.values()) engine.watcher.seed(rule, entry);
+    return this.#viewOf(record, sources);
+  }
+
+  #clarified(when: string): string {
+    return clarifiedWhen(when, (metric) =>
+      [...this.#sources().devices.values()].some(({ metrics }) => Object.hasOwn(metrics, metric)),
+    );
+  }
+
   async #loaded(): Promise<void> {
     const { mirror } = this.engine;
     await mirror.reach(1);
@@ -119,7 +137,7 @@ export class AlertService {
   }
 
   #viewOf(record: RuleRecord, sources: WarningSources): AlertRule {
-    const rule = { ...record, condition: parseCondition(record.when) };
+    const rule = ruleOf(record);
     const warnings = [
       ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}`] : []),
       ...warningsOf(rule, sources),
@@ -133,7 +151,14 @@ export class AlertService {
     for (const entry of this.#options.devices.entries()) {
       if (entry.site === site && entry.lastSeenMs !== undefined) devices.set(entry.device, entry);
     }
-    return { devices, detector: detector(), gateways: this.engine.gateways, reports: this.engine.reports.fresh() };
+    const locationOf = (device: string): string | undefined => this.engine.directory.locationOf(device);
+    return {
+      devices,
+      locationOf,
+      detector: detector(),
+      gateways: this.engine.gateways,
+      reports: this.engine.reports.fresh(),
+    };
   }
 
   #newId(): string {

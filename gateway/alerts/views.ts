@@ -1,5 +1,5 @@
 import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../core/protocol/index.ts';
-import { isInForce, isSilenced, matches, type Rule } from './core/index.ts';
+import { isInForce, isSilenced, matches, type Rule, subjectOf } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 
 /* Converts the alert state to API responses. Fields are copied by name, so that a rule's secret cannot leak. */
@@ -12,24 +12,50 @@ export interface HistoryQuery {
 }
 
 export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRule {
-  const { name, when, forMs, device, hysteresis, destinations, createdBy, createdAtMs } = rule;
+  const {
+    name,
+    when,
+    forMs,
+    device,
+    selector,
+    hysteresis,
+    hasDefaultHysteresis,
+    destinations,
+    createdBy,
+    createdAtMs,
+  } = rule;
   const silences = rule.silences.filter((silence) => isInForce(silence, nowMs));
-  return { name, when, forMs, device, hysteresis, destinations, silences, createdBy, createdAtMs, warnings };
+  return {
+    name,
+    when,
+    forMs,
+    device,
+    ...selector,
+    hysteresis,
+    hasDefaultHysteresis,
+    destinations,
+    silences,
+    createdBy,
+    createdAtMs,
+    warnings,
+  };
 }
 
 export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
   const active: ActiveAlert[] = [];
   for (const rule of mirror.rules.values()) {
-    for (const [device, { phase, end, sinceMs, firedAtMs, value }] of mirror.alertsOf(rule)) {
-      if (phase === 'over' || end !== undefined) continue;
+    for (const [key, { phase, end, sinceMs, firedAtMs, value, flap }] of mirror.alertsOf(rule)) {
+      const isFlapping = flap?.state !== undefined;
+      if (phase === 'over' || (end !== undefined && !isFlapping)) continue;
       active.push({
         rule: rule.name,
-        device,
+        ...subjectOf(key),
+        ...(isFlapping && { isFlapping }),
         state: phase,
         sinceMs: Math.floor(sinceMs),
         value,
         firedAtMs: firedAtMs && Math.floor(firedAtMs),
-        isSilenced: isSilenced(rule, device, nowMs),
+        isSilenced: isSilenced(rule, key, nowMs),
       });
     }
   }
@@ -49,14 +75,22 @@ export function historyOf({ events }: Mirror, query: HistoryQuery): AlertEvent[]
     })
     .sort((a, b) => b.sequence - a.sequence)
     .slice(0, query.limit)
-    .map(({ notification: { rule, device, state, atMs, value, count, summary }, isSilenced }) => ({
-      rule,
-      device,
-      state: state === 'firing' ? 'firing' : 'resolved',
-      atMs,
-      value,
-      count,
-      summary,
-      isSilenced,
-    }));
+    .map(
+      ({
+        notification: { rule, device, state, atMs, value, metric, isMissing, isFlapping, count, summary },
+        isSilenced,
+      }) => ({
+        rule,
+        device,
+        state: state === 'firing' ? 'firing' : 'resolved',
+        atMs,
+        value,
+        metric,
+        isMissing,
+        isFlapping,
+        count,
+        summary,
+        isSilenced,
+      }),
+    );
 }

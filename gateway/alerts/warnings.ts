@@ -1,62 +1,158 @@
 import { oneLine } from '../../core/command/output.ts';
+import { selectionText } from '../../core/protocol/alert-selection.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import { isAboutDevices, levelOf, matches, nodeLevels, type Rule, type SiteView } from './core/index.ts';
+import {
+  type Input,
+  isAboutDevices,
+  isOld,
+  nodeLevels,
+  quantityOf,
+  type Rule,
+  type SiteView,
+  samplesIn,
+  selects,
+  type Threshold,
+  verdictOf,
+} from './core/index.ts';
 
-const NAMED_MAX = 8;
+const NAMED_MAX = { names: 8, missed: 50 };
 
 export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports'> {
-  devices: ReadonlyMap<string, Pick<DeviceEntry, 'metrics' | 'lastSeenMs'>>;
+  devices: ReadonlyMap<string, DeviceEntry>;
+  locationOf: (device: string) => string | undefined;
   detector: Pick<Detector, 'monitors'> | undefined;
 }
 
 /** Why a rule cannot fire as its author expects. */
 export function warningsOf(rule: Rule, sources: WarningSources): string[] {
-  const { condition, device: pattern } = rule;
-  const { devices, detector, reports } = sources;
-  if (!isAboutDevices(condition)) {
-    const nodes = [...nodeLevels(rule, sources, 0).keys()];
-    return nodes.some((node) => matches(pattern, node))
-      ? []
-      : [`No broker or gateway matches ${pattern}. Names: ${listed(nodes)}.`];
-  }
+  const { condition } = rule;
+  const old = sources.reports.filter(isOld).map(({ gateway }) => gateway);
+  const isNewStyle = rule.device.includes(',') || (condition.kind === 'threshold' && !condition.isSimple);
+  const upgrade =
+    isNewStyle && old.length > 0 ? [`Upgrade ${listed(old)}: an older gateway does not evaluate this rule.`] : [];
+  if (isAboutDevices(condition)) return [...upgrade, ...deviceWarnings(rule, sources)];
+  const nodes = [...nodeLevels(rule, sources, 0).keys()];
+  if (nodes.some((node) => selects(rule.selector, node))) return upgrade;
+  return [`No broker or gateway matches ${selectionText({ ...rule, ...rule.selector })}. Names: ${listed(nodes)}.`];
+}
+
+function deviceWarnings(rule: Rule, { devices, locationOf, detector, reports }: WarningSources): string[] {
+  const { condition, selector } = rule;
   if (condition.kind === 'anomaly' && detector === undefined)
     return ['Anomaly detection is disabled (anomalies.enabled).'];
-  const names = (pattern.includes('*') ? [...devices.keys()] : [pattern]).filter(
-    (name) => devices.has(name) && matches(pattern, name),
-  );
-  if (names.length === 0)
-    return [pattern === '*' ? 'No device has reported yet.' : `No device that has reported matches ${pattern}.`];
-  if (!('metric' in condition)) return [];
-  const { metric } = condition;
-  const metricsOf = (name: string): DeviceEntry['metrics'] => devices.get(name)?.metrics ?? {};
+  const entries = (rule.device.includes('*') ? [...devices.keys()] : selector.devices)
+    .filter((name) => selects(selector, name, locationOf(name)))
+    .flatMap((name) => devices.get(name) ?? []);
+  if (entries.length === 0) {
+    if (rule.device === '*') return ['No device has reported yet.'];
+    const known =
+      selector.locations.length === 0
+        ? ''
+        : listed([...new Set([...devices.keys()].flatMap((name) => locationOf(name) ?? []))]);
+    return [
+      `No device that has reported matches ${selectionText({ ...rule, ...selector })}.${known && ` Locations: ${known}.`}`,
+    ];
+  }
+  if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') return [];
+  const inputs: Input[] =
+    condition.kind === 'threshold'
+      ? condition.inputs
+      : condition.metric === undefined
+        ? []
+        : [{ metric: condition.metric }];
   const lagging = reports
     .flatMap((report) => report.lagging)
-    .filter((name) => matches(pattern, name) && (metric === undefined || Object.hasOwn(metricsOf(name), metric)));
+    .filter(
+      (name) =>
+        selects(selector, name, locationOf(name)) &&
+        (inputs.length === 0 || inputs.some((input) => has(devices.get(name), input))),
+    );
   const warnings =
     lagging.length === 0
       ? []
       : [`Readings of ${listed(lagging)} arrive over 5 min old and are not evaluated; check their clocks.`];
-  const reported = (): string[] => [...new Set(names.flatMap((name) => Object.keys(metricsOf(name))))].sort();
-  if (metric !== undefined && !names.some((name) => Object.hasOwn(metricsOf(name), metric))) {
-    const start = metric.slice(0, 3).toLowerCase();
-    const similar = reported().filter((name) => name.toLowerCase().includes(start));
-    const hint = listed(similar.length > 0 ? similar : reported());
-    warnings.push(`No matching device reports ${metric}.${hint === '' ? '' : ` They report: ${hint}.`}`);
-  } else if (condition.kind === 'anomaly') {
-    if (!(metric === undefined ? reported() : [metric]).some((name) => detector?.monitors(name)))
+  const lacking = inputs.flatMap((input) => {
+    const sources = input.device === undefined ? entries : [devices.get(input.device) ?? []].flat();
+    if (sources.some((entry) => has(entry, input))) return [];
+    const start = input.metric.slice(0, 3).toLowerCase();
+    const similar = reportedBy(sources).filter((name) => name.toLowerCase().includes(start));
+    const hint = listed(similar.length > 0 ? similar : reportedBy(sources));
+    const subject = input.device === undefined ? 'No matching device reports' : `${input.device} does not report`;
+    return `${subject} ${input.isQuantity ? 'any ' : ''}${input.metric}.${hint && ` They report: ${hint}.`}`;
+  });
+  if (condition.kind === 'anomaly') {
+    const { metric } = condition;
+    if (
+      lacking.length === 0 &&
+      !(metric === undefined ? reportedBy(entries) : [metric]).some((name) => detector?.monitors(name))
+    )
       warnings.push(`The anomaly detector does not monitor ${metric ?? 'their metrics'}; see anomalies.metrics.`);
-  } else {
-    const isComparable = (name: string): boolean => {
-      const value = metricsOf(name)[condition.metric] ?? undefined;
-      return value !== undefined && levelOf(condition, 0, value) !== undefined;
-    };
-    if (!names.some(isComparable)) warnings.push(`The latest values of ${metric} are text or unavailable.`);
+    return [...warnings, ...lacking];
   }
-  return warnings;
+  const isKnown = (entry: DeviceEntry): boolean =>
+    verdictOf(condition, 0, (input) => samplesIn(input.device === undefined ? entry : devices.get(input.device), input))
+      .level !== undefined;
+  const names = inputs.map(({ metric }) => metric).join(', ');
+  if (lacking.length === 0 && !entries.some(isKnown))
+    warnings.push(`The latest values of ${names} are text or unavailable.`);
+  if (
+    inputs.length > 1 &&
+    lacking.length === 0 &&
+    !entries.some((entry) => inputs.every((input) => input.device !== undefined || has(entry, input))) &&
+    'join' in condition.test &&
+    condition.test.join === 'and'
+  )
+    warnings.push(`No device reports all of ${names}. Write METRIC@DEVICE for another device's metric.`);
+  return [...warnings, ...lacking, ...missedFields(rule, condition, entries)];
+}
+
+/** Warns of the fields that measure the same quantity as one of the rule's metrics, but that the rule does not read. */
+function missedFields(
+  { name, when }: Rule,
+  { inputs, isSimple }: Threshold,
+  entries: readonly DeviceEntry[],
+): string[] {
+  const local = inputs.filter(({ device }) => device === undefined);
+  const isRead = (field: string, quantity: string): boolean =>
+    local.some((input) => input.metric === (input.isQuantity ? quantity : field));
+  const byQuantity = Map.groupBy(local, ({ metric, isQuantity }) =>
+    isQuantity ? undefined : quantityOf(metric)?.name,
+  );
+  return [...byQuantity].flatMap(([quantity, [input]]) => {
+    if (quantity === undefined) return [];
+    const missed = entries.flatMap((entry) => {
+      const fields = fieldsOf(entry, quantity).filter((field) => !isRead(field, quantity));
+      return fields.length === 0 ? [] : `${entry.device} (${listed(fields)})`;
+    });
+    if (missed.length === 0) return [];
+    const more = missed.length > NAMED_MAX.missed ? ` and ${missed.length - NAMED_MAX.missed} more devices` : '';
+    const fix = isSimple
+      ? `run: lattice alert edit ${name} --when 'any ${quantity} ${/[<>=!][^<>]*$/.exec(when.replaceAll("'", '"'))?.[0]}'`
+      : `write \`any ${quantity}\` for ${input?.metric}.`;
+    return `The rule does not watch ${missed.slice(0, NAMED_MAX.missed).join(', ')}${more}. To watch every ${quantity}, ${fix}`;
+  });
+}
+
+function fieldsOf(entry: DeviceEntry, quantity: string): string[] {
+  const { metrics } = entry;
+  return Object.keys(metrics).filter(
+    (field) =>
+      (metrics[field] === null || typeof metrics[field] === 'number') && quantityOf(field, entry)?.name === quantity,
+  );
+}
+
+function has(entry: DeviceEntry | undefined, { metric, isQuantity }: Input): boolean {
+  return (
+    entry !== undefined && (isQuantity ? fieldsOf(entry, metric).length > 0 : Object.hasOwn(entry.metrics, metric))
+  );
+}
+
+function reportedBy(entries: readonly DeviceEntry[]): string[] {
+  return [...new Set(entries.flatMap(({ metrics }) => Object.keys(metrics)))].sort();
 }
 
 function listed(names: readonly string[]): string {
-  const shown = names.slice(0, NAMED_MAX).map((name) => oneLine(name, 64));
-  return `${shown.join(', ')}${names.length > NAMED_MAX ? ', …' : ''}`;
+  const shown = names.slice(0, NAMED_MAX.names).map((name) => oneLine(name, 64));
+  return `${shown.join(', ')}${names.length > NAMED_MAX.names ? ', …' : ''}`;
 }

@@ -1,19 +1,30 @@
+import { getOrCreate } from '../../core/collections/index.ts';
 import { oneLine } from '../../core/command/output.ts';
 import { isProbe, type MetricValue } from '../../core/protocol/index.ts';
 import type { Detector } from '../analytics/anomalies/index.ts';
-import { liveValue } from '../devices/registry/index.ts';
+import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import { type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
 import {
   ALERTS_PER_RULE_MAX,
-  type DeviceRules,
-  levelOf,
-  matches,
+  causeText,
+  hysteresisOf,
+  type Input,
+  keyOf,
+  type Latest,
   type Observation,
+  own,
   type Rule,
   RuleIndex,
+  type Sample,
+  samplesIn,
+  selects,
+  type Threshold,
+  verdictOf,
 } from './core/index.ts';
+import type { Directory } from './directory.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Mirror } from './mirror.ts';
+import { type Field, Watched } from './watched.ts';
 
 /** Readings that were older than this on arrival are not evaluated. The margin allows for inaccurate device clocks. */
 const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
@@ -22,18 +33,15 @@ const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
 /** The per-device caches are cleared when they reach this size. */
 const DEVICES_MAX = 100_000;
 const LAGGING_MAX = 20;
-const DETAIL_LENGTH_MAX = 40;
+const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
+/** For this long after taking over a device, a stored value of a probe that has not reported yet can keep an alert firing. */
+const STORED_MS_MAX = 3_600_000;
+/** A new rule is checked against a device's latest values only if the device was last seen within this time. */
+const LATEST_AGE_MS_MAX = 300_000;
 
 type Metrics = Record<string, MetricValue>;
 
-interface Watched {
-  rules: DeviceRules;
-  index: RuleIndex;
-  /** The timestamp of the device's newest reading. */
-  newestMs: number;
-  /** The time of the last breach or recovery reported for this device; strictly increasing. */
-  observedMs: number;
-}
+type Moment = Pick<Observation, 'atMs' | 'isLate'>;
 
 interface Held {
   metrics: Metrics;
@@ -48,6 +56,9 @@ export interface WatcherOptions {
   site: string;
   mirror: Mirror;
   writer: InboxWriter;
+  directory: Pick<Directory, 'entryOf' | 'locationOf'>;
+  /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
+  hasOldPeer: () => boolean;
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
 
@@ -60,6 +71,10 @@ export class Watcher {
   readonly #options: WatcherOptions;
   readonly #devices = new Map<string, Watched>();
   readonly #held = new Map<string, Held>();
+  /** Live state, cached until the next tick. */
+  readonly #entries = new Map<string, DeviceEntry | undefined>();
+  /** The other devices' values with which each rule was last evaluated. */
+  readonly #remoteValues = new WeakMap<Rule, string>();
   #index = new RuleIndex([]);
   #rulesVersion = 0;
   /** The time at the last tick, cached to avoid a clock call for each reading. */
@@ -99,12 +114,14 @@ export class Watcher {
     const atMs = receivedMs ?? Math.min(tsMs, this.#nowMs);
     const takenMs = Math.min(tsMs, atMs);
     if (takenMs < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs) return;
-    watched.newestMs = takenMs;
+    if (watched.shard < 0) watched.firstMs = this.#nowMs;
+    watched.shard = batch.shard[index] as number;
+    const isNormal = watched.track(batch, index, takenMs);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
     const lagMs = atMs - takenMs;
     const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
     const mustWait = !isLoaded || receivedMs === undefined || isLate;
-    if (!mustWait && held === undefined && this.#isQuiet(device, watched, batch, index)) return;
+    if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
     const merged = { ...held?.metrics, ...metricsOf(batch, index) };
     if (mustWait) {
       if (this.#held.size >= DEVICES_MAX) this.#held.clear();
@@ -114,14 +131,45 @@ export class Watcher {
       return;
     }
     if (held !== undefined) this.#held.delete(device);
-    this.#evaluate(device, watched, merged, atMs, held !== undefined);
+    this.#evaluate(watched, merged, { atMs, ...(held !== undefined && { isLate: true }) });
   }
 
-  /** Checks a new rule against a device's latest values, since its next reading may be far off. */
-  seed(rule: Rule, device: string, latest: Record<string, MetricValue | null>, seenMs: number): void {
-    if (this.#options.mirror.alertsOf(rule).has(device) || this.lagging.has(device)) return;
-    const metrics = Object.fromEntries(Object.entries(latest).filter(([, value]) => value !== null)) as Metrics;
-    this.#check(rule, device, this.#watched(device), metrics, seenMs, false);
+  /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
+  seed(rule: Rule, entry: DeviceEntry, isMoved = false): void {
+    const { mirror, directory, hasOldPeer } = this.#options;
+    const { condition, selector } = rule;
+    const { device, lastSeenMs = 0 } = entry;
+    if (condition.kind !== 'threshold' || this.#nowMs - lastSeenMs >= LATEST_AGE_MS_MAX || this.lagging.has(device))
+      return;
+    if (!selects(selector, device, directory.locationOf(device))) return;
+    const check = (key: string, latest: Latest): void => {
+      const known = mirror.alertsOf(rule).get(key);
+      // A device that moves back has an alert that ended after its last reading.
+      if (known !== undefined && !(isMoved && known.phase === 'over')) return;
+      const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
+      this.#check(rule, this.#watched(device), key, latest, { atMs });
+    };
+    const stored: Latest = (input) =>
+      samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
+    if (!condition.isPerField || hasOldPeer()) check(device, stored);
+    else
+      for (const sample of stored(condition.inputs[0] as Input))
+        check(keyOf({ device, metric: sample.metric }), () => [sample]);
+  }
+
+  /** Call when a device's location has changed. */
+  moved(device: string): void {
+    const { mirror, directory } = this.#options;
+    const watched = this.#devices.get(device);
+    if (watched !== undefined) watched.index = undefined;
+    const rules = [...mirror.rules.values()].filter(({ selector }) => selector.locations.length > 0);
+    const entry = rules.length === 0 ? undefined : directory.entryOf(device);
+    if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, true);
+  }
+
+  /** Call when a user has changed a metric's unit. */
+  reindex(): void {
+    this.#rulesVersion = -1;
   }
 
   /** Passes the readings to the anomaly detector one at a time, so that the rules see an anomaly that ends within the batch. */
@@ -140,7 +188,8 @@ export class Watcher {
       const metric = 'metric' in rule.condition ? rule.condition.metric : undefined;
       const found = this.#options.detector()?.anomalyOf(site, device, metric);
       if (found === undefined) continue;
-      const seen = found === 'normal' ? {} : { value: found.value, detail: oneLine(found.metric, DETAIL_LENGTH_MAX) };
+      const seen =
+        found === 'normal' ? {} : { value: found.value, detail: oneLine(found.metric, DETAIL_LENGTH_MAX.value) };
       this.#report(rule, watched, {
         device,
         level: found === 'normal' ? 'clear' : 'breach',
@@ -153,59 +202,135 @@ export class Watcher {
   /** `isCaughtUp`: no backlog waits at the brokers. */
   tick(nowMs: number, isCaughtUp: boolean): void {
     this.#nowMs = nowMs;
+    this.#entries.clear();
     if (this.#options.mirror.revision === 0) return;
     for (const [device, { metrics, atMs, heldMs }] of this.#held) {
       if (Math.abs(nowMs - heldMs) < (isCaughtUp ? LATE.holdMs : LATE.holdMsMax)) continue;
       this.#held.delete(device);
-      this.#evaluate(device, this.#watched(device), metrics, atMs, true);
+      const watched = this.#watched(device);
+      // The reading may have arrived before the rules were loaded.
+      watched.assign(Object.keys(metrics));
+      for (const field of watched.fields) field.value ??= own(metrics, field.name);
+      this.#evaluate(watched, metrics, { atMs, isLate: true });
     }
+    if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
   }
 
   /** Drops the held readings of shards that moved to other gateways, which may have newer readings. */
   forget(shards: ReadonlySet<number>): void {
     for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
+    for (const [device, { shard }] of this.#devices) if (shards.has(shard)) this.#devices.delete(device);
     this.lagging.clear();
   }
 
-  /** Whether the device has no alert and the reading breaches no rule, which spares most readings the evaluation. */
-  #isQuiet(device: string, watched: Watched, batch: ReadingBatch, index: number): boolean {
+  #hasAlert({ device, fields }: Watched): boolean {
     const { mirror, writer } = this.#options;
-    const { series, metricCount } = batch.shapes[index] as Shape;
-    for (const { metric, low, high } of watched.rules.thresholds) {
-      for (let field = 0; field < metricCount; field++) {
-        if (series[field]?.name !== metric) continue;
-        const value = batch.value(index, field);
-        if (!(typeof value === 'number' && value > low && value < high)) return false;
-      }
-    }
-    return !mirror.open.has(device) && !writer.inFlight.has(device);
+    if (mirror.open.size === 0 && writer.inFlight.size === 0) return false;
+    return this.#isOpen(device) || fields.some(({ key, missingKey }) => this.#isOpen(key) || this.#isOpen(missingKey));
   }
 
-  #evaluate(device: string, watched: Watched, metrics: Metrics, atMs: number, isLate: boolean): void {
+  #isOpen(key: string): boolean {
+    return this.#options.mirror.open.has(key) || this.#options.writer.inFlight.has(key);
+  }
+
+  /** The rules that have an alert with this key. */
+  #openRules(key: string): Rule[] {
     const { mirror, writer } = this.#options;
-    for (const { metric, low, high, rules } of watched.rules.thresholds) {
-      const value = metrics[metric];
-      if (value === undefined || (typeof value === 'number' && value > low && value < high)) continue;
-      for (const rule of rules) this.#check(rule, device, watched, metrics, atMs, isLate);
-    }
-    // Checks a normal value only against the rules under which the device has an alert, since it can only resolve those.
-    if (mirror.open.size === 0 && writer.inFlight.size === 0) return;
-    for (const names of [mirror.open.get(device), writer.inFlight.get(device)]) {
-      for (const name of names?.keys() ?? []) {
-        const rule = mirror.rules.get(name);
-        if (rule !== undefined) this.#check(rule, device, watched, metrics, atMs, isLate);
+    const names = [...(mirror.open.get(key) ?? []), ...(writer.inFlight.get(key)?.keys() ?? [])];
+    return names.flatMap((name) => mirror.rules.get(name) ?? []);
+  }
+
+  /** `metrics` has the values that have just arrived. */
+  #evaluate(watched: Watched, metrics: Metrics, moment: Moment): void {
+    const { device } = watched;
+    const ofDevice = new Set<Rule>();
+    for (const field of watched.fields) {
+      const isFresh = Object.hasOwn(metrics, field.name) && !field.isUnavailable;
+      const reads = (rule: Rule): boolean => field.groups.some(({ rules }) => rules.includes(rule));
+      if (field.isMissing && !this.#options.hasOldPeer()) {
+        const missing = {
+          device: field.missingKey,
+          level: 'breach',
+          detail: field.isUnavailable ? 'unavailable' : undefined,
+          ...moment,
+        } as const;
+        for (const { rules } of field.groups) for (const rule of rules) this.#report(rule, watched, missing);
       }
+      if (!isFresh) continue;
+      for (const rule of this.#openRules(field.missingKey))
+        this.#report(rule, watched, { device: field.missingKey, level: 'clear', ...moment });
+      // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
+      const [openOnDevice, openOnField] = [this.#openRules(device).filter(reads), this.#openRules(field.key)];
+      const breached = field.groups.flatMap((group) => (field.isNormal(group) ? [] : group.rules));
+      for (const rule of new Set([...breached, ...openOnDevice, ...openOnField])) {
+        const isPerField =
+          (rule.condition as Threshold).isPerField && !openOnDevice.includes(rule) && !this.#options.hasOldPeer();
+        if (isPerField || openOnField.includes(rule)) this.#checkField(rule, watched, field, moment);
+        else ofDevice.add(rule);
+      }
+    }
+    for (const rule of ofDevice) this.#check(rule, watched, device, (input) => this.#latest(watched, input), moment);
+  }
+
+  #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
+    const [input] = (rule.condition as Threshold).inputs as [Input];
+    if (field.quantity?.name === input.metric) this.#check(rule, watched, field.key, () => field.samples(true), moment);
+    else if (watched.rules.thresholds.some(({ rules }) => rules.includes(rule)))
+      this.#report(rule, watched, { device: field.key, level: 'gone', detail: 'is no longer watched', ...moment });
+  }
+
+  /** Evaluates a rule again if the other devices' values that it reads have changed. */
+  #followRemote(rule: Rule): void {
+    const inputs = (rule.condition as Threshold).inputs.filter(({ device }) => device !== undefined);
+    const values = JSON.stringify(inputs.map((input) => samplesIn(this.#entryOf(input.device as string), input)));
+    if (values === this.#remoteValues.get(rule)) return;
+    this.#remoteValues.set(rule, values);
+    for (const watched of this.#devices.values()) {
+      const { device, shard } = watched;
+      if (shard < 0 || isProbe(device) || this.#held.has(device)) continue;
+      if (selects(rule.selector, device, this.#options.directory.locationOf(device)))
+        this.#check(rule, watched, device, (input) => this.#latest(watched, input), { atMs: this.#nowMs });
     }
   }
 
-  #check(rule: Rule, device: string, watched: Watched, metrics: Metrics, atMs: number, isLate: boolean): void {
-    const { condition } = rule;
-    if (condition.kind !== 'threshold' || !Object.hasOwn(metrics, condition.metric)) return;
-    const raw = metrics[condition.metric] as MetricValue;
-    const level = levelOf(condition, rule.hysteresis, raw);
-    if (level === undefined || !this.#isNews(rule, device, level) || !matches(rule.device, device)) return;
-    const seen = typeof raw === 'number' ? { value: raw } : { detail: oneLine(String(raw), DETAIL_LENGTH_MAX) };
-    this.#report(rule, watched, { device, level, atMs, ...seen, ...(isLate && { isLate }) });
+  /** Completes what this gateway has seen with the live state, which survives a restart or a failover. */
+  #latest(watched: Watched, input: Input): Sample[] {
+    if (input.device !== undefined) return samplesIn(this.#entryOf(input.device), input);
+    const { metric, isQuantity = false } = input;
+    const fields = watched.fields.filter(
+      (field) =>
+        (field.value !== undefined || field.isUnavailable) &&
+        metric === (isQuantity ? field.quantity?.name : field.name),
+    );
+    const seen = fields.flatMap((field) => field.samples(isQuantity));
+    if (fields.length > 0 && (!isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX)) return seen;
+    const stored = samplesIn(this.#entryOf(watched.device), input).filter(
+      (sample) => !fields.some(({ name }) => name === sample.metric),
+    );
+    return [...seen, ...stored.map((sample) => ({ ...sample, isStale: fields.length > 0 }))];
+  }
+
+  #entryOf(device: string): DeviceEntry | undefined {
+    return getOrCreate(this.#entries, device, () => this.#options.directory.entryOf(device));
+  }
+
+  #check(rule: Rule, watched: Watched, key: string, latest: Latest, moment: Moment): void {
+    const condition = rule.condition as Threshold;
+    const { level, causes } = verdictOf(condition, hysteresisOf(rule), latest);
+    if (level === undefined || !this.#isNews(rule, key, level)) return;
+    const value = causes[0]?.samples[0]?.value;
+    const entryOf = (device = watched.device): DeviceEntry | undefined => this.#entryOf(device);
+    // The leader can word one comparison from its value, which keeps the replicated state small.
+    const isPlain =
+      condition.isSimple ||
+      (key !== watched.device && condition.checks.length === 1 && causes[0]?.check.limit !== undefined);
+    const texts =
+      isPlain || level !== 'breach' ? [] : causes.map(({ check, samples }) => causeText(check, samples, entryOf));
+    const detail = isPlain
+      ? oneLine(String(value), DETAIL_LENGTH_MAX.value)
+      : oneLine([...new Set(texts)].join('; '), DETAIL_LENGTH_MAX.causes);
+    const seen = typeof value === 'number' ? { value, ...(texts.length > 0 && { detail }) } : { detail };
+    this.#report(rule, watched, { device: key, level, ...seen, ...moment });
   }
 
   #isNews(rule: Rule, device: string, level: Observation['level']): boolean {
@@ -215,7 +340,7 @@ export class Watcher {
     if (!mirror.open.get(device)?.has(rule.name)) return level === 'breach';
     const phase = mirror.alertsOf(rule).get(device)?.phase;
     if (phase === undefined) return level === 'breach';
-    return level === 'clear' || (level === 'band' && phase === 'pending');
+    return level === 'band' ? phase === 'pending' : level !== 'breach';
   }
 
   #report(rule: Rule, watched: Watched, observation: Observation): void {
@@ -245,8 +370,12 @@ export class Watcher {
     const known = this.#devices.get(device);
     if (known?.index === index) return known;
     if (this.#devices.size >= DEVICES_MAX) this.#devices.clear();
-    const rules = isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device);
-    const watched = { rules, index, newestMs: known?.newestMs ?? 0, observedMs: known?.observedMs ?? 0 };
+    const { directory } = this.#options;
+    const watched = known ?? new Watched(device, directory.entryOf);
+    watched.setRules(
+      index,
+      isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device, directory.locationOf(device)),
+    );
     this.#devices.set(device, watched);
     return watched;
   }

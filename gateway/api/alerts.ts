@@ -15,6 +15,7 @@ export function alertRoutes(app: FastifyInstance, alerts: AlertService | undefin
   route(ALERTS.rules, () => service().rules());
   route(ALERTS.history, ({ query }) => service().history(query));
   route(ALERTS.add, ({ body, user }) => service().add(body, user));
+  route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user));
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
   route(ALERTS.silence, ({ params, body, user }) => service().silence(params.name, body, user));
   route(ALERTS.unsilence, ({ params, user }) => service().unsilence(params.name, user));

@@ -46,6 +46,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     log: deps.log,
     disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
     devices: fleet.state.devices,
+    entryOf: (device) => fleet.device(config.site, device, readings.registry.get(config.site, device)),
     seenLagMs: SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1),
     trust: site.timeTrust,
     detector: () => readings.alerts.detector,
@@ -69,6 +70,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     },
   });
   readings.watcher = service.engine.watcher;
+  fleet.state.settings.onChange(() => service.engine.watcher.reindex());
   return service;
 }
 

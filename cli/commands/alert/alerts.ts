@@ -5,7 +5,7 @@ import { settingsOf } from '../../../gateway/alerts/core/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
-import { addedText, historyText, listText, silenceText, testText } from './text.ts';
+import { historyText, listText, ruleText, silenceText, testText } from './text.ts';
 
 interface Options {
   data: string;
@@ -17,27 +17,53 @@ interface RuleOptions extends Options {
   device?: string;
 }
 
-interface AddOptions extends RuleOptions, DestinationOptions {
-  when: string;
+interface SettingOptions extends Options, DestinationOptions {
+  name: string;
+  when?: string;
   for?: number;
-  hysteresis?: number;
-  replace: boolean;
+  device?: string[];
+  exclude?: string[];
+  location?: string[];
+  hysteresis?: number | 'default';
 }
 
-export async function addRule(options: AddOptions): Promise<number> {
-  const { name, when, for: forMs, device, hysteresis, replace } = options;
+export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {
+  const { name, when, for: forMs, device = ['*'], exclude, location: locations, hysteresis, replace } = options;
+  if (device.length === 0 || locations?.length === 0)
+    throw new LatticeError('ALERT_RULE_INVALID', '--device and --location need a value.');
   const request: AlertRuleRequest = {
     name,
     when,
     forMs,
-    device,
-    hysteresis,
+    // A 0.2.0 gateway knows only `device`.
+    ...(device.length === 1 ? { device: options.device?.[0] } : { devices: device }),
+    exclude,
+    locations,
+    hysteresis: hysteresis === 'default' ? undefined : hysteresis,
     replace,
     destinations: destinationsOf(options),
   };
   // Validates the condition locally, so that a mistake is reported even while the site is down.
   settingsOf(request);
-  return print(options, await callSite(options, ALERTS.add, { body: request }), addedText);
+  return print(options, await callSite(options, ALERTS.add, { body: request }), (rule) => ruleText('Added', rule));
+}
+
+export async function editRule(options: SettingOptions & { removeDestination?: string[] }): Promise<number> {
+  const {
+    when,
+    for: forMs,
+    device: devices,
+    exclude,
+    location: locations,
+    removeDestination: removeDestinations,
+  } = options;
+  const hysteresis = options.hysteresis === 'default' ? null : options.hysteresis;
+  const change = { when, forMs, devices, exclude, locations, hysteresis, removeDestinations };
+  const destinations = destinationsOf(options);
+  if (destinations.length === 0 && Object.values(change).every((value) => value === undefined))
+    throw new LatticeError('USAGE', 'Give a setting to change, such as --when or --for.');
+  const rule = await callSite(options, ALERTS.edit, { ...ofRule(options), body: { ...change, destinations } });
+  return print(options, rule, (changed) => ruleText('Changed', changed));
 }
 
 export async function listRules(options: Options): Promise<number> {
@@ -73,7 +99,7 @@ export async function showHistory(
   return print(options, await callSite(options, ALERTS.history, { query }), historyText);
 }
 
-function ofRule({ name }: RuleOptions): { params: { name: string } } {
+function ofRule({ name }: { name: string }): { params: { name: string } } {
   if (!alertNameSchema.safeParse(name).success)
     throw new LatticeError('ALERT_RULE_UNKNOWN', `There is no rule ${name}.`);
   return { params: { name } };

@@ -11,14 +11,47 @@ function durationOf(text: string): number {
   return ms;
 }
 
-function hysteresisOf(text: string): number {
+function hysteresisOf(text: string): number | 'default' {
+  if (text === 'default') return text;
   if (!/^(\d+\.?\d*|\.\d+)$/.test(text)) throw new InvalidArgumentError('Expected a number such as 0.5.');
   return Number(text);
 }
 
+/** A repeatable option. An empty value gives an empty list. */
+const gather = (value: string, before: string[] = []): string[] => (value === '' ? before : [...before, value]);
+const patterns = (value: string, before: string[] = []): string[] =>
+  value.split(',').reduce((all, each) => gather(each.trim(), all), before);
+
+function ruleOptions(command: Command): Command {
+  return command
+    .option(
+      '--for <duration>',
+      'how long it must hold (default: 5m for silent, 30s for node down and store unreachable, else 0)',
+      durationOf,
+    )
+    .option('--device <pattern>', 'device, broker or gateway name, or * pattern; repeatable (default: all)', patterns)
+    .option('--exclude <pattern>', 'except these; repeatable', patterns)
+    .option('--location <name>', 'only devices in this location (see `lattice device set`); repeatable', gather)
+    .option(
+      '--hysteresis <amount>',
+      'how far back past the threshold a value must go to recover (default: depends on the metric)',
+      hysteresisOf,
+    );
+}
+
+const EDIT_HELP = `
+Each option replaces that setting, and '' clears a list. --webhook and --email add a destination; the others are kept.
+
+Examples:
+  $ lattice alert edit frost --when 'any temperature < 3' --for 10m
+  $ lattice alert edit frost --location Greenhouse --exclude '' --hysteresis default
+  $ lattice alert edit frost --remove-destination 'ntfy ntfy.sh' --webhook https://ntfy.sh/other-topic`;
+
 const ADD_HELP = `
 Conditions:
-  'temperature > -15'   a metric crosses a threshold: >, >=, <, <=, ==, !=
+  'any temperature < 2' any field of a quantity (humidity, co2, battery, …) crosses a threshold: >, >=, <, <=, ==, !=
+  'soil.moisture < 20'  the same for one metric
+  'A and (B or not C)'  combined comparisons, which may use formulas: 'temperature > temperature@outside + 5'
   silent                a device sends no readings
   anomaly [METRIC]      the anomaly detector flags a metric
   'node down'           a broker or gateway is down, or the quorum is lost
@@ -29,7 +62,8 @@ Conditions:
 Firing and recovery each notify once. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
 
 Examples:
-  $ lattice alert add freezer --when 'temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
+  $ lattice alert add freezer --when 'any temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
+  $ lattice alert add mould --when 'any humidity > 85 and any temperature > 15' --location Greenhouse --exclude 'test-*'
   $ lattice alert add quiet --when silent --for 30m --webhook https://hooks.slack.com/services/T0/B0/XXXX
   $ lattice alert add nodes --when 'node down' --email ops@example.com --smtp smtps://ops:PASSWORD@mail.example.com`;
 
@@ -41,36 +75,25 @@ export function addAlertCommands(program: Command): void {
       'after',
       `
 Examples:
-  $ lattice alert add freezer --when 'temperature > -15' --for 5m --webhook https://ntfy.sh/my-topic
+  $ lattice alert add freezer --when 'any temperature > -15' --for 5m --webhook https://ntfy.sh/my-topic
   $ lattice alert test freezer
   $ lattice alert list`,
     );
   const ruleCommand = (name: string, description: string): Command =>
     meshOptions(alert.command(name)).description(description).argument('<name>', 'name of the rule');
-  const add = ruleCommand('add', 'add an alert rule')
-    .requiredOption('--when <condition>', 'the condition; see below')
-    .option(
-      '--for <duration>',
-      'how long it must hold (default: 5m for silent, 30s for node down and store unreachable, else 0)',
-      durationOf,
-    )
-    .option(
-      '--device <pattern>',
-      'device, broker or gateway name, or * pattern (default: all)',
-      (text, before?: string) => {
-        if (before !== undefined) throw new InvalidArgumentError('A rule has one pattern; add a rule for each.');
-        return text;
-      },
-    )
-    .option(
-      '--hysteresis <amount>',
-      'how far back past the threshold a value must go to recover (default: depends on the metric)',
-      hysteresisOf,
-    )
-    .option('--replace', 'replace the rule of this name, if there is one', false);
+  const add = ruleCommand('add', 'add an alert rule').requiredOption('--when <condition>', 'the condition; see below');
+  ruleOptions(add).option('--replace', 'replace the rule of this name, if there is one', false);
   destinationOptions(add)
     .addHelpText('after', ADD_HELP)
     .action(run(async (options, name) => (await load()).addRule({ ...options, name })));
+  const edit = ruleCommand('edit', "change some of a rule's settings").option(
+    '--when <condition>',
+    'see `lattice alert add --help`',
+  );
+  ruleOptions(edit).option('--remove-destination <label>', 'as `lattice alert list` shows it; repeatable', gather);
+  destinationOptions(edit)
+    .addHelpText('after', EDIT_HELP)
+    .action(run(async (options, name) => (await load()).editRule({ ...options, name })));
   meshOptions(alert.command('list'))
     .description('show rules, and pending and firing alerts')
     .addHelpText('after', '\nExamples:\n  $ lattice alert list\n  $ lattice alert list --json')

@@ -1,4 +1,5 @@
 import { count, oneLine, table } from '../../../core/command/output.ts';
+import { selectionText } from '../../../core/protocol/alert-selection.ts';
 import type { AlertEvent, AlertRule, AlertsView, AlertTestResult } from '../../../core/protocol/index.ts';
 import { deliveryLines } from '../../views/alert-lines.ts';
 
@@ -24,21 +25,21 @@ function silenceLines({ name, silences }: AlertRule): string[] {
   });
 }
 
-export function addedText(rule: AlertRule): string {
+export function ruleText(verb: string, rule: AlertRule): string {
   const { name, when, forMs, device, hysteresis, destinations, warnings } = rule;
   const terms = [
     `${when}${forMs > 0 ? ` for ${span(forMs)}` : ''}`,
-    ...(device === '*' ? [] : [`on ${device}`]),
+    ...(device === '*' ? [] : [`on ${selectionText(rule)}`]),
     ...(hysteresis > 0 ? [`with a hysteresis of ${hysteresis}`] : []),
   ];
   return [
-    `Added the rule ${name}: ${terms.join(', ')}.`,
+    `${verb} the rule ${name}: ${terms.join(', ')}.`,
     `It notifies: ${destinationsText(rule)}.`,
     ...silenceLines(rule),
     ...warnings.map((warning) => `Warning: ${warning}`),
     destinations.length > 0
       ? `Try it with \`lattice alert test ${name}\`.`
-      : 'To reach a person, add it again with --replace and --webhook or --email.',
+      : `To reach a person, run \`lattice alert edit ${name}\` with --webhook or --email.`,
   ].join('\n');
 }
 
@@ -53,15 +54,19 @@ export function listText({ rules, active, deliveries }: AlertsView): string {
     rule.name,
     rule.when,
     span(rule.forMs),
-    rule.device,
+    selectionText(rule),
     stateOf(rule),
     destinationsText(rule),
   ]);
   const activeRows = active
     .slice(0, ACTIVE_SHOWN_MAX)
-    .map(({ rule, device, state, isSilenced, sinceMs, value }) => [
-      ...[rule, device, `${state}${isSilenced ? ' (silenced)' : ''}`],
-      ...[time(sinceMs), String(value ?? '')],
+    .map(({ rule, device, metric, state, isSilenced, isMissing, isFlapping, sinceMs, value }) => [
+      ...[
+        rule,
+        `${device} ${metric ?? ''}`.trim(),
+        `${state}${isFlapping ? ' (flapping)' : ''}${isSilenced ? ' (silenced)' : ''}`,
+      ],
+      ...[time(sinceMs), isMissing ? 'missing' : String(value ?? '')],
     ]);
   return [
     table(['RULE', 'WHEN', 'FOR', 'DEVICES', 'STATE', 'NOTIFIES'], ruleRows),

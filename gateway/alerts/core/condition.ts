@@ -1,23 +1,13 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { ALERT_CONDITIONS, type MetricValue, parseValue } from '../../../core/protocol/index.ts';
-
-const OPERATORS = ['>', '>=', '<', '<=', '==', '!='] as const;
-type Operator = (typeof OPERATORS)[number];
-
-export interface Comparison {
-  operator: Operator;
-  /** The value to compare with. A string is allowed only with `==` and `!=`. Booleans are 0 and 1, as in the store. */
-  limit: number | string;
-}
+import { ALERT_CONDITIONS } from '../../../core/protocol/index.ts';
+import { type Comparison, comparable, isEquality, OPERATORS } from './comparison.ts';
+import { parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
 
 export type Condition =
-  | ({ kind: 'threshold'; metric: string } & Comparison)
+  | Threshold
   | ({ kind: 'disk' } & Comparison)
   | { kind: 'anomaly'; metric: string | undefined }
   | { kind: 'silent' | 'node down' | 'readings dropped' | 'store unreachable' };
-
-/** `band`: the condition does not hold, but the value is within the hysteresis. */
-export type Level = 'breach' | 'band' | 'clear';
 
 interface Token {
   text: string;
@@ -31,9 +21,55 @@ const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable'] as const;
 const DISK_PERCENT = 90;
 
-/** Parses a rule's condition. Throws ALERT_RULE_INVALID, with a caret under the offending token. */
+const FORMULA_LIKE = /\b(?:and|or|not|any)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
+const WRAPPED = /^"([^"]*)" == "needs a newer Lattice"$/;
+
+/** Parses a rule's condition, written or stored. Throws ALERT_RULE_INVALID, with a caret under the fault. */
 export function parseCondition(given: string): Condition {
-  const text = given.replace(/\p{Cc}/gu, ' ');
+  const text = writtenWhen(given).replace(/\p{Cc}/gu, ' ');
+  try {
+    // The simple syntax comes first, so that `probe-1 > 5` and `mode == eco` keep the meaning that they had in 0.2.0.
+    return parseSimple(text);
+  } catch (simpleError) {
+    try {
+      return parseThreshold(text);
+    } catch (error) {
+      throw FORMULA_LIKE.test(text) ? error : simpleError;
+    }
+  }
+}
+
+/**
+ * A condition as the KV store has it. A 0.2.0 gateway must be able to parse each one, so a formula is disguised as a comparison of
+ * a metric that no device has. A tab, which a written condition cannot contain, stands for a quote.
+ */
+export function storedWhen(when: string): string {
+  const condition = parseCondition(when);
+  if (condition.kind !== 'threshold' || condition.isSimple) return when;
+  return `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs a newer Lattice"`;
+}
+
+/**
+ * The simple syntax reads `abs(t) > 5` and `t@outside > 5` as a metric of that name. Puts such a condition in parentheses, which
+ * makes it a formula, unless a device does report that metric.
+ */
+export function clarifiedWhen(when: string, isReported: (metric: string) => boolean): string {
+  const condition = parseCondition(when);
+  const metric = condition.kind === 'threshold' && condition.isSimple ? condition.inputs[0]?.metric : undefined;
+  if (metric === undefined || !/[(@+*^`!]/.test(metric) || /^\s*["']/.test(when) || isReported(metric)) return when;
+  try {
+    parseThreshold(`(${when})`);
+    return `(${when.trim()})`;
+  } catch {
+    return when;
+  }
+}
+
+export function writtenWhen(stored: string): string {
+  return WRAPPED.exec(stored)?.[1]?.replaceAll('\t', '"') ?? stored;
+}
+
+function parseSimple(text: string): Condition {
   const tokens = [...text.matchAll(TOKEN)].map((match): Token => {
     const quoted = match[1] ?? match[2];
     const [at, end] = [match.index, match.index + match[0].length];
@@ -62,44 +98,18 @@ export function parseCondition(given: string): Condition {
   const operator = OPERATORS.find((each) => each === (second.text === '=' ? '==' : second.text));
   if (operator === undefined) return fail(second, `Expected one of ${OPERATORS.join(' ')}.`);
   if (third === undefined || isOperatorLike(third)) return fail(third, 'Expected a value.');
-  if (extra !== undefined) {
-    const isCompound = /^(and|or|&&|\|\|)$/i.test(extra.text);
-    fail(extra, isCompound ? 'A rule has one comparison; add a rule for each.' : 'Expected nothing after the value.');
-  }
+  if (extra !== undefined) fail(extra, 'Expected nothing after the value.');
   if (phrase.startsWith('disk ') && third.text.endsWith('%')) {
     const limit = Number(third.text.slice(0, -1));
     if (!operator.startsWith('>')) fail(second, 'Expected > or >=; the limit is the share of the disk in use.');
     return limit > 0 && limit < 100 ? { kind: 'disk', operator, limit } : fail(third, 'Expected 1% to 99%.');
   }
-  const threshold = { kind: 'threshold', metric: first.text, operator } as const;
   const digits = third.text.replace('−', '-');
   if (!third.isQuoted && NUMBER.test(digits) && Number.isFinite(Number(digits)))
-    return { ...threshold, limit: Number(digits) };
+    return simpleThreshold(first.text, operator, Number(digits));
   if (!isEquality(operator) || (!third.isQuoted && /^[+-]?[\d.]/.test(digits)))
     fail(third, 'Expected a number such as -15 or 2.5, without a unit.');
-  return { ...threshold, limit: comparable(third.text) ?? third.text.toLowerCase() };
-}
-
-export function isEquality(operator: Operator): boolean {
-  return operator === '==' || operator === '!=';
-}
-
-/** Compares a value with a rule's limit. Undefined if the two cannot be compared, such as text with `>`. */
-export function levelOf({ operator, limit }: Comparison, hysteresis: number, raw: MetricValue): Level | undefined {
-  const value = comparable(raw);
-  if (value === undefined) return undefined;
-  if (isEquality(operator)) return (value === limit) === (operator === '==') ? 'breach' : 'clear';
-  if (typeof value !== 'number' || typeof limit !== 'number') return undefined;
-  const excess = operator.startsWith('>') ? value - limit : limit - value;
-  if (excess > 0 || (excess === 0 && operator.endsWith('='))) return 'breach';
-  // Shrinks the hysteresis by a tiny margin to absorb floating-point rounding, as in 0.3 - 0.1.
-  return -excess < hysteresis * (1 - 1e-9) ? 'band' : 'clear';
-}
-
-function comparable(raw: MetricValue): number | string | undefined {
-  const value = typeof raw === 'string' ? parseValue(raw) : raw;
-  if (value === null) return undefined;
-  return typeof value === 'string' ? value.toLowerCase() : Number(value);
+  return simpleThreshold(first.text, operator, comparable(third.text) ?? third.text.toLowerCase());
 }
 
 function isOperatorLike({ text, isQuoted }: Token): boolean {

@@ -1,4 +1,6 @@
-export { type Level, levelOf, parseCondition } from './condition.ts';
+export { Cadence } from './cadence.ts';
+export { type Level, levelOf } from './comparison.ts';
+export { type Condition, clarifiedWhen, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 export {
   ALERTS_PER_RULE_MAX,
   type Alert,
@@ -8,16 +10,24 @@ export {
   step,
   type Transition,
 } from './machine.ts';
+export { own, quantityOf } from './quantity.ts';
 export {
   CLOCK_STEP_MS,
+  hysteresisOf,
   isAboutDevices,
   isInForce,
   isSilenced,
-  matches,
+  movedWhen,
   type Rule,
   type RuleRecord,
+  ruleOf,
   settingsOf,
 } from './rule.ts';
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
-export { nodeLevels, type Report, reportSchema, type SiteView, siteLevels } from './site-levels.ts';
-export { notificationOf } from './summary.ts';
+export { matches, movedSelector, parseSelector, type Selector, selectorText, selects } from './selector.ts';
+export { isOld, nodeLevels, type Report, reportSchema, type SiteView, siteLevels } from './site-levels.ts';
+export { keyOf, subjectOf } from './subject.ts';
+export { type Names, notificationOf } from './summary.ts';
+export { type Input, parseThreshold, type Threshold } from './threshold.ts';
+export { type Latest, type Sample, samplesIn, verdictOf } from './verdict.ts';
+export { causeText } from './wording.ts';

@@ -1,6 +1,8 @@
 import type { ClockStep } from '../../../core/time/index.ts';
-import type { Level } from './condition.ts';
-import { CLOCK_STEP_MS, isSilenced, type Rule } from './rule.ts';
+import type { Level } from './comparison.ts';
+import { type Flap, isSteady, swung } from './flapping.ts';
+import { type Rule as AlertRule, CLOCK_STEP_MS, isSilenced } from './rule.ts';
+import { subjectOf } from './subject.ts';
 
 /*
  * The alerts of one rule, as a pure state machine. Each device goes through
@@ -11,10 +13,13 @@ import { CLOCK_STEP_MS, isSilenced, type Rule } from './rule.ts';
  * Devices that fire together form a group with one notification.
  */
 
+type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'silences' | 'flapWindowMs'>;
+
 /** A change in whether a device or node breaches a rule's condition. */
 export interface Observation {
+  /** The alert's key; see `subjectOf`. */
   device: string;
-  /** `gone`: the device was removed. */
+  /** `gone`: the device was removed, or for the reason in `detail`, the rule no longer applies. */
   level: Level | 'gone';
   atMs: number;
   value?: number | undefined;
@@ -38,7 +43,9 @@ export interface Alert {
   /** Identifies the group of alerts that fired together: its firing time, negated if the group was muted. */
   group?: number | undefined;
   /** Set when the device has recovered or was removed, until the `resolved` transition reports that. */
-  end?: Pick<Observation, 'atMs' | 'value'> & { isGone: boolean };
+  end?: Pick<Observation, 'atMs' | 'value' | 'detail'> & { isGone: boolean };
+  /** Present after a recent recovery. */
+  flap?: Flap | undefined;
 }
 
 export type Alerts = ReadonlyMap<string, Alert>;
@@ -53,6 +60,8 @@ export interface Transition {
   isSilenced: boolean;
   /** True if sent because a silence ended while the alert was firing. The history already has that firing. */
   isReminder: boolean;
+  /** For an alert that is firing already: it began to flap at this time, or has breached steadily since then. */
+  flapping?: { isOver: boolean; sinceMs: number };
 }
 
 export interface Step {
@@ -76,6 +85,9 @@ const GROUP_MIN = { silent: 3, other: 10 };
 /** For this long, devices that fire late still join an alert group, and a group waits for further recoveries before it notifies. */
 const GROUP_WINDOW_MS = 60_000;
 const OVER_KEPT_MS = 300_000;
+const FLAP_NOTICES_MAX = 4;
+/** A metric must be missing for at least this long, since sensors fail single readings. */
+const MISSING_MS_MIN = 20_000;
 
 /** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` counts breaches beyond ALERTS_PER_RULE_MAX. */
 export function step(
@@ -93,11 +105,29 @@ export function step(
     else alerts.set(observation.device, next);
   }
   for (const [device, alert] of alerts) {
-    if (alert.phase === 'over' && Math.abs(input.nowMs - alert.lastMs) > OVER_KEPT_MS) alerts.delete(device);
+    const keptMs = Math.max(OVER_KEPT_MS, (alert.flap && rule.flapWindowMs) ?? 0);
+    if (alert.phase === 'over' && Math.abs(input.nowMs - alert.lastMs) > keptMs) alerts.delete(device);
     else alerts.set(device, withoutFutureTimes(alert, input.nowMs));
   }
-  const transitions = [...fire(rule, alerts, input), ...remind(rule, alerts, input.nowMs)];
-  return { alerts, transitions: [...transitions, ...resolve(alerts, input.nowMs)], untracked };
+  const { nowMs } = input;
+  const fired = [
+    ...fire(rule, alerts, input, false),
+    ...fire(rule, alerts, input, true),
+    ...remind(rule, alerts, nowMs),
+  ];
+  return {
+    alerts,
+    transitions: [...fired, ...noteFlapping(alerts, nowMs), ...resolve(rule, alerts, nowMs)],
+    untracked,
+  };
+}
+
+function isMissing(key: string): boolean {
+  return subjectOf(key).isMissing === true;
+}
+
+function forMsOf({ forMs }: Rule, key: string): number {
+  return isMissing(key) ? Math.max(forMs, MISSING_MS_MIN) : forMs;
 }
 
 /** Clamps an alert's future timestamps, left over from before mesh time was set back, to the present. */
@@ -133,30 +163,53 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   if (known === undefined || known.phase === 'over') {
     if (level !== 'breach') return undefined;
     const sinceMs = rule.condition.kind === 'silent' ? atMs : Math.max(atMs, rule.createdAtMs);
-    return { phase: 'pending', sinceMs, lastMs: atMs, value, detail };
+    return {
+      phase: 'pending',
+      sinceMs,
+      lastMs: atMs,
+      value,
+      detail,
+      flap: swung(known?.flap, atMs, rule.flapWindowMs),
+    };
   }
   const { end, ...open } = known;
-  if (level === 'breach') return end === undefined ? undefined : { ...open, lastMs: atMs };
+  if (level === 'breach') {
+    if (end === undefined) return undefined;
+    const flap = swung(known.flap, atMs, rule.flapWindowMs);
+    if (flap === undefined) return { ...open, lastMs: atMs, flap };
+    return { ...open, lastMs: atMs, value, detail, flap: { ...flap, state: flap.state ?? 'due' } };
+  }
   if (end !== undefined) return undefined;
-  const hasHeld = heldMs(rule, known.sinceMs, atMs, clockStep) >= rule.forMs && level !== 'gone' && !seen.isLate;
-  if (known.phase === 'pending' && !hasHeld) return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs };
+  const isGone = level === 'gone';
+  const hasHeld = heldMs(rule, known.sinceMs, atMs, clockStep) >= forMsOf(rule, seen.device) && !isGone && !seen.isLate;
+  if (known.phase === 'pending' && !hasHeld)
+    return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs, flap: known.flap };
   if (level === 'band') return undefined;
-  return { ...open, lastMs: atMs, end: { atMs, value, isGone: level === 'gone' } };
+  const flap = isGone ? undefined : swung(known.flap, atMs, rule.flapWindowMs);
+  // The recovery from a steady breach is not held back.
+  const damped =
+    flap && flap.state === undefined && isSteady(known.flap, atMs - rule.forMs) ? { ...flap, holdMs: 0 } : flap;
+  return { ...open, lastMs: atMs, end: { atMs, value, isGone, ...(isGone && { detail }) }, flap: damped };
 }
 
-function fire(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
-  const isDue = ({ phase, end, sinceMs }: Alert): boolean =>
-    phase === 'pending' &&
-    (end !== undefined || rule.forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= rule.forMs));
-  const due = [...alerts].filter(([, alert]) => isDue(alert));
+/** Fires either the alerts of missing metrics or the others, since a group has one wording. */
+function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: boolean): Transition[] {
+  const { nowMs, isSettled, clockStep } = input;
+  const isDue = ({ end, sinceMs }: Alert, forMs: number): boolean =>
+    end !== undefined || forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= forMs);
+  const due = [...alerts].filter(
+    ([key, alert]) => alert.phase === 'pending' && isMissing(key) === ofMissing && isDue(alert, forMsOf(rule, key)),
+  );
   if (due.length === 0) return [];
-  const groups = new Set([...alerts.values()].flatMap(({ group, isMuted }) => (isMuted ? [] : (group ?? []))));
+  const groups = new Set(
+    [...alerts].flatMap(([key, { group, isMuted }]) => (isMuted || isMissing(key) !== ofMissing ? [] : (group ?? []))),
+  );
   const slackMs = rule.condition.kind === 'silent' ? 0 : GROUP_WINDOW_MS;
   const fresh: Member[] = [];
   for (const [device, alert] of due) {
     const isMuted = isSilenced(rule, device, nowMs);
     const group = isMuted ? undefined : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
-    const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + rule.forMs);
+    const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, device));
     const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
     alerts.set(device, firing);
     if (group === undefined) fresh.push([device, firing]);
@@ -175,7 +228,25 @@ function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transiti
     alerts.set(device, unmuted);
     members.push([device, unmuted]);
   }
-  return announce(rule, alerts, members, nowMs).map((each) => ({ ...each, atMs: nowMs, isReminder: true }));
+  return [...Map.groupBy(members, ([key]) => isMissing(key)).values()]
+    .flatMap((alike) => announce(rule, alerts, alike, nowMs))
+    .map((each) => ({ ...each, atMs: nowMs, isReminder: true }));
+}
+
+/** Reports the alerts that have begun to flap, and those whose flapping has ended in a steady breach. */
+function noteFlapping(alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const transitions: Transition[] = [];
+  for (const [key, alert] of alerts) {
+    const { phase, flap, end, group } = alert;
+    if (phase !== 'firing' || flap?.state === undefined || transitions.length >= FLAP_NOTICES_MAX) continue;
+    const isOver = flap.state === 'reported';
+    if (isOver && (end !== undefined || !isSteady(flap, nowMs))) continue;
+    alerts.set(key, { ...alert, flap: { ...flap, state: isOver ? undefined : 'reported' } });
+    // A group's members are only damped, since a notice for each would undo the grouping.
+    if (group === undefined)
+      transitions.push({ ...transition('firing', nowMs, [[key, alert]]), flapping: { isOver, sinceMs: flap.atMs } });
+  }
+  return transitions;
 }
 
 function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
@@ -187,16 +258,23 @@ function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], now
   return [{ ...transition('firing', nowMs, members), isGroup: true }];
 }
 
-function resolve(alerts: Map<string, Alert>, nowMs: number): Transition[] {
+function resolve(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
   const transitions: Transition[] = [];
   const close = (members: Member[], more: Partial<Transition> = {}): void => {
     if (transitions.length >= TRANSITIONS_MAX) return;
     transitions.push({ ...transition('resolved', lastEndMs(members), members), ...more });
-    for (const [device, { sinceMs, lastMs }] of members) alerts.set(device, { phase: 'over', sinceMs, lastMs });
+    for (const [device, { sinceMs, lastMs, flap, end }] of members) {
+      const isDamped = rule.flapWindowMs !== undefined && !end?.isGone;
+      const next = isDamped ? { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0 } : undefined;
+      alerts.set(device, { phase: 'over', sinceMs, lastMs, flap: next });
+    }
   };
   const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
-  for (const [group, members] of Map.groupBy(firing, ([, alert]) => alert.group)) {
-    const ended = members.filter(([, { end }]) => end !== undefined);
+  for (const members of Map.groupBy(firing, ([key, { group }]) => `${group} ${isMissing(key)}`).values()) {
+    const group = members[0]?.[1].group;
+    const ended = members.filter(
+      ([, { end, flap }]) => end !== undefined && (flap?.holdMs === 0 || isSteady(flap, nowMs)),
+    );
     if (group === undefined) for (const one of ended) close([one]);
     else if (ended.length > 0) {
       const remaining = members.length - ended.length;

@@ -1,58 +1,70 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
-import { matches, type Rule } from './rule.ts';
+import type { Rule } from './rule.ts';
+import { type Selector, selects } from './selector.ts';
+import type { Input } from './threshold.ts';
 
-/** The rules for one device pattern and metric. No value strictly between `low` and `high` breaches any of them. */
-interface MetricRules {
-  metric: string;
+/** The rules for one selector that read one input. No value strictly between `low` and `high` can cause a breach of any. */
+export interface InputRules {
+  input: Input;
   low: number;
   high: number;
   rules: Rule[];
 }
 
 export interface DeviceRules {
-  thresholds: readonly MetricRules[];
+  thresholds: readonly InputRules[];
   anomalies: readonly Rule[];
 }
 
-interface PatternRules {
-  metrics: Map<string, MetricRules>;
+interface SelectorRules {
+  selector: Selector;
+  inputs: Map<string, InputRules>;
   anomalies: Rule[];
 }
 
 /** Rules by device and metric, so that a normal reading costs two comparisons for each metric, however many rules there are. */
 export class RuleIndex {
   readonly hasAnomalies: boolean;
-  readonly #patterns = new Map<string, PatternRules>();
-  readonly #wildcards: string[];
+  /** The rules that read other devices' metrics. */
+  readonly remote: Rule[] = [];
+  readonly #selectors = new Map<string, SelectorRules>();
+  /** Those that are more than one device's name. */
+  readonly #broad: SelectorRules[];
 
   constructor(rules: Iterable<Rule>) {
     for (const rule of rules) {
-      const { condition } = rule;
+      const { condition, selector } = rule;
       if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') continue;
-      const entry = getOrCreate(this.#patterns, rule.device, () => ({ metrics: new Map(), anomalies: [] }));
+      const entry = getOrCreate(this.#selectors, rule.device, () => ({ selector, inputs: new Map(), anomalies: [] }));
       if (condition.kind === 'anomaly') {
         entry.anomalies.push(rule);
         continue;
       }
-      const { metric, operator, limit } = condition;
-      const found = getOrCreate(entry.metrics, metric, () => ({ metric, low: -Infinity, high: Infinity, rules: [] }));
-      found.rules.push(rule);
-      if (operator.startsWith('<')) found.low = Math.max(found.low, Number(limit));
-      else found.high = Math.min(found.high, operator.startsWith('>') ? Number(limit) : -Infinity);
+      if (condition.inputs.some(({ device }) => device !== undefined)) this.remote.push(rule);
+      for (const { inputs, operator, limit } of condition.checks) {
+        for (const input of inputs.filter(({ device }) => device === undefined)) {
+          const key = `${input.isQuantity ? 'any' : ''}"${input.metric}`;
+          const found = getOrCreate(entry.inputs, key, () => ({ input, low: -Infinity, high: Infinity, rules: [] }));
+          if (found.rules.at(-1) !== rule) found.rules.push(rule);
+          if (typeof limit === 'number' && operator.startsWith('<')) found.low = Math.max(found.low, limit);
+          else if (typeof limit === 'number' && operator.startsWith('>')) found.high = Math.min(found.high, limit);
+          else found.high = -Infinity;
+        }
+      }
     }
-    this.hasAnomalies = [...this.#patterns.values()].some(({ anomalies }) => anomalies.length > 0);
-    this.#wildcards = [...this.#patterns.keys()].filter((pattern) => pattern.includes('*'));
+    this.hasAnomalies = [...this.#selectors.values()].some(({ anomalies }) => anomalies.length > 0);
+    this.#broad = [...this.#selectors].flatMap(([text, entry]) => (/[*,]/.test(text) ? entry : []));
   }
 
   get isEmpty(): boolean {
-    return this.#patterns.size === 0;
+    return this.#selectors.size === 0;
   }
 
-  of(device: string): DeviceRules {
-    const patterns = [device, ...this.#wildcards.filter((pattern) => matches(pattern, device))];
-    const entries = patterns.flatMap((pattern) => this.#patterns.get(pattern) ?? []);
+  of(device: string, location: string | undefined): DeviceRules {
+    const broad = this.#broad.filter(({ selector }) => selects(selector, device, location));
+    const entries = [this.#selectors.get(device) ?? [], broad].flat();
     return {
-      thresholds: entries.flatMap(({ metrics }) => [...metrics.values()]),
+      thresholds: entries.flatMap(({ inputs }) => [...inputs.values()]),
       anomalies: entries.flatMap(({ anomalies }) => anomalies),
     };
   }

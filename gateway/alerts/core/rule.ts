@@ -1,78 +1,103 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { AlertRule, AlertSilence } from '../../../core/protocol/index.ts';
-import { type Condition, isEquality, parseCondition } from './condition.ts';
+import { renameDevice } from '../../../core/expression/index.ts';
+import type { AlertRule, AlertRuleRequest, AlertSilence } from '../../../core/protocol/index.ts';
+import { isEquality } from './comparison.ts';
+import { type Condition, parseCondition, storedWhen, writtenWhen } from './condition.ts';
+import { FLAP_WINDOW_MS } from './flapping.ts';
+import { matches, parseSelector, type Selector, selectorText } from './selector.ts';
+import { subjectOf } from './subject.ts';
+import { withAny } from './threshold.ts';
 
-/** A rule in the KV store. */
-export interface RuleRecord extends Omit<AlertRule, 'warnings'> {
+/** A rule in the KV store. `when` is in the form of `storedWhen`, and `device` in that of `selectorText`. */
+export interface RuleRecord extends Omit<AlertRule, 'warnings' | keyof Selector> {
   /** A new id is assigned when the condition or device pattern changes, which ends the rule's current alerts. */
   id: string;
   /** The rule's destinations, encrypted because read-only users can read the KV store. */
   secret: string;
 }
 
+/** Its `when` is as the user wrote it. */
 export interface Rule extends RuleRecord {
   condition: Condition;
+  selector: Selector;
+  /** An alert that fires again within this time is damped. */
+  flapWindowMs?: number;
 }
+
+type Settings = Pick<RuleRecord, 'when' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;
 
 const FOR_MS: Partial<Record<Condition['kind'], number>> = {
   silent: 300_000,
   'node down': 30_000,
   'store unreachable': 30_000,
 };
-/** Default hysteresis by metric, in the metric's unit: a little above the noise of common sensors. */
-const HYSTERESIS = new Map(Object.entries({ temperature: 0.5, humidity: 2, pressure: 1, co2: 50 }));
 const DISK_HYSTERESIS = 2;
 const SILENT_MS_MIN = 1_000;
 /** A timestamp more than this far in the future is assumed to date from before mesh time was set back. */
 export const CLOCK_STEP_MS = 60_000;
 
-/** Fills in defaults. Throws ALERT_RULE_INVALID. */
-export function settingsOf(given: {
-  when: string;
-  forMs?: number | undefined;
-  hysteresis?: number | undefined;
-  device?: string | undefined;
-}): Pick<RuleRecord, 'when' | 'forMs' | 'hysteresis' | 'device'> {
+/** Throws ALERT_RULE_INVALID. */
+export function ruleOf(record: RuleRecord): Rule {
+  const condition = parseCondition(record.when);
+  const rule = { ...record, when: writtenWhen(record.when), condition, selector: parseSelector(record.device) };
+  if (hasLimit(condition)) return { ...rule, flapWindowMs: FLAP_WINDOW_MS.threshold };
+  return condition.kind === 'threshold' ? { ...rule, flapWindowMs: FLAP_WINDOW_MS.state } : rule;
+}
+
+/** Fills in defaults, and converts to the stored form. Throws ALERT_RULE_INVALID. */
+export function settingsOf(given: Omit<AlertRuleRequest, 'name'>): Settings {
+  const when = given.when.replace(/\p{Cc}/gu, ' ').trim();
   const condition = parseCondition(given.when);
-  const { forMs = FOR_MS[condition.kind] ?? 0, hysteresis = defaultHysteresis(condition), device = '*' } = given;
+  const defaults = defaultHysteresis(condition);
+  const { forMs = FOR_MS[condition.kind] ?? 0, hysteresis = defaults.length === 1 ? (defaults[0] as number) : 0 } =
+    given;
   const refuse = (problem: string): never => {
     throw new LatticeError('ALERT_RULE_INVALID', problem);
   };
-  if (hysteresis > 0 && (!('operator' in condition) || isEquality(condition.operator)))
-    refuse('Hysteresis applies only to >, >=, < and <=.');
+  const devices = [given.device ?? [], given.devices ?? []].flat();
+  // A condition that names the device of each metric is the same for all devices, so it gets one alert.
+  const named = condition.kind === 'threshold' ? condition.inputs.map(({ device }) => device) : [undefined];
+  if (devices.length === 0 && !named.includes(undefined)) devices.push(named[0] as string);
+  if (named.some((name) => name !== undefined && !/^[\w.-]{1,64}$/.test(name))) refuse('A device name must follow @.');
+  const device = selectorText({ ...given, devices });
+  if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
   if (condition.kind === 'silent' && forMs < SILENT_MS_MIN) refuse('`silent` needs a duration of at least 1 s.');
   if (condition.kind === 'store unreachable' && device !== '*') refuse('`store unreachable` takes no device pattern.');
-  return { when: given.when.trim().replace(/\p{Cc}/gu, ' '), forMs, hysteresis, device };
+  if (given.locations?.length && !isAboutDevices(condition)) refuse('Brokers and gateways have no location.');
+  const hasDefaultHysteresis = given.hysteresis === undefined && defaults.length > 0;
+  return { when: storedWhen(when), forMs, hysteresis, ...(hasDefaultHysteresis && { hasDefaultHysteresis }), device };
 }
 
-function defaultHysteresis(condition: Condition): number {
-  if (condition.kind === 'disk') return Math.min(DISK_HYSTERESIS, Number(condition.limit) / 2);
-  if (condition.kind !== 'threshold' || isEquality(condition.operator)) return 0;
-  return HYSTERESIS.get(condition.metric) ?? 0;
+/** The distinct defaults of the condition's comparisons. */
+function defaultHysteresis(condition: Condition): number[] {
+  if (condition.kind === 'disk') return [Math.min(DISK_HYSTERESIS, Number(condition.limit) / 2)];
+  const checks = condition.kind === 'threshold' ? condition.checks : [];
+  return [...new Set(checks.flatMap(({ operator, hysteresis }) => (isEquality(operator) ? [] : hysteresis)))];
+}
+
+function hasLimit(condition: Condition): boolean {
+  return defaultHysteresis(condition).length > 0;
+}
+
+/** The argument for `verdictOf`. */
+export function hysteresisOf({ hysteresis, hasDefaultHysteresis }: Settings): number | undefined {
+  return hasDefaultHysteresis ? undefined : hysteresis;
+}
+
+/** The written condition, with `@from` replaced by `@to`. */
+export function movedWhen(when: string, from: string, to: string): string {
+  const condition = parseCondition(when);
+  const isFormula = condition.kind === 'threshold' && !condition.isSimple;
+  return isFormula ? withAny(when, (formula) => renameDevice(formula, from, to)) : when;
 }
 
 export function isAboutDevices({ kind }: Condition): boolean {
   return kind === 'threshold' || kind === 'anomaly' || kind === 'silent';
 }
 
-/** `*` matches any characters. Linear, unlike a regular expression with many wildcards. */
-export function matches(pattern: string, name: string): boolean {
-  if (pattern === '*') return true;
-  if (!pattern.includes('*')) return pattern === name;
-  const [head = '', ...parts] = pattern.split('*');
-  const tail = parts.pop() ?? '';
-  if (!name.startsWith(head)) return false;
-  let at = head.length;
-  for (const part of parts) {
-    const found = name.indexOf(part, at);
-    if (found < 0) return false;
-    at = found + part.length;
-  }
-  return name.length - at >= tail.length && name.endsWith(tail);
-}
-
-export function isSilenced({ silences }: Pick<Rule, 'silences'>, device: string, nowMs: number): boolean {
-  return silences.some((silence) => isInForce(silence, nowMs) && matches(silence.device, device));
+/** `key`: a device, or the key of an alert. */
+export function isSilenced({ silences }: Pick<Rule, 'silences'>, key: string, nowMs: number): boolean {
+  return silences.some((silence) => isInForce(silence, nowMs) && matches(silence.device, subjectOf(key).device));
 }
 
 /** Whether a silence is active. One that starts in the future was set by a wrong clock, and is ignored. */

@@ -1,7 +1,9 @@
 import { z } from 'zod';
-import { type Level, levelOf } from './condition.ts';
+import { type Level, levelOf } from './comparison.ts';
 import type { Alerts, Observation } from './machine.ts';
-import { isAboutDevices, matches, type Rule } from './rule.ts';
+import { isAboutDevices, type Rule } from './rule.ts';
+import { selects } from './selector.ts';
+import { subjectOf } from './subject.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
 
@@ -28,7 +30,11 @@ export const reportSchema = z.object({
 });
 export type Report = z.infer<typeof reportSchema>;
 
+/** Whether the report is from 0.2.0. */
+export const isOld = ({ role }: Report): boolean => role === undefined;
+
 export interface SiteView {
+  directory: { isLoaded: boolean; locationOf(device: string): string | undefined };
   gateways: readonly string[];
   /** Reports from the gateways that are up. */
   reports: readonly Report[];
@@ -62,21 +68,31 @@ export function siteLevels(
   const isNodeDown = rule.condition.kind === 'node down';
   if (isNodeDown) nodes?.set('site', site.alone ? { level: 'breach', detail: site.alone.cause } : { level: 'clear' });
   const observations: Observation[] = [];
-  for (const [device, { phase, lastMs }] of alerts) {
-    if (phase === 'over' || (nodes ?? site.seenMs).has(device)) continue;
+  for (const [key, { phase, lastMs }] of alerts) {
+    const { device } = subjectOf(key);
     // Waits before marking a device as gone, since a new device's first alert can reach the leader before its registry entry.
-    if (nodes !== undefined || nowMs - lastMs > site.seenLagMs + SYNC_MS)
-      observations.push({ device, level: 'gone', atMs: nowMs });
+    if (
+      phase === 'over' ||
+      (nodes === undefined && nowMs - lastMs <= site.seenLagMs + SYNC_MS && !site.seenMs.has(device))
+    )
+      continue;
+    if (!(nodes ?? site.seenMs).has(device)) observations.push({ device: key, level: 'gone', atMs: nowMs });
+    else if (nodes === undefined && site.directory.isLoaded && !covers(rule, site, device))
+      observations.push({ device: key, level: 'gone', atMs: nowMs, detail: 'is no longer watched' });
   }
   for (const [device, { level, ...rest }] of nodes ?? []) {
     const sinceMs = isNodeDown && level === 'breach' ? site.alone?.downSinceMs : undefined;
     const atMs = sinceMs === undefined ? nowMs : Math.max(sinceMs, (alerts.get(device)?.lastMs ?? 0) + 1);
     // Sets `isLate`: node state is only sampled, so it may have changed long ago, for example before a site restart.
-    if (level !== undefined && (device === 'site' || matches(rule.device, device)))
+    if (level !== undefined && (device === 'site' || selects(rule.selector, device)))
       observations.push({ device, level, atMs, isLate: true, ...rest });
   }
   if (rule.condition.kind !== 'silent') return observations;
   return [...observations, ...silentLevels(rule, alerts, site, nowMs, isSettled)];
+}
+
+function covers({ selector }: Rule, { directory }: SiteView, device: string): boolean {
+  return selects(selector, device, directory.locationOf(device));
 }
 
 /** Finds silent and recovered devices. A breach briefly waits for devices that are nearly due, so an outage fires as one group. */
@@ -87,7 +103,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
   const due: Observation[] = [];
   let longestMs = 0;
   let isImminent = false;
-  const devices = rule.device.includes('*') ? site.seenMs.keys() : [rule.device];
+  const devices = rule.device.includes('*') ? site.seenMs.keys() : rule.selector.devices;
   for (const device of devices) {
     const seenMs = site.seenMs.get(device);
     if (seenMs === undefined) continue;
@@ -95,7 +111,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
     const silentMs = nowMs - seenMs;
     if (alert?.phase === 'firing' && alert.end === undefined) {
       if (seenMs > alert.sinceMs && silentMs < limitMs) recovered.push({ device, level: 'clear', atMs: seenMs });
-    } else if (silentMs >= limitMs - gatherMs && matches(rule.device, device)) {
+    } else if (silentMs >= limitMs - gatherMs && covers(rule, site, device)) {
       // Times the breach just after the previous alert's last observation, or the state machine would discard it as old.
       if (silentMs >= limitMs)
         due.push({ device, level: 'breach', atMs: Math.max(seenMs, (alert?.lastMs ?? 0) + 0.001) });

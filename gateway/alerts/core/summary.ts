@@ -1,24 +1,60 @@
 import { duration } from '../../../core/command/output.ts';
-import type { AlertNotification } from '../../../core/protocol/index.ts';
+import type { AlertNotification, DeviceLabel } from '../../../core/protocol/index.ts';
 import type { Alert, Transition } from './machine.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
+import { subjectOf } from './subject.ts';
+import type { Check, Threshold } from './threshold.ts';
+import { amount, causeText, type FieldTexts, metricLabel, unitOf } from './wording.ts';
 
 const NAMED_MAX = { summary: 5, payload: 20 };
 
+const FLAPPING = {
+  begun: '. The alert is flapping; the next notification comes when it has settled',
+  over: '. The alert has stopped flapping and is still firing',
+};
+
+interface Field {
+  metric: string;
+  entry: FieldTexts;
+  unit: string;
+  isMissing: boolean | undefined;
+}
+
 type Described = Pick<Rule, 'name' | 'when' | 'condition'>;
+
+export interface Names {
+  labelOf(device: string): DeviceLabel | undefined;
+  entryOf(device: string): FieldTexts;
+}
 
 /** `reason` replaces the recovery wording when the alert ended otherwise, as by removal of the rule. */
 export function notificationOf(
   rule: Described,
   transition: Transition,
-  { id, site, reason }: { id: string; site: string; reason?: string | undefined },
+  { id, site, reason, names }: { id: string; site: string; reason?: string | undefined; names: Names },
 ): AlertNotification {
-  const { state, atMs, members, isGroup } = transition;
-  const devices = members.map(([device]) => device).sort();
-  const [device, alert] = members[0] as [string, Alert];
+  const { condition } = rule;
+  const { state, atMs, members, isGroup, flapping } = transition;
+  const devices = [...new Set(members.map(([key]) => subjectOf(key).device))].sort();
+  const [key, alert] = members[0] as [string, Alert];
+  const { device, isMissing, metric = soleMetric(condition) } = subjectOf(key);
   const value = isGroup ? undefined : state === 'firing' ? alert.value : alert.end?.value;
-  const subject = isGroup ? `${members.length} ${isAboutDevices(rule.condition) ? 'devices' : 'components'}` : device;
-  const text = isGroup ? groupText(rule, transition, devices) : singleText(rule, transition, device, alert);
+  const labelOf = (name: string): DeviceLabel | undefined =>
+    isAboutDevices(condition) ? names.labelOf(name) : undefined;
+  const titleOf = (name: string): string => {
+    const { label = name, location } = labelOf(name) ?? {};
+    return location === undefined ? label : `${label} (${location})`;
+  };
+  const entry = isGroup || metric === undefined ? undefined : names.entryOf(device);
+  const input = condition.kind === 'threshold' && !isMissing ? condition.inputs[0] : undefined;
+  const field = metric === undefined || isGroup ? undefined : { metric, entry, unit: unitOf(input, metric, entry) };
+  const subject = isGroup
+    ? `${devices.length} ${isAboutDevices(condition) ? 'devices' : 'components'}`
+    : titleOf(device);
+  const text = isGroup
+    ? groupText(rule, transition, devices.map(titleOf), isMissing)
+    : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
+  const note = flapping === undefined ? '' : flapping.isOver ? FLAPPING.over : FLAPPING.begun;
   return {
     id,
     site,
@@ -26,27 +62,57 @@ export function notificationOf(
     when: rule.when,
     state,
     device: isGroup ? 'site' : device,
-    count: members.length,
+    count: devices.length,
     devices: devices.slice(0, NAMED_MAX.payload),
     ...(value !== undefined && { value }),
+    ...(!isGroup && labelOf(device)),
+    ...(field && { metric }),
+    ...(field?.unit && { unit: field.unit }),
+    ...(isMissing && { isMissing }),
+    ...(flapping?.isOver === false && { isFlapping: true }),
     atMs: Math.floor(atMs),
     sinceMs: Math.floor(members.reduce((first, [, { sinceMs }]) => Math.min(first, sinceMs), atMs)),
-    summary: reason === undefined ? text : `${subject}: ${reason}`,
+    summary: reason === undefined ? text + note : `${subject}: ${reason}`,
   };
 }
 
-function singleText({ condition, when }: Described, { state, atMs }: Transition, name: string, alert: Alert): string {
+function soleMetric(condition: Rule['condition']): string | undefined {
+  return condition.kind === 'threshold' && condition.isSimple ? condition.inputs[0]?.metric : undefined;
+}
+
+function thresholdTexts(
+  { checks, isSimple }: Threshold,
+  when: string,
+  alert: Alert,
+  field: Field | undefined,
+): [string, string] {
+  const { detail, value, end } = alert;
+  if (field === undefined) return [`${detail ?? value} (${when})`, `no longer ${when}`];
+  const { metric, entry, unit, isMissing } = field;
+  const label = metricLabel(metric, entry);
+  if (isMissing)
+    return [
+      `${label} ${detail === undefined ? 'has stopped arriving' : 'is unavailable or out of range'}, although the device still reports`,
+      `${label} is arriving again`,
+    ];
+  const sample = { metric, value: detail ?? (value as number) };
+  const firing = isSimple || detail === undefined ? causeText(checks[0] as Check, [sample], () => entry) : detail;
+  return [firing, end?.value === undefined ? `no longer ${when}` : `${label} is back at ${amount(end.value, unit)}`];
+}
+
+function singleText(
+  { condition, when }: Described,
+  { state, atMs }: Transition,
+  name: string,
+  alert: Alert,
+  field: Field | undefined,
+): string {
   const { end, detail, value, sinceMs } = alert;
-  if (end?.isGone && state === 'resolved') return `${name} was removed`;
+  if (end?.isGone && state === 'resolved') return `${name} ${end.detail ?? 'was removed'}`;
   const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
   switch (condition.kind) {
     case 'threshold':
-      return pick(
-        `${name}: ${condition.metric} is ${detail ?? value} (${when})`,
-        end?.value === undefined
-          ? `${name}: no longer ${when}`
-          : `${name}: ${condition.metric} is back at ${end.value}`,
-      );
+      return `${name}: ${pick(...thresholdTexts(condition, when, alert, field))}`;
     case 'anomaly':
       return pick(`${name}: anomaly in ${detail} (${value})`, `${name}: the anomaly in ${detail} is over`);
     case 'silent':
@@ -70,11 +136,17 @@ function singleText({ condition, when }: Described, { state, atMs }: Transition,
   }
 }
 
-function groupText({ condition, when }: Described, { state, remaining }: Transition, devices: string[]): string {
+function groupText(
+  { condition, when }: Described,
+  { state, remaining }: Transition,
+  devices: string[],
+  isMissing = false,
+): string {
   const more = devices.length - NAMED_MAX.summary;
   const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
   const subject = `${devices.length} ${isAboutDevices(condition) ? 'device' : 'component'}${devices.length === 1 ? '' : 's'}`;
   if (state === 'resolved')
     return `${subject} recovered: ${names}${remaining > 0 ? `; ${remaining} still firing` : ''}`;
+  if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;
   return condition.kind === 'silent' ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
 }

@@ -29,8 +29,8 @@ describe('a threshold', () => {
     expect(site.states).toEqual(['firing']);
     for (const value of [-16, -20]) await report(value);
     expect(site.summaries).toEqual([
-      'firing: freezer: temperature is -14 (temperature > -15)',
-      'resolved: freezer: temperature is back at -16',
+      'firing: freezer: Temperature is -14 °C, above -15 °C',
+      'resolved: freezer: Temperature is back at -16 °C',
     ]);
     expect(site.points.map(({ tags, fields }) => ({ ...tags, ...fields }))).toEqual([
       { site: 'home', rule: 'rule', device: 'freezer', state: 'firing', active: 1, value: -14 },

@@ -6,6 +6,7 @@ import {
   type AlertNotification,
   type AlertRuleRequest,
   alertRuleRequestSchema,
+  type DeviceLabel,
   type MetricValue,
   type Point,
   SHARD_COUNT,
@@ -13,6 +14,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { delay, StepLog, VirtualClock } from '../../../core/time/index.ts';
+import { changeLabel } from '../../../gateway/admin/index.ts';
 import type { Report } from '../../../gateway/alerts/core/index.ts';
 import { AlertService } from '../../../gateway/alerts/index.ts';
 import { Detector } from '../../../gateway/analytics/anomalies/index.ts';
@@ -106,11 +108,15 @@ export class Site {
   /** Feeds a reading to the alert rules. `ageMs` is its timestamp's age on receipt, and `waitedMs` its time queued at the broker. */
   send(
     device: string,
-    metrics: Record<string, MetricValue>,
+    values: Record<string, MetricValue | null>,
     { ageMs = 0, waitedMs = 0, isBackfill = false, via = '' } = {},
   ): void {
     const receivedMs = this.clock.wallMs() - waitedMs;
     const tsMs = receivedMs - ageMs;
+    const unavailable = Object.keys(values).filter((name) => values[name] === null);
+    const metrics = Object.fromEntries(
+      Object.entries(values).filter(([, value]) => value !== null),
+    ) as StampedReading['metrics'];
     const reading: StampedReading = {
       site: 'home',
       device,
@@ -121,12 +127,25 @@ export class Site {
       metrics,
     };
     const lastSeenMs = isBackfill ? tsMs : receivedMs;
-    this.devices.set(device, { site: 'home', device, availability: undefined, meta: undefined, lastSeenMs, metrics });
+    const known = this.devices.get(device) ?? {
+      site: 'home',
+      device,
+      availability: undefined,
+      meta: undefined,
+      metrics: {},
+    };
+    this.devices.set(device, { ...known, lastSeenMs, metrics: { ...known.metrics, ...values } });
     const { service, detector, table } = this.#gateways.get(via) ?? this.#first;
     const batch = batchOf([reading], table, isBackfill ? FLAGS.history : FLAGS.fed);
+    if (unavailable.length > 0) batch.shapes[0] = table.rowOf('home', device).shapeOf(metrics, undefined, unavailable);
     batch.receivedMs[0] = receivedMs;
     service.engine.watcher.note(batch, 0);
     service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
+  }
+
+  async label(device: string, change: DeviceLabel): Promise<void> {
+    const log = { group: this.group, clock: this.clock, author: this.#author };
+    await this.settle(changeLabel(log, device, change, { act: 'device.label', details: {} }));
   }
 
   stepClock(byMs: number): void {
@@ -225,6 +244,7 @@ export class Site {
             this.#gateways.get(peer)?.onFrame?.(name, Buffer.from(bytes), undefined) === undefined,
         },
       },
+      entryOf: (device) => this.devices.get(device),
       devices: {
         entries: () => this.#entries(),
         lastSeen: () => this.#lastSeen(),

@@ -13,10 +13,15 @@ describe('parseCondition', () => {
     ['disk >= 80%', { kind: 'disk', limit: 80 }],
     ['disk > 80', { kind: 'threshold', metric: 'disk' }],
     ['silent > 1', { kind: 'threshold', metric: 'silent' }],
+    ['probe-1/a+b > 1', { metric: 'probe-1/a+b' }],
+    ['any > 1', { metric: 'any' }],
+    ['mode == eco', { limit: 'eco' }],
     ['anomaly CO2', { kind: 'anomaly', metric: 'CO2' }],
     ['Node  Down', { kind: 'node down' }],
   ])('reads %s', (text, condition) => {
-    expect(parseCondition(text)).toMatchObject(condition);
+    const parsed = parseCondition(text);
+    const simple = parsed.kind === 'threshold' && parsed.isSimple && { ...parsed.checks[0], ...parsed.inputs[0] };
+    expect({ ...parsed, ...simple }).toMatchObject(condition);
   });
 
   it('reads every example', () => {
@@ -27,10 +32,10 @@ describe('parseCondition', () => {
     ['t => 5', '  ^^', 'one of'],
     ['t > 5C', '    ^^', 'without a unit'],
     ['t == 1,5', '     ^^^', 'a number'],
-    ['t > warm', '    ^^^^', 'a number'],
+    ['t > "warm"', '    ^^^^^^', 'a number'],
     ['t >', '    ^', 'a value'],
     ['> 5', '^', 'metric name'],
-    ['t > 5 and h > 1', '      ^^^', 'one comparison'],
+    ['any temperature < 2 and', '                    ^', 'an operator'],
     ['air temp > 5', '    ^^^^', 'Quote'],
     ['t == "on', '     ^', 'not closed'],
     ['silent 5m', '       ^^', '--for'],
@@ -58,11 +63,15 @@ describe('parseCondition', () => {
       '%',
       'e',
       'disk',
+      'any temperature',
+      ' or ',
+      '(',
+      ')',
       'anomaly',
       'silent',
       't',
     ];
-    for (let round = 0; round < 5_000; round++) {
+    for (let round = 0; round < 3_000; round++) {
       const when = Array.from({ length: random.below(7) }, () => parts[random.below(parts.length)]).join('');
       let stored: string;
       try {

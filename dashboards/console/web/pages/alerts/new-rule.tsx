@@ -9,7 +9,7 @@ type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
 /** The label and hint of each example condition. Only the protocol's type is imported, to keep its schemas out of the bundle. */
 const KINDS: Record<Example, [label: string, hint: string]> = {
-  'temperature > -15': ['A threshold is crossed', 'A metric, a comparison (>, >=, <, <=, ==, !=) and a value.'],
+  'any temperature < 2': ['A threshold is crossed', 'A metric, a comparison (>, >=, <, <=, ==, !=) and a value.'],
   silent: ['A device goes silent', 'No readings arrive for the duration below.'],
   anomaly: ['A value is anomalous', 'For one metric, write: anomaly co2'],
   'node down': ['A node is down', 'Its broker or gateway stops reporting.'],
@@ -17,7 +17,7 @@ const KINDS: Record<Example, [label: string, hint: string]> = {
   'readings dropped': ['Readings are dropped', 'A broker or gateway drops readings.'],
   'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],
 };
-const THRESHOLD: Example = 'temperature > -15';
+const THRESHOLD: Example = 'any temperature < 2';
 const BLANK = { name: '', when: '', for: '', device: '', hysteresis: '' };
 
 export function NewRuleDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {

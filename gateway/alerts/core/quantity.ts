@@ -1,0 +1,80 @@
+import { type Converter, converterOf, METRICS, type MetricName, rolesOf } from '../../../core/protocol/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+
+/* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
+
+type FieldNotes = Pick<DeviceEntry, 'units' | 'roles'>;
+
+interface Quantity {
+  name: MetricName;
+  /** Converts the field's values to the quantity's unit. */
+  convert: Converter;
+}
+
+const CACHE_MAX = 4_096;
+const cache = new Map<string, Quantity | undefined>();
+
+/** Longest first, so that `power_factor` is not taken for a power. */
+const QUANTITIES = (Object.keys(METRICS) as MetricName[]).sort((a, b) => b.length - a.length);
+const SPELLINGS: Partial<Record<MetricName, string>> = {
+  temperature: '[a-z]*temperature|temperatur|temp[cf]?|(?:air|soil|water|room|flow)temp',
+  humidity: 'humidity|humid|hum|rh',
+  co2: 'e?co2|carbon_dioxide',
+  illuminance: 'illuminance|lux',
+  dew_point: 'dew_?point',
+  pm25: 'pm2_?5',
+  signal_strength: 'signal_strength|rssi',
+};
+const word = (pattern: string): RegExp => new RegExp(`(?:^|_)(?:${pattern})\\d*(?:_|$)`);
+const NAMES = QUANTITIES.map((quantity) => [quantity, word(SPELLINGS[quantity] ?? quantity)] as const);
+/** Units that identify a quantity, whatever the field's name. */
+const UNITS: [MetricName, RegExp][] = [
+  ['temperature', /^(?:Cel|[°º][CF]|[℃℉]|\[?deg[CF]\]?|celsius|fahrenheit)$/i],
+  ['humidity', /^%RH$/i],
+  ['illuminance', /^k?lu?x$/i],
+  ['power', /^[mkM]?W$/],
+];
+/** Settings, derived values and the temperatures of chips. */
+const NOT_MEASURED = word(
+  'set|setpoint|target|desired|preset|comfort|eco|away|holiday|protection|threshold|limit|alarm|min|max|minimum|maximum|' +
+    'offset|calibration|correction|hysteresis|sensitivity|precision|delta|diff|difference|trend|raw|age|error|colou?r|' +
+    'absolute|heat_?index|feels|feelslike|wind_?chill|wet_?bulb|apparent(?!_power)|mcu|soc|pcb|(?:cpu|chip|board)temp',
+);
+const FAHRENHEIT = /(?:temp_?f|_f|fahrenheit)\d*$|temp_?f_/;
+
+export function isQuantity(name: string): name is MetricName {
+  return Object.hasOwn(METRICS, name);
+}
+
+/** What a numeric field measures. */
+export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | undefined {
+  const [unit, role] = [own(notes.units, field), own(notes.roles, field)];
+  const key = `${role}"${unit}"${field}`;
+  if (cache.size >= CACHE_MAX) cache.clear();
+  if (!cache.has(key)) cache.set(key, classify(field, unit, role));
+  return cache.get(key);
+}
+
+function classify(field: string, stated: string | undefined, role: string | undefined): Quantity | undefined {
+  const words = field.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
+  const named = NAMES.filter(([, pattern]) => pattern.test(words)).map(([quantity]) => quantity);
+  // The last part of a path decides: `temperature_sensor.humidity` is a humidity.
+  const leaf = /\.\D/.test(field) ? field.slice(field.search(/\.\D[^.]*(?:\.\d+)*$/) + 1) : field;
+  const byLeaf =
+    leaf === field || /^(?:value|state|[cf]|celsius|fahrenheit)$/i.test(leaf) ? named : [quantityOf(leaf)?.name];
+  const name =
+    named.find((each) => each === 'dew_point') ??
+    UNITS.find(([each, pattern]) => pattern.test(stated ?? '') && !named[0]?.endsWith(`_${each}`))?.[0] ??
+    byLeaf[0];
+  if (name === undefined || NOT_MEASURED.test(words)) return undefined;
+  // `any battery < 20` is about a diagnostic by definition.
+  const isDiagnostic = (each: string): boolean => own(rolesOf({ [each]: 0 }), each) === 'diagnostic';
+  if ((role === 'diagnostic' || isDiagnostic(field)) && !isDiagnostic(name)) return undefined;
+  const unit = stated ?? (name === 'temperature' && FAHRENHEIT.test(words) ? '°F' : METRICS[name].unit);
+  const convert = converterOf(name, unit);
+  return convert && { name, convert };
+}
+
+export function own<T>(record: Record<string, T> | undefined, key: string): T | undefined {
+  return record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined;
+}

@@ -1,0 +1,155 @@
+import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
+import { Column, type ReadingBatch, Shape } from '../series/index.ts';
+import { Cadence, type DeviceRules, keyOf, quantityOf, type RuleIndex, type Sample } from './core/index.ts';
+
+/** A user may change a field's unit, and a declared role reaches the live state late, so quantities are looked up again. */
+const RECHECK_MS = 10_000;
+const ABSENT = -1;
+const UNAVAILABLE = -2;
+
+/** For each of `fields`, its index in the shape, or ABSENT or UNAVAILABLE. */
+const PLANS = new Column<Shape, { fields: readonly Field[]; slots: number[] }>(Shape);
+
+/** A device's field that rules read. */
+export class Field extends Cadence {
+  readonly name: string;
+  /** The keys of its own alerts. */
+  readonly key: string;
+  readonly missingKey: string;
+  quantity: ReturnType<typeof quantityOf>;
+  groups: DeviceRules['thresholds'] = [];
+  /** No value strictly between these can cause a breach. */
+  low = -Infinity;
+  high = Infinity;
+  /** Text is often an event, such as a button's `action`, and is then null or absent most of the time. */
+  isExpected = false;
+
+  constructor(device: string, name: string) {
+    super();
+    this.name = name;
+    this.key = keyOf({ device, metric: name });
+    this.missingKey = keyOf({ device, metric: name, isMissing: true });
+  }
+
+  /** The latest value, if there is one. It is stale while the field is missing. */
+  samples(isQuantity: boolean): Sample[] {
+    const { value: lastValue, quantity } = this;
+    const value = !isQuantity ? lastValue : typeof lastValue === 'number' ? quantity?.convert(lastValue) : undefined;
+    return value === undefined ? [] : [{ metric: this.name, value, isStale: this.isUnavailable || this.isOverdue }];
+  }
+
+  isNormal({ input, low, high }: DeviceRules['thresholds'][number]): boolean {
+    const value = this.samples(input.isQuantity === true)[0]?.value;
+    return typeof value === 'number' && value > low && value < high;
+  }
+
+  get isMissing(): boolean {
+    return this.isExpected && (this.isUnavailable || this.isOverdue);
+  }
+}
+
+/** The rules that cover one device, and the latest values of the fields that they read. */
+export class Watched {
+  readonly device: string;
+  rules: DeviceRules = { thresholds: [], anomalies: [] };
+  /** The index that `rules` is from. */
+  index: RuleIndex | undefined;
+  /** Replaced whenever a field or its rules change, which invalidates the plans. */
+  fields: readonly Field[] = [];
+  /** The timestamp of the device's newest reading. */
+  newestMs = 0;
+  /** The time of the last breach or recovery reported for this device; strictly increasing. */
+  observedMs = 0;
+  /** The shard and receive time of the first reading; -1 and 0 before it. */
+  shard = -1;
+  firstMs = 0;
+  readonly #entryOf: (device: string) => DeviceEntry | undefined;
+  #shape: Shape | undefined;
+  #recheckMs = Infinity;
+  #notes = '';
+
+  constructor(device: string, entryOf: (device: string) => DeviceEntry | undefined) {
+    this.device = device;
+    this.#entryOf = entryOf;
+  }
+
+  setRules(index: RuleIndex, rules: DeviceRules): void {
+    [this.index, this.rules] = [index, rules];
+    this.assign([]);
+  }
+
+  /** Applies a reading. Returns true if it cannot cause a breach, which spares most readings the evaluation. */
+  track(batch: ReadingBatch, index: number, takenMs: number): boolean {
+    const shape = batch.shapes[index] as Shape;
+    const isBundled = shape === this.#shape && shape.metricCount > 1;
+    const afterMs = Math.max(0, takenMs - this.newestMs);
+    this.#shape = shape;
+    this.newestMs = takenMs;
+    if (this.rules.thresholds.length === 0) return true;
+    if (takenMs > this.#recheckMs) this.recheck();
+    const known = PLANS.get(shape);
+    const { fields, slots } = known?.fields === this.fields ? known : this.#plan(shape);
+    let isQuiet = true;
+    for (let at = 0; at < fields.length; at++) {
+      const [field, slot] = [fields[at] as Field, slots[at] as number];
+      if (slot < 0) {
+        if (slot === UNAVAILABLE) field.isUnavailable = true;
+        else field.skip(afterMs);
+        isQuiet &&= !field.isMissing;
+        continue;
+      }
+      const value = shape.kinds[slot] === 'boolean' ? liveValue(batch, index, slot) : batch.value(index, slot);
+      field.arrive(value, takenMs, isBundled);
+      field.isExpected = shape.kinds[slot] !== 'string';
+      isQuiet &&= typeof value === 'number' && value > field.low && value < field.high;
+    }
+    return isQuiet;
+  }
+
+  /** Assigns the rules again if the fields' units or roles have changed. */
+  recheck(): void {
+    const { units, roles } = this.#entryOf(this.device) ?? {};
+    const notes = JSON.stringify([units, roles]);
+    this.#recheckMs = this.newestMs + RECHECK_MS;
+    if (notes !== this.#notes) this.assign([]);
+    this.#notes = notes;
+  }
+
+  /** Finds the rules of the known fields and of `names`. */
+  assign(names: readonly string[]): void {
+    const { thresholds } = this.rules;
+    const hasQuantities = thresholds.some(({ input }) => input.isQuantity);
+    const entry = hasQuantities || this.#shape?.unavailable ? this.#entryOf(this.device) : undefined;
+    const notes = { ...entry, units: { ...this.#shape?.units, ...entry?.units } };
+    const known = new Map(this.fields.map((field) => [field.name, field]));
+    this.#recheckMs = hasQuantities ? this.newestMs + RECHECK_MS : Infinity;
+    const fields = [...new Set([...known.keys(), ...names])].flatMap((name) => {
+      const quantity = hasQuantities ? quantityOf(name, notes) : undefined;
+      const groups = thresholds.filter(({ input }) => input.metric === (input.isQuantity ? quantity?.name : name));
+      if (groups.length === 0 && !known.has(name)) return [];
+      const field = known.get(name) ?? new Field(this.device, name);
+      // The limits of a quantity are in its unit, so they say nothing about a field that needs conversion.
+      const isConverted = quantity !== undefined && quantity.convert(1) !== 1;
+      [field.quantity, field.groups] = [quantity, groups];
+      field.low = groups.reduce((low, group) => Math.max(low, group.low), -Infinity);
+      field.high = groups.reduce((high, group) => Math.min(high, group.high), isConverted ? -Infinity : Infinity);
+      // A metric that is first seen as unavailable had a value earlier if the live state lists it.
+      const isListed = entry !== undefined && Object.hasOwn(entry.metrics, name);
+      field.isExpected ||= isListed && groups.some(({ high }) => high > -Infinity);
+      return field;
+    });
+    this.fields = fields;
+  }
+
+  #plan(shape: Shape): { fields: readonly Field[]; slots: number[] } {
+    const names = shape.series.slice(0, shape.metricCount).map(({ name }) => name);
+    const { fields } = this;
+    this.assign([...names, ...(shape.unavailable ?? [])]);
+    // Keeps the other shapes' plans unless a field was added.
+    if (this.fields.length === fields.length) this.fields = fields;
+    const slots = this.fields.map(({ name }) =>
+      shape.unavailable?.includes(name) ? UNAVAILABLE : names.includes(name) ? names.indexOf(name) : ABSENT,
+    );
+    return PLANS.set(shape, { fields: this.fields, slots });
+  }
+}

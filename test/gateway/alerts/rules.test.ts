@@ -1,0 +1,261 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type AlertRuleChange, alertRuleChangeSchema } from '../../../core/protocol/alert-rules.ts';
+import type { MetricValue } from '../../../core/protocol/index.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { decryptDestinations } from '../../../gateway/alerts/channels/index.ts';
+import { Site } from './site.ts';
+
+const S = 1_000;
+const FROST = 'any temperature < 2';
+const [A, B] = ['DS18B20-1.temperature', 'DS18B20-2.temperature'];
+let site: Site;
+
+beforeEach(async () => {
+  site = await Site.start();
+});
+
+afterEach(async () => {
+  await site.stop();
+  expect(site.errors).toEqual([]);
+});
+
+async function report(values: Record<string, MetricValue | null>, thenMs = 2 * S, device = 'barn'): Promise<void> {
+  site.send(device, values);
+  await site.pass(thenMs);
+}
+
+const edit = (change: AlertRuleChange): ReturnType<Site['service']['edit']> =>
+  site.settle(site.service.edit('rule', alertRuleChangeSchema.parse(change), 'ada'));
+
+describe('a quantity', () => {
+  it('is worded with labels, the location and the unit', async () => {
+    await site.label('barn', { label: 'Cold room', location: 'Barn' });
+    await site.add({ when: FROST });
+    for (const value of [-3, 2.2, 4]) await report({ 'air.temperature': value, cpu_temperature: -9 });
+    expect(site.summaries).toEqual([
+      'firing: Cold room (Barn): Air temperature is -3 °C, below 2 °C',
+      'resolved: Cold room (Barn): Air temperature is back at 4 °C',
+    ]);
+    expect(site.sent[0]).toMatchObject({
+      when: FROST,
+      device: 'barn',
+      devices: ['barn'],
+      metric: 'air.temperature',
+      unit: '°C',
+      label: 'Cold room',
+      location: 'Barn',
+      value: -3,
+    });
+  });
+
+  it('has an alert for each probe, also for a later one and after a failover', async () => {
+    await report({ [A]: -3 });
+    await site.add({ when: FROST });
+    await report({ [B]: 9 });
+    await site.kill('gateway-1');
+    for (const values of [{ [B]: 8 }, { [B]: -1 }, { [A]: 5 }]) await report(values);
+    expect(site.sent.map(({ state, metric }) => `${state} ${metric}`)).toEqual([
+      `firing ${A}`,
+      `firing ${B}`,
+      `resolved ${A}`,
+    ]);
+    expect((await site.service.view()).active).toMatchObject([{ device: 'barn', metric: B }]);
+  });
+
+  it('follows a unit that is set later', async () => {
+    await site.add({ when: FROST });
+    await report({ probe: 30 });
+    Object.assign(site.devices.get('barn')!, { units: { probe: '°F' } });
+    await site.pass(15 * S);
+    await report({ probe: 23 });
+    expect(site.summaries).toEqual(['firing: barn: Probe is -5 °C, below 2 °C']);
+  });
+
+  it('has one alert for the device, and no missing metrics, while a 0.2.0 gateway is up', async () => {
+    const { reports } = site.service.engine;
+    const fresh = reports.fresh.bind(reports);
+    reports.fresh = () => fresh().map((each) => (each.gateway === 'gateway-2' ? { ...each, role: undefined } : each));
+    await report({ [A]: 9 });
+    expect((await site.add({ when: FROST })).warnings).toEqual([expect.stringContaining('Upgrade gateway-2')]);
+    for (const values of [{ [A]: -3 }, { [B]: 9 }, { [B]: null }]) await report(values, 30 * S);
+    expect([...site.service.engine.mirror.open.keys()]).toEqual(['barn']);
+    reports.fresh = fresh;
+    await report({ [A]: -3, [B]: 9 });
+    await report({ [A]: 9, [B]: 9 });
+    expect(site.states).toEqual(['firing', 'resolved']);
+  });
+
+  it('is suggested to a rule that misses fields', async () => {
+    await report({ temperature: 9, dew_point: 1 }, 0, 'hall');
+    await report({ [A]: -3, [B]: 9 });
+    expect((await site.add({ when: 'temperature < 2' })).warnings).toEqual([
+      `The rule does not watch barn (${A}, ${B}). To watch every temperature, run: lattice alert edit rule --when '${FROST}'`,
+    ]);
+    await report({ [A]: -3, [B]: 9 });
+    expect(site.sent).toEqual([]);
+    expect((await edit({ when: FROST })).warnings).toEqual([]);
+    await site.pass(2 * S);
+    expect(site.states).toEqual(['firing']);
+  });
+});
+
+describe('a combined condition', () => {
+  it('works on separate messages, with a hysteresis for each comparison and across a failover', async () => {
+    await site.add({ when: 'any temperature > 30 and humidity > 80' });
+    for (const values of [{ [A]: 31 }, { humidity: 85 }, { humidity: 78.5 }, { [A]: 29.6 }, { [A]: 31 }])
+      await report(values);
+    await site.kill('gateway-1');
+    await report({ [B]: 10 });
+    expect(site.sent).toHaveLength(1);
+    await report({ [A]: 29 });
+    expect(site.summaries).toEqual([
+      'firing: barn: DS18B20-1 temperature is 31 °C, above 30 °C; Relative humidity is 85 %, above 80 % (any temperature > 30 and humidity > 80)',
+      'resolved: barn: no longer any temperature > 30 and humidity > 80',
+    ]);
+  });
+
+  it("reacts to another device's metric, also after its rename", async () => {
+    await site.add({ when: 'temperature > temperature@outside + 5', device: 'barn' });
+    await report({ temperature: 20 });
+    await report({ temperature: 10 }, 2 * S, 'outside');
+    await site.settle(site.service.moveDevice('outside', 'yard', 'ada'));
+    await report({ temperature: 19 }, 2 * S, 'yard');
+    expect(site.states).toEqual(['firing', 'resolved']);
+    expect(site.sent[0]?.summary).toContain('Temperature is 20 °C, Temperature of outside is 10 °C');
+  });
+});
+
+describe('a missing metric', () => {
+  const repeat = async (times: number, values: Parameters<typeof report>[0]): Promise<void> => {
+    for (let at = 0; at < times; at++) await report(values, 5 * S);
+  };
+
+  it.each([
+    [FROST, { [A]: 9 }, 'has stopped arriving'],
+    [`${B} < 2`, { [A]: 9, [B]: null }, 'is unavailable or out of range'],
+  ])('of %s notifies on %j, and recovers', async (when, without, text) => {
+    await site.add({ when });
+    await repeat(3, { [A]: 9, [B]: 8 });
+    await repeat(1, without);
+    await repeat(6, { [A]: 9, [B]: 8 });
+    expect(site.sent).toEqual([]);
+    await repeat(9, without);
+    await repeat(1, { [A]: 9, [B]: 8 });
+    expect(site.summaries).toEqual([
+      `firing: barn: DS18B20-2 temperature ${text}, although the device still reports`,
+      'resolved: barn: DS18B20-2 temperature is arriving again',
+    ]);
+    expect(site.sent[0]).toMatchObject({ device: 'barn', metric: B, isMissing: true });
+  });
+
+  it('is independent of the threshold, and an event is not missed', async () => {
+    await site.add({ when: FROST });
+    await site.add({ name: 'button', when: 'action == hold' });
+    await repeat(1, { [A]: 9, [B]: -3, action: 'single' });
+    await repeat(6, { [A]: 9, [B]: null, action: null });
+    await repeat(1, { [A]: 0, [B]: null });
+    expect(site.sent).toMatchObject([
+      { metric: B, value: -3 },
+      { metric: B, isMissing: true },
+      { metric: A, value: 0 },
+    ]);
+  });
+
+  it('is not assumed at a slower rate, on change only, or after an outage (seed cadence)', async () => {
+    const random = seededRandom('cadence');
+    await site.add({ when: FROST });
+    for (let tick = 0, changing = 10; tick < 120; tick++) {
+      site.send('barn', { [A]: 9 });
+      if (tick % 12 === 0) site.send('barn', { [B]: 9 });
+      if (tick < 5 || (tick < 40 && random.below(4) === 0)) site.send('barn', { temperature: ++changing });
+      await site.pass(tick === 78 ? 200 * S : 3 * S);
+    }
+    expect(site.sent).toEqual([]);
+    await repeat(140, { [A]: 9 });
+    expect(site.sent).toMatchObject([{ metric: B, isMissing: true }]);
+  });
+});
+
+describe('a selection', () => {
+  it('follows a change of location at once', async () => {
+    await site.label('a-1', { location: 'Barn' });
+    await site.label('a-9', { location: 'Barn' });
+    await site.add({ when: FROST, devices: ['a-*', 'b'], exclude: ['a-9'], locations: ['barn'] });
+    for (const device of ['a-1', 'a-9', 'b', 'c']) await report({ temperature: 0 }, S, device);
+    await site.label('b', { location: 'Barn' });
+    await site.pass(2 * S);
+    await site.label('a-1', { location: 'House' });
+    await site.pass(2 * S);
+    await site.label('a-1', { location: 'Barn' });
+    await site.pass(2 * S);
+    expect(site.sent.map(({ state, device }) => `${state} ${device}`)).toEqual([
+      'firing a-1',
+      'firing b',
+      'resolved a-1',
+      'firing a-1',
+    ]);
+    expect(site.summaries[2]).toBe('resolved: a-1 (House) is no longer watched');
+  });
+
+  it('covers a renamed device, and keeps the other alerts', async () => {
+    await site.add({ when: FROST, device: 'b*' });
+    await report({ temperature: 0 });
+    await site.settle(site.service.moveDevice('byre', 'stable', 'ada'));
+    await report({ temperature: 0 }, 2 * S, 'stable');
+    expect(site.sent).toMatchObject([
+      { state: 'firing', device: 'barn' },
+      { state: 'firing', device: 'stable' },
+    ]);
+  });
+});
+
+describe('flapping', () => {
+  it.each([
+    [2, 9],
+    [2, 10],
+    [60, 9],
+  ])('every %i s for %i readings is reported once, and then the final state', async (gapS, readings) => {
+    await site.add({ when: FROST });
+    for (let at = 0; at < readings; at++) await report({ temperature: at % 2 === 0 ? 3 : 1 }, gapS * S);
+    expect(site.states).toEqual(['firing', 'resolved', 'firing', 'firing']);
+    expect((await site.service.view()).active).toMatchObject([{ isFlapping: true }]);
+    await site.pass(3 * gapS * S + 10 * S);
+    expect(site.sent.map(({ isFlapping }) => isFlapping ?? false)).toEqual([false, false, false, true, false]);
+    expect(site.summaries[4]).toMatch(
+      readings === 9 ? /^resolved/ : /^firing.* is 1 °C.*stopped flapping and is still firing$/,
+    );
+  });
+
+  it('does not delay the recovery from a steady breach', async () => {
+    await site.add({ when: FROST });
+    for (const [temperature, forS] of [
+      [1, 2],
+      [3, 2],
+      [1, 30],
+      [3, 2],
+    ] as const)
+      await report({ temperature }, forS * S);
+    expect(site.states).toEqual(['firing', 'resolved', 'firing', 'resolved']);
+  });
+});
+
+it('edits a rule, keeping the other settings and the destinations', async () => {
+  const hook = (host: string) => ({ channel: 'webhook', url: `https://${host}/s3cr3t` }) as const;
+  await site.add({ when: FROST, forMs: S, exclude: ['x'], destinations: [hook('a.example'), hook('b.example')] });
+  expect(
+    await edit({
+      when: 'any humidity > 90',
+      removeDestinations: ['json a.example'],
+      destinations: [hook('c.example')],
+    }),
+  ).toMatchObject({ forMs: S, exclude: ['x'], hysteresis: 2 });
+  const { secret } = site.service.engine.mirror.rules.get('rule')!;
+  expect(decryptDestinations(secret, { siteKey: 'a-site-key-for-tests' })).toEqual([
+    hook('b.example'),
+    hook('c.example'),
+  ]);
+  await edit({ hysteresis: 5 });
+  expect(await edit({ when: FROST, exclude: [] })).toMatchObject({ hysteresis: 5, device: '*' });
+  expect(await edit({ hysteresis: null })).toMatchObject({ hysteresis: 0.5 });
+  await expect(edit({ removeDestinations: ['x'] })).rejects.toThrow('It has: json b.example; json c.example');
+});
