@@ -74,7 +74,9 @@ describe('alerts in a mesh', () => {
       [1, -10, 'firing', 'freezer', 'freezer'],
       [0, -20, 'resolved', 'freezer', 'freezer'],
     ]);
-    expect((await cli('alert', 'history')).stdout).toMatch(/resolved +freezer: temperature is back at -20\n.*firing/);
+    expect((await cli('alert', 'history')).stdout).toMatch(
+      /resolved +freezer: Temperature is back at -20 °C\n.*firing/,
+    );
     expect(webhook.states).toEqual(['firing', 'resolved']);
   });
 
