@@ -177,7 +177,10 @@ describe('a partition', () => {
       await heal();
     }
     for (let device = 0; device < 6; device++) site.send(`d-${device}`, { temperature: -20 });
+    // The recovery of an alert that has flapped is held back for up to 15 minutes.
     await site.pass(5 * S);
+    site.clock.advance(900 * S);
+    await site.pass(20 * S);
     const last = new Map(site.sent.map(({ device, state }) => [device, state]));
     expect(new Set(last.values())).toEqual(new Set(['resolved']));
     expect((await site.serviceOf(TWO).view()).active).toEqual([]);
