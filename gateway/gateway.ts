@@ -54,6 +54,7 @@ import {
   bufferDirectoryOf,
   checkGatewayFormats,
   createAlerts,
+  createFormulas,
   createInputParts,
   createSiteMetrics,
   FleetParts,
@@ -124,6 +125,7 @@ class Gateway {
   #shards: ShardParts | undefined;
   #inspector: SiteInspector | undefined;
   #alerts: AlertService | undefined;
+  #formulaTasks: { stop(): void } | undefined;
   #health: Timer | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -273,6 +275,7 @@ class Gateway {
   /** Stops components in reverse dependency order. One failure does not keep the others from flushing. */
   async #stop(api: FastifyInstance): Promise<void> {
     this.#health?.cancel();
+    this.#formulaTasks?.stop();
     const stops = [
       () => this.#inspector?.stop(),
       () => this.#readings.feed.stop(),
@@ -377,7 +380,20 @@ class Gateway {
     storeRoutes(api, this.#config, this.#deps.clock);
     deviceRoutes(api, admin, (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined);
     inputRoutes(api, this.#siteInputs(this.#inspector), admin);
-    metricRoutes(api, site, createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector), admin);
+    const metrics = createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector);
+    const { formulas, tasks } = createFormulas(
+      {
+        site,
+        clock: this.#site.meshClock,
+        owns: (shard) => this.#owns(shard),
+        publish: (topic, payload) => this.#client.publish(topic, payload, { qos: 1, retain: false }),
+      },
+      metrics,
+      this.#fleet,
+      this.#readings,
+    );
+    this.#formulaTasks = tasks;
+    metricRoutes(api, site, { metrics, formulas }, admin);
     decodeRoutes(
       api,
       () => withRules(inputs, this.#readings.intake.addedRules),

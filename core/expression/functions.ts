@@ -3,8 +3,8 @@ export interface BuiltIn {
   parameters: string;
   argumentsMin: number;
   argumentsMax: number;
-  /** The result's UCUM unit and label, for a physical quantity. */
-  result: { unit: string; label: string } | undefined;
+  /** The result's unit, for a physical quantity. */
+  unit: string | undefined;
   /** NaN or an infinity outside the domain. */
   apply(...args: number[]): number;
 }
@@ -50,24 +50,18 @@ function round(value: number, digits = 0): number {
 }
 
 /** In `parameters`, brackets mark an optional one, and an ellipsis any number. */
-function builtIn(parameters: string, apply: BuiltIn['apply'], result?: BuiltIn['result']): BuiltIn {
+function builtIn(parameters: string, apply: BuiltIn['apply'], unit?: string): BuiltIn {
   const names = parameters.split(', ');
   const argumentsMin = names.filter((name) => /^\w/.test(name)).length;
-  return { parameters, argumentsMin, argumentsMax: names.includes('…') ? Infinity : names.length, result, apply };
+  return { parameters, argumentsMin, argumentsMax: names.includes('…') ? Infinity : names.length, unit, apply };
 }
 
 export const FUNCTIONS: ReadonlyMap<string, BuiltIn> = new Map(
   Object.entries({
-    dew_point: builtIn('temperature, humidity', dewPointCel, { unit: 'Cel', label: 'Dew point' }),
-    vpd: builtIn('temperature, humidity, [leaf_temperature]', deficitKPa, {
-      unit: 'kPa',
-      label: 'Vapour-pressure deficit',
-    }),
-    absolute_humidity: builtIn('temperature, humidity', absoluteGPerM3, { unit: 'g/m3', label: 'Absolute humidity' }),
-    sea_level_pressure: builtIn('pressure, altitude, [temperature]', seaLevelHPa, {
-      unit: 'hPa',
-      label: 'Sea-level pressure',
-    }),
+    dew_point: builtIn('temperature, humidity', dewPointCel, '°C'),
+    vpd: builtIn('temperature, humidity, [leaf_temperature]', deficitKPa, 'kPa'),
+    absolute_humidity: builtIn('temperature, humidity', absoluteGPerM3, 'g/m³'),
+    sea_level_pressure: builtIn('pressure, altitude, [temperature]', seaLevelHPa, 'hPa'),
     abs: builtIn('x', Math.abs),
     min: builtIn('a, b, …', Math.min),
     max: builtIn('a, b, …', Math.max),

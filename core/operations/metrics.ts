@@ -13,6 +13,7 @@ const metricViewSchema = z.object({
   settings: metricSettingSchema,
   sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
   outOfRange: z.int().describe('Values that were outside the valid range.'),
+  problem: z.string().optional().describe('Why a formula gives no value.'),
 });
 export type MetricView = z.output<typeof metricViewSchema>;
 
@@ -34,6 +35,18 @@ const setRequestSchema = z.strictObject({
 });
 export type SetRequest = z.output<typeof setRequestSchema>;
 
+const namedSchema = setRequestSchema.pick({ metric: true });
+const { formula, maxAgeMs } = metricSettingSchema.shape;
+const addRequestSchema = namedSchema.extend({
+  formula: formula.unwrap(),
+  maxAgeMs: maxAgeMs.unwrap().exactOptional(),
+  unit: unit.unwrap().exactOptional(),
+  label: label.unwrap().exactOptional(),
+});
+export type AddRequest = z.output<typeof addRequestSchema>;
+
+const change = { ...ofDevice, isSelfAudited: true, response: metricChangedSchema } as const;
+
 export const METRIC_SETTINGS = {
   list: operation('GET /device-metrics', "List the metrics of one or all of the site's devices, with their settings.", {
     console: true,
@@ -43,6 +56,16 @@ export const METRIC_SETTINGS = {
   set: operation(
     'POST /devices/:site/:device/metrics',
     "Change a metric's calibration, valid range, unit or label. An absent option is kept, and null clears one.",
-    { ...ofDevice, isSelfAudited: true, audit: 'metric.set', body: setRequestSchema, response: metricChangedSchema },
+    { ...change, audit: 'metric.set', body: setRequestSchema },
   ),
+  add: operation(
+    'POST /devices/:site/:device/metrics/add',
+    'Add a metric that a formula computes, or replace its formula. The response has its present value.',
+    { ...change, audit: 'metric.add', body: addRequestSchema },
+  ),
+  remove: operation('POST /devices/:site/:device/metrics/remove', 'Remove a computed metric. Its stored values stay.', {
+    ...change,
+    audit: 'metric.remove',
+    body: namedSchema,
+  }),
 };

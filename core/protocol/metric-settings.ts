@@ -14,6 +14,11 @@ export const metricSettingSchema = z
     label: text,
     counter: z.boolean().describe('Whether the metric is a running total. Default: from its device or name.'),
     formula: z.string(),
+    maxAgeMs: z
+      .int()
+      .min(1_000)
+      .describe("The age at which a formula's input is stale. Default: from how often it reports."),
+    virtual: z.boolean().describe('The device does not report, so a gateway publishes the results of the formula.'),
   })
   .partial();
 export type MetricSetting = z.infer<typeof metricSettingSchema>;

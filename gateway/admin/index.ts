@@ -8,6 +8,7 @@ export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { SiteInputs } from './inputs.ts';
 export { summarizeKeys } from './key-status.ts';
+export { SiteFormulas } from './site-formulas.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';
 export { SiteMetrics } from './site-metrics.ts';
 export { snapshotRecordSchema, snapshotSite } from './snapshot.ts';

@@ -113,15 +113,13 @@ function checkChange({ metric, value, settings }: MetricView, change: MetricChan
     refuse(
       `${metric} is ${typeof value === 'string' ? 'a text' : 'on or off'}, not a number; it can only get a label.`,
     );
-  if (isCorrection && settings.formula !== undefined)
-    refuse(`${metric} is computed; correct or limit it in its formula.`);
   const { min, max } = { ...settings, ...change };
   if (typeof min === 'number' && typeof max === 'number' && min > max)
     refuse(`The minimum, ${min}, is above the maximum, ${max}, so no value would be valid.`);
 }
 
 /** A field keeps its unit for life, or its earlier values and its alert rules would be wrong. */
-function checkUnit(metric: string, unit: string, stated: string | undefined): void {
+export function checkUnit(metric: string, unit: string, stated: string | undefined): void {
   const known = metricOf(metric)?.symbol ?? stated;
   const convert = converterOf(metric, unit);
   const offset = convert?.(0) ?? 0;
@@ -135,6 +133,6 @@ function checkUnit(metric: string, unit: string, stated: string | undefined): vo
   );
 }
 
-function refuse(reason: string): never {
+export function refuse(reason: string): never {
   throw new LatticeError('USAGE', reason);
 }

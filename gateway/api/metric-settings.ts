@@ -1,21 +1,34 @@
 import type { FastifyInstance } from 'fastify';
 import { LatticeError } from '../../core/errors/index.ts';
 import { METRIC_SETTINGS } from '../../core/operations/metrics.ts';
-import type { SiteMetrics } from '../admin/index.ts';
+import type { SiteFormulas, SiteMetrics } from '../admin/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
 import { type AuditParts, auditedRequest } from './audit.ts';
 import { router } from './router.ts';
 
-export function metricRoutes(app: FastifyInstance, site: string, metrics: SiteMetrics, parts: AuditParts): void {
+export function metricRoutes(
+  app: FastifyInstance,
+  site: string,
+  { metrics, formulas }: { metrics: SiteMetrics; formulas: SiteFormulas },
+  parts: AuditParts,
+): void {
   const route = router(app);
   const deviceOf = (params: { site: string; device: string }): string => {
     if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
     return params.device;
   };
-  route(METRIC_SETTINGS.list, ({ query }) => metrics.list(query.device));
+  route(METRIC_SETTINGS.list, ({ query }) => metrics.list(query.device).map((view) => formulas.explain(view)));
   route(METRIC_SETTINGS.set, ({ params, body }, request) =>
     metrics.set(deviceOf(params), body, (change) =>
       auditedRequest(parts, request, { ...params, ...(body as Act['details']) }, change),
+    ),
+  );
+  route(METRIC_SETTINGS.add, ({ params, body }, request) =>
+    formulas.add(deviceOf(params), body, (change) => auditedRequest(parts, request, { ...params, ...body }, change)),
+  );
+  route(METRIC_SETTINGS.remove, ({ params, body }, request) =>
+    formulas.remove(deviceOf(params), body.metric, (change) =>
+      auditedRequest(parts, request, { ...params, ...body }, change),
     ),
   );
 }

@@ -1,3 +1,4 @@
+import { renameDevice } from '../../core/expression/index.ts';
 import {
   METRIC_OPTIONS,
   type MetricChange,
@@ -109,13 +110,23 @@ export class MetricSettings {
     return { isOnTime: kind === 'alone' || leftMs >= 0 };
   }
 
-  /** Moves a device's settings to another name. A metric that has settings there keeps them. */
+  /** Moves a device's settings to another name, and rewrites the formulas that name it. A metric that has settings there keeps them. */
   async moveDevice(site: string, from: string, to: string): Promise<void> {
     const [source, target] = [`${site}/${from}`, `${site}/${to}`];
     const kept = this.latest(target)?.settings;
     const moved = [...(this.latest(source)?.settings ?? [])].filter(([metric]) => !kept?.has(metric));
-    const added = moved.map(([metric, setting]): DeviceChange => [target, metric, setting]);
-    if (from !== to) await this.change([...added, ...this.#clearing(source)]);
+    const renamed = ({ formula }: MetricSetting): MetricChange =>
+      formula?.includes(from) ? { formula: renameDevice(formula, from, to) } : {};
+    const added = moved.map(([metric, setting]): DeviceChange => [target, metric, { ...setting, ...renamed(setting) }]);
+    const readers = [...this.keys()]
+      .filter((key) => key !== source && key.startsWith(`${site}/`))
+      .flatMap((key) =>
+        Array.from(
+          this.latest(key)?.settings ?? [],
+          ([metric, setting]): DeviceChange => [key, metric, renamed(setting)],
+        ),
+      );
+    if (from !== to) await this.change([...added, ...readers, ...this.#clearing(source)]);
   }
 
   async removeDevice(site: string, device: string): Promise<void> {

@@ -167,3 +167,19 @@ function grown<T extends Float64Array | Int32Array | Uint16Array | Uint8Array>(c
   longer.set(column);
   return longer;
 }
+
+/**
+ * A metric's value for live state. A boolean parsed from a string is returned as that string, since `off` may be one of several
+ * modes.
+ */
+export function liveValue(batch: ReadingBatch, index: number, field: number): MetricValue {
+  const { series, kinds, metricCount, unavailable } = batch.shapes[index] as Shape;
+  const metric = series[field]?.name as string;
+  const textsEnd = kinds[field] === 'boolean' ? series.length - (unavailable === undefined ? 0 : 1) : 0;
+  for (let text = metricCount; text < textsEnd; text++) {
+    // The raw string that the boolean was parsed from is in a text field with the metric's name and a one-character prefix.
+    const name = series[text]?.name as string;
+    if (name.length === metric.length + 1 && name.endsWith(metric)) return batch.value(index, text);
+  }
+  return batch.value(index, field);
+}

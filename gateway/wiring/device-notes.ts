@@ -18,7 +18,18 @@ import type { IntakeOptions } from '../pipeline/ingest/index.ts';
 export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'noteMeta' | 'remove'> {
   readonly gatherer: Pick<Gatherer, 'noteBatch' | 'add' | 'forget'> | undefined;
   readonly state?:
-    | Pick<FleetState, 'admit' | 'noteValues' | 'noteFields' | 'noteInput' | 'noteOutOfRange' | 'devices' | 'settings'>
+    | Pick<
+        FleetState,
+        | 'admit'
+        | 'noteValues'
+        | 'noteFields'
+        | 'noteInput'
+        | 'noteOutOfRange'
+        | 'devices'
+        | 'settings'
+        | 'formulas'
+        | 'samples'
+      >
     | undefined;
 }
 

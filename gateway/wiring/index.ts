@@ -4,7 +4,7 @@ export type { GatewayDeps } from './deps.ts';
 export { FleetParts } from './fleet.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { createInputParts, type InputParts } from './inputs.ts';
-export { createSiteMetrics } from './metrics.ts';
+export { createFormulas, createSiteMetrics } from './metrics.ts';
 export { progressFileOf, Readings } from './readings.ts';
 export { ShardParts } from './shards.ts';
 export { SiteParts } from './site.ts';

@@ -1,5 +1,7 @@
-import { SiteMetrics } from '../admin/index.ts';
+import { deviceMetaSchema } from '../../core/protocol/index.ts';
+import { SiteFormulas, SiteMetrics } from '../admin/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
+import { FormulaTasks, type FormulaTasksOptions } from '../metrics/index.ts';
 import type { SiteInspector } from '../pipeline/trace/index.ts';
 import type { FleetParts } from './fleet.ts';
 import type { Readings } from './readings.ts';
@@ -28,4 +30,30 @@ export function createSiteMetrics(
           `${name} is offline or not yet upgraded. A gateway of 0.2.0 ignores metric settings and stores raw values.`,
       ),
   });
+}
+
+export function createFormulas(
+  options: Omit<FormulaTasksOptions, 'state' | 'forget'>,
+  metrics: SiteMetrics,
+  fleet: FleetParts,
+  { registry }: Readings,
+): { formulas: SiteFormulas; tasks: FormulaTasks } {
+  const { site, clock } = options;
+  const state = fleet.state as FleetState;
+  const forget = (device: string, metric: string): void => {
+    registry.find(site, device)?.forgetMetric(metric);
+    state.forgetMetric(site, device, metric);
+  };
+  const tasks = new FormulaTasks({ ...options, state, forget });
+  const formulas = new SiteFormulas({
+    site,
+    state,
+    metrics,
+    device: (name) => fleet.device(site, name, registry.get(site, name)),
+    nowMs: () => clock.wallMs(),
+    create: (name) =>
+      state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),
+    forget: (removed) => tasks.forget(removed),
+  });
+  return { formulas, tasks };
 }

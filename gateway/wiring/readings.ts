@@ -19,7 +19,7 @@ import { Alerts } from '../analytics/anomalies/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { SharedStore } from '../devices/live-state/index.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery, type DiscoveryOptions } from '../devices/registry/index.ts';
-import { Calibration, forEachOutOfRange } from '../metrics/index.ts';
+import { Calibration, FormulaStage, forEachOutOfRange } from '../metrics/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { settleReading, wholeAccount } from '../pipeline/accounting/index.ts';
 import { isCounted, type Readable, RecordBuffer, type Slice, syncOptionsOf } from '../pipeline/buffer/index.ts';
@@ -247,7 +247,7 @@ export class Readings {
         }),
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs },
         declarations: options.declarations,
-        stages: [new Calibration(() => devices.state?.settings)],
+        stages: [new Calibration(() => devices.state?.settings), new FormulaStage(() => devices.state)],
         assertRoom: () => this.#maintenance.bounds.assertRoom(),
         // Syncs at once if the store is down (the broker may drop its copy) or the buffer is half full (a later write may be
         // refused).

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { meshOptions, run } from '../../../core/command/options.ts';
+import { durationMs } from '../../arguments/duration.ts';
 import { SETTABLE } from './settable.ts';
 
 function number(text: string): number {
@@ -7,10 +8,15 @@ function number(text: string): number {
   throw new InvalidArgumentError('It must be a number, such as -0.7, without a unit.');
 }
 
+function age(text: string): number {
+  if (durationMs(text) > 0) return durationMs(text);
+  throw new InvalidArgumentError('It must be a duration, such as 90s, 10m or 2h.');
+}
+
 export function addMetricCommands(program: Command): void {
   const metric = program
     .command('metric')
-    .description("correct a device's measurements, and set their valid range, unit and label")
+    .description("correct a device's measurements, set their valid range, unit and label, and compute new ones")
     .addHelpText(
       'after',
       '\nExamples:\n  $ lattice metric list\n  $ lattice metric set cellar temperature --offset -0.7',
@@ -49,6 +55,37 @@ Examples:
     )
     .action(run(async (options, device, name) => (await load()).clearMetric(device, name, options)));
   for (const option of SETTABLE) metric.commands.at(-1)?.option(`--${option}`, `remove the ${option} setting`);
+  meshOptions(metric.command('add <device> <name>'))
+    .description('add a metric that a formula computes, or replace its formula')
+    .requiredOption(
+      '--formula <expression>',
+      "arithmetic over the device's metrics, and other devices' as METRIC@DEVICE",
+    )
+    .option(
+      '--max-age <duration>',
+      'ignore an older input (default: three of its reporting intervals, from 2m to 3h)',
+      age,
+    )
+    .option('--unit <unit>', "unit of the result (default: a built-in function's)")
+    .option('--label <text>', 'name to show in the console and Home Assistant')
+    .addHelpText(
+      'after',
+      `
+Operators: + - * / % ^, < <= > >= == !=, and, or, not, CONDITION ? A : B
+Functions: dew_point(°C, %), vpd(°C, %), absolute_humidity(°C, %), sea_level_pressure(hPa, metres, °C),
+           abs, min, max, avg, round, floor, ceil, sqrt, pow, exp, ln, log10, clamp
+A missing or stale input gives no value. A new device name creates a virtual device, which reports whenever its inputs do.
+
+Examples:
+  $ lattice metric add greenhouse dew_point --formula 'dew_point(temperature, humidity)'
+  $ lattice metric add greenhouse gain --formula 'temperature - temperature@outside' --unit K
+  $ lattice metric add house power --formula 'power@plug-1 + power@plug-2'`,
+    )
+    .action(run(async (options, device, name) => (await load()).addMetric(device, name, options)));
+  meshOptions(metric.command('remove <device> <name>'))
+    .description('remove a computed metric; its stored values stay')
+    .addHelpText('after', '\nExamples:\n  $ lattice metric remove greenhouse dew_point')
+    .action(run(async (options, device, name) => (await load()).removeMetric(device, name, options)));
 }
 
 const load = () => import('./metrics.ts');

@@ -3,6 +3,7 @@ import { oneLine, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import {
+  type AddRequest,
   METRIC_SETTINGS,
   type MetricChanged,
   type MetricView,
@@ -42,26 +43,49 @@ async function change(device: string, body: SetRequest, options: Options): Promi
   return printChanged(await callSite(options, METRIC_SETTINGS.set, { params: { site, device }, body }), options);
 }
 
-export function printChanged(changed: MetricChanged, { json }: { json: boolean }): number {
+export async function addMetric(device: string, metric: string, options: Options): Promise<number> {
+  const { site } = loadEndpoints(resolve(options.data));
+  const { formula, maxAge: maxAgeMs, unit, label } = options;
+  const body = { metric, formula, maxAgeMs, unit, label } as AddRequest;
+  const added = await callSite(options, METRIC_SETTINGS.add, { params: { site, device }, body });
+  const now = added.value === null ? `has no value now: ${added.problem}` : `is now ${valueText(added)}`;
+  const when = added.settings.virtual
+    ? `${device} is a virtual device: it reports whenever its inputs do.`
+    : `It is stored from the device's next reading on.`;
+  return printChanged(added, options, `${metric} of ${device} ${now}. ${when}`);
+}
+
+export async function removeMetric(device: string, metric: string, options: Options): Promise<number> {
+  const { site } = loadEndpoints(resolve(options.data));
+  const removed = await callSite(options, METRIC_SETTINGS.remove, { params: { site, device }, body: { metric } });
+  return printChanged(removed, options, `Removed ${metric} of ${device}. Its stored values stay.`);
+}
+
+function printChanged(changed: MetricChanged, { json }: { json: boolean }, summary?: string): number {
   const { device, metric, warnings } = changed;
-  const text = `${metric} of ${device} has ${settingsText(changed) || 'no settings'}, from its next reading on.`;
+  const text =
+    summary ?? `${metric} of ${device} has ${settingsText(changed) || 'no settings'}, from its next reading on.`;
   process.stdout.write(`${json ? JSON.stringify(changed) : oneLine(text, 2_000)}\n`);
   for (const warning of json ? [] : warnings) process.stderr.write(`Warning: ${warning}\n`);
   return EXIT.ok;
 }
 
 function rowOf(view: MetricView): string[] {
-  const { device, metric, value, raw, unit, outOfRange, sinceMs } = view;
+  const { device, metric, raw, outOfRange, sinceMs, problem } = view;
   const settings = settingsText(view);
   return [
     device,
     metric,
-    value === null ? 'unavailable' : `${value} ${unit ?? ''}`.trimEnd(),
+    valueText(view),
     String(raw ?? '-'),
     String(outOfRange),
     settings === '' || sinceMs === undefined ? '-' : `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
-    settings || '-',
+    (settings || '-') + (problem === undefined ? '' : `; not computed: ${problem}`),
   ];
+}
+
+function valueText({ value, unit = '' }: MetricView): string {
+  return value === null ? 'unavailable' : `${value} ${unit}`.trimEnd();
 }
 
 function settingsText({ settings }: MetricView): string {

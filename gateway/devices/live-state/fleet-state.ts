@@ -7,7 +7,7 @@ import type { Random } from '../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../core/time/index.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
-import { MetricSettings } from '../../metrics/index.ts';
+import { FormulaBook, MetricSettings, Samples } from '../../metrics/index.ts';
 import type { LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
@@ -15,7 +15,16 @@ import { type FieldNote, FieldNotes } from './field-notes.ts';
 import { GatewayLink } from './gateway-link.ts';
 import { LastValues } from './last-values.ts';
 import { MetricBudget } from './metric-budget.ts';
-import { ADDRESS_LEAF, AVAILABILITY_LEAF, DEVICES, INPUT_LEAF, META_LEAF, metricLeaf, SEEN_LEAF } from './places.ts';
+import {
+  ADDRESS_LEAF,
+  AVAILABILITY_LEAF,
+  DEVICES,
+  INPUT_LEAF,
+  META_LEAF,
+  metricLeaf,
+  RAW_PREFIX,
+  SEEN_LEAF,
+} from './places.ts';
 import type { SiteLink } from './site-link.ts';
 
 export interface FleetStateOptions {
@@ -48,6 +57,11 @@ export class FleetState {
   readonly shared: SharedState;
   readonly devices: SharedDevices;
   readonly settings: MetricSettings;
+  readonly formulas: FormulaBook;
+  readonly samples = new Samples({
+    get: (key, leaf) => this.#get(key, leaf),
+    set: (key, leaf, sample) => this.#set(key, leaf, sample),
+  });
   readonly #options: FleetStateOptions;
   readonly #lastValues: LastValues;
   readonly #budget: MetricBudget;
@@ -77,6 +91,7 @@ export class FleetState {
       // Restores the record of which input (firmware type) the device uses, in case another gateway removed the device while it
       // still reports to this one.
       onWritten: ({ row, input }) => {
+        this.samples.save(row.key);
         if (input !== undefined) this.noteInput(row.site, row.device, input);
       },
       onFlushed: () => this.#fieldNotes.flush(),
@@ -88,6 +103,7 @@ export class FleetState {
       nowMs: () => options.stamps.clock.wallMs(),
       isAlone: () => this.#members.every((member) => member === options.name),
     });
+    this.formulas = new FormulaBook(this.settings);
     this.devices = new SharedDevices(shared.state, this.#lastValues, this.settings);
   }
 
@@ -227,6 +243,11 @@ export class FleetState {
     this.settings.removeDevice(site, device).catch((error: unknown) => this.#noteFull(error));
     const leaves = [...(this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [])];
     for (const { leaf } of leaves) this.#set(deviceKey(site, device), leaf, undefined);
+  }
+
+  /** Deletes one metric's latest value on every gateway. */
+  forgetMetric(site: string, device: string, metric: string): void {
+    for (const leaf of [metricLeaf(metric), RAW_PREFIX + metric]) this.#set(deviceKey(site, device), leaf, undefined);
   }
 
   status(): StateStatus {

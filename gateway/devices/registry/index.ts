@@ -1,6 +1,7 @@
+export { liveValue } from '../../series/index.ts';
 export { DecodedPublisher } from './decoded-publisher.ts';
 export { DeviceQueue } from './device-queue.ts';
 export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
 export { Discovery, type DiscoveryOptions } from './discovery.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';
-export { CHANGE, type DeviceEntry, type LiveDevice, liveValue } from './live-device.ts';
+export { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';

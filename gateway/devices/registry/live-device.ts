@@ -7,7 +7,7 @@ import type {
   MetricValue,
   Values,
 } from '../../../core/protocol/index.ts';
-import { Column, type DeviceRow, type ReadingBatch, Shape } from '../../series/index.ts';
+import { Column, type DeviceRow, liveValue, type ReadingBatch, Shape } from '../../series/index.ts';
 
 /** A snapshot of what is known of a device. */
 export interface DeviceEntry {
@@ -159,6 +159,12 @@ export class LiveDevice {
     this.tsMs = this.#seenMs = entry.lastSeenMs;
   }
 
+  /** Deletes a metric's value, until a reading has it again. */
+  forgetMetric(name: string): void {
+    const slot = this.#names.indexOf(name);
+    if (slot >= 0) this.#bits[slot] = 0;
+  }
+
   isToggledBy(batch: ReadingBatch, index: number): boolean {
     const { kinds, series, metricCount } = batch.shapes[index] as Shape;
     for (let field = 0; field < metricCount; field++) {
@@ -279,20 +285,4 @@ export class LiveDevice {
     this.#bits = this.#bits.concat(names.map(() => 0));
     this.#numbers = this.#numbers.concat(names.map(() => Number.NaN));
   }
-}
-
-/**
- * A metric's value for live state. A boolean parsed from a string is returned as that string, since `off` may be one of several
- * modes.
- */
-export function liveValue(batch: ReadingBatch, index: number, field: number): MetricValue {
-  const { series, kinds, metricCount, unavailable } = batch.shapes[index] as Shape;
-  const metric = series[field]?.name as string;
-  const textsEnd = kinds[field] === 'boolean' ? series.length - (unavailable === undefined ? 0 : 1) : 0;
-  for (let text = metricCount; text < textsEnd; text++) {
-    // The raw string that the boolean was parsed from is in a text field with the metric's name and a one-character prefix.
-    const name = series[text]?.name as string;
-    if (name.length === metric.length + 1 && name.endsWith(metric)) return batch.value(index, text);
-  }
-  return batch.value(index, field);
 }

@@ -28,6 +28,7 @@ describe('an expression', () => {
     ['round(1.005, 2) + round(-2.5)', 1.01 - 3],
     ['clamp(t, 0, 10) + min(3, 1, 2) + max(t, 1) + avg(1, 3) + abs(-1)', 34],
     ['sqrt(16) + pow(2, 3) + ln(exp(2)) + log10(1000) + floor(1.5) + ceil(1.5)', 20],
+    ['(state ? 2 : 0) + state * 10 + (state == true) + (state == "on") + (state != "heat")', 15],
     ['missing > 1 and t < 0', 0],
     ['missing > 1 or t > 0', 1],
     ['t > 0 ? 1 : missing', 1],
@@ -45,7 +46,7 @@ describe('an expression', () => {
       'state != 1',
     ],
     ...['constructor', '__proto__.x', 'this'],
-  ])('%s is unknown', (text) => expect(run(text, { state: 'ON' })).toBeUndefined());
+  ])('%s is unknown', (text) => expect(run(text, { state: 'auto' })).toBeUndefined());
 
   it('reads the names that devices use', () => {
     const text =

@@ -7,7 +7,7 @@ import { Calibration, MetricSettings } from '../../../gateway/metrics/index.ts';
 import { DedupIndex } from '../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../gateway/pipeline/ingest/index.ts';
-import { SeriesTable } from '../../../gateway/series/index.ts';
+import { SeriesTable, type Stage } from '../../../gateway/series/index.ts';
 import { feedMessagesOf } from '../../core/protocol/feed-messages-of.ts';
 
 export const NOW_MS = Date.UTC(2026, 2, 8);
@@ -21,7 +21,10 @@ export function settingsOf(shared: SharedState, time = { nowMs: NOW_MS }): Metri
 export type Message = [payload: string, receivedMs: number, topic?: string];
 
 /** A gateway's decoder with the calibration stage. Tracing turns the plans off. */
-export function pipeline(settings: MetricSettings, { isTracing = false, eras = [] as ClockEra[] } = {}) {
+export function pipeline(
+  settings: MetricSettings,
+  { isTracing = false, eras = [] as ClockEra[], stages = [] as Stage[] } = {},
+) {
   const [table, dedupIndex] = [new SeriesTable(), new DedupIndex()];
   const registry = new DeviceRegistry(table);
   const counts = { stored: 0, plain: 0, duplicates: 0, rejected: 0, dropped: 0, lost: 0, overwritten: 0, uncertain: 0 };
@@ -37,7 +40,7 @@ export function pipeline(settings: MetricSettings, { isTracing = false, eras = [
       trustedAccounts: ['admin'],
       inputs: createInputs(inputsSchema.parse({})),
     },
-    stages: [new Calibration(() => settings)],
+    stages: [new Calibration(() => settings), ...stages],
     registry: {
       noteUpdate: () => calls.general++,
       noteAvailability: () => {},

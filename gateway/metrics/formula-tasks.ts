@@ -1,0 +1,84 @@
+import { meshTopic, shardOf } from '../../core/protocol/index.ts';
+import { type Clock, OnDemandTimer } from '../../core/time/index.ts';
+import type { FormulaState } from './formula-stage.ts';
+import { type Formula, resultOf } from './formulas.ts';
+
+const INTERVAL_MS = 1_000;
+
+export interface FormulaTasksOptions {
+  site: string;
+  state: FormulaState;
+  /** Mesh time. */
+  clock: Clock;
+  owns: (shard: number) => boolean;
+  publish: (topic: string, payload: string) => Promise<void>;
+  /** Deletes a metric's latest value. */
+  forget: (device: string, metric: string) => void;
+}
+
+/**
+ * The formulas' work that no reading triggers. A virtual device has no readings to add results to, so its shard's owner publishes them
+ * as a device would; the broker then journals and counts them like any others. The timer runs only while there is work.
+ */
+export class FormulaTasks {
+  readonly #options: FormulaTasksOptions;
+  readonly #timer: OnDemandTimer;
+  /** For each virtual device, what its last published reading was computed from. */
+  #published = new Map<string, string>();
+
+  constructor(options: FormulaTasksOptions) {
+    this.#options = options;
+    this.#timer = new OnDemandTimer(options.clock, INTERVAL_MS, () => this.#run());
+    options.state.settings.onChange(() => this.#timer.arm());
+    this.#timer.arm();
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  /** Deletes a removed formula's latest value, unless that is the device's own. */
+  forget({ output, collision }: Formula): void {
+    const { site, state, forget } = this.#options;
+    if (!output.key.startsWith(`${site}/`) || state.formulas.get(output) || state.samples.find(collision)) return;
+    forget(output.key.slice(site.length + 1), output.metric);
+  }
+
+  #run(): void {
+    const { site, state, clock, owns } = this.#options;
+    const before = this.#published;
+    this.#published = new Map();
+    for (const [key, formulas] of state.formulas.latest) {
+      const virtual = [...formulas.values()].filter(({ setting }) => setting.virtual);
+      if (virtual.length === 0 || !key.startsWith(`${site}/`)) continue;
+      this.#timer.arm();
+      const device = key.slice(site.length + 1);
+      if (owns(shardOf(site, device))) this.#publish(device, virtual, before.get(device));
+    }
+    for (const formula of state.formulas.removed) {
+      this.#timer.arm();
+      // Waits for the readings that still get a result. A time far ahead comes from a wrong clock.
+      const sinceMs = state.settings.latest(formula.output.key)?.sinceMs.get(formula.output.metric) ?? 0;
+      if (Math.abs(clock.wallMs() - sinceMs) < 2 * INTERVAL_MS) continue;
+      state.formulas.removed.delete(formula);
+      this.forget(formula);
+    }
+  }
+
+  /** Publishes when an input of a result has reported, and once when a result is lost. */
+  #publish(device: string, formulas: readonly Formula[], last: string | undefined): void {
+    const { site, state, clock, publish } = this.#options;
+    const nowMs = clock.wallMs();
+    const results = formulas.map((formula) => {
+      const values = formula.inputs.map((input) => state.samples.valueAt(input, nowMs, formula.setting.maxAgeMs));
+      const value = state.formulas.cycleOf(formula) ? undefined : resultOf(formula, (at) => values[at]);
+      const times = value === undefined ? [] : formula.inputs.map((input) => state.samples.find(input)?.[1]);
+      return [formula.output.metric, value ?? null, times] as const;
+    });
+    const basis = JSON.stringify(results);
+    this.#published.set(device, basis);
+    if (basis === last) return;
+    const payload = JSON.stringify(Object.fromEntries(results.map(([metric, value]) => [metric, value])));
+    publish(meshTopic(site, device, 'state'), payload).catch(() => this.#published.delete(device));
+  }
+}

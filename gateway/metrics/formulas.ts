@@ -1,0 +1,126 @@
+import { type Expression, evaluate, parseExpression, type Value } from '../../core/expression/index.ts';
+import { isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
+import { calibrated } from './calibration.ts';
+import { type Input, inputOf } from './samples.ts';
+import type { MetricSettings, Period } from './settings.ts';
+
+export interface Formula {
+  output: Input;
+  /** Has a sample once the device has itself reported a metric of the formula's name. That turns the formula off. */
+  collision: Input;
+  setting: MetricSetting;
+  expression: Expression;
+  /** One for each of the expression's references. */
+  inputs: readonly Input[];
+}
+export type Formulas = ReadonlyMap<string, Formula>;
+const NO_FORMULAS: Formulas = new Map();
+
+/** Throws USAGE. */
+export function compileFormula(key: string, metric: string, setting: MetricSetting): Formula {
+  const expression = parseExpression(setting.formula ?? '');
+  const site = key.slice(0, key.indexOf('/'));
+  const inputs = expression.references.map(({ metric, device }) =>
+    inputOf(device === undefined ? key : `${site}/${device}`, metric),
+  );
+  return { output: inputOf(key, metric), collision: inputOf(key, `${metric}~own`), setting, expression, inputs };
+}
+
+/** The result without floating-point noise, before calibration. A physical function is no more exact than three decimals. */
+export function resultOf({ expression: { root } }: Formula, inputAt: (index: number) => Value): number | undefined {
+  const value = evaluate(root, inputAt);
+  if (typeof value !== 'number') return undefined;
+  return root.type === 'call' && root.builtIn.unit ? Math.round(value * 1e3) / 1e3 + 0 : calibrated(value, 1, 0);
+}
+
+/** The calibrated result, if it is in the valid range. */
+export function corrected({ setting }: Formula, raw: number | undefined): number | undefined {
+  const { scale = 1, offset = 0, min = -Number.MAX_VALUE, max = Number.MAX_VALUE } = setting;
+  const value = raw !== undefined && isRescaled(setting) ? calibrated(raw, scale, offset) : raw;
+  return value !== undefined && value >= min && value <= max ? value : undefined;
+}
+
+/** The compiled formulas of the metric settings, and what depends on all of them: the metrics that they read, and cycles. */
+export class FormulaBook {
+  readonly #settings: MetricSettings;
+  readonly #compiled = new WeakMap<Period, Formulas>();
+  readonly #latest = new Map<string, Formulas>();
+  readonly #changed: Set<string>;
+  #watched: ReadonlyMap<string, ReadonlySet<string>> = new Map();
+  /** Removed formulas, until their latest values have been deleted. */
+  readonly removed = new Set<Formula>();
+
+  constructor(settings: MetricSettings) {
+    this.#settings = settings;
+    this.#changed = new Set(settings.keys());
+    settings.onChange((key) => this.#changed.add(key));
+  }
+
+  /** The newest formulas, by device and metric. */
+  get latest(): ReadonlyMap<string, Formulas> {
+    if (this.#changed.size > 0) this.#refresh();
+    return this.#latest;
+  }
+
+  /** The metrics that formulas read, by device. A change of any formula replaces the object. */
+  get watched(): ReadonlyMap<string, ReadonlySet<string>> {
+    if (this.#changed.size > 0) this.#refresh();
+    return this.#watched;
+  }
+
+  *all(): Generator<Formula> {
+    for (const formulas of this.latest.values()) yield* formulas.values();
+  }
+
+  get({ key, metric }: Pick<Input, 'key' | 'metric'>): Formula | undefined {
+    return this.latest.get(key)?.get(metric);
+  }
+
+  of(key: string, period: Period | undefined): Formulas {
+    if (period === undefined) return NO_FORMULAS;
+    let formulas = this.#compiled.get(period);
+    if (formulas !== undefined) return formulas;
+    for (const [metric, setting] of period.settings) {
+      try {
+        if (setting.formula !== undefined)
+          formulas = new Map(formulas).set(metric, compileFormula(key, metric, setting));
+      } catch {
+        // A later version may have written a function that this one lacks. That must not stop the readings.
+      }
+    }
+    this.#compiled.set(period, formulas ?? NO_FORMULAS);
+    return formulas ?? NO_FORMULAS;
+  }
+
+  /** The inputs through which a formula depends on its own result, if it does. `own` replaces its device's newest formulas. */
+  cycleOf({ output, inputs }: Formula, own = this.latest.get(output.key)): Input[] | undefined {
+    const seen = new Set<Formula>();
+    const search = (from: readonly Input[]): Input[] | undefined => {
+      for (const input of from) {
+        if (input.key === output.key && input.metric === output.metric) return [input];
+        const next = input.key === output.key ? own?.get(input.metric) : this.get(input);
+        const path = next && !seen.has(next) && seen.add(next) ? search(next.inputs) : undefined;
+        if (path !== undefined) return [input, ...path];
+      }
+      return undefined;
+    };
+    return search(inputs);
+  }
+
+  #refresh(): void {
+    let isChanged = false;
+    for (const key of this.#changed) {
+      const [before = NO_FORMULAS, after] = [this.#latest.get(key), this.of(key, this.#settings.latest(key))];
+      for (const [metric, formula] of before) if (!after.has(metric)) this.removed.add(formula);
+      if (after.size > 0) this.#latest.set(key, after);
+      else this.#latest.delete(key);
+      isChanged ||= before !== after;
+    }
+    this.#changed.clear();
+    if (!isChanged) return;
+    const watched = new Map<string, Set<string>>();
+    for (const { inputs } of this.all())
+      for (const { key, metric } of inputs) watched.set(key, (watched.get(key) ?? new Set()).add(metric));
+    this.#watched = watched;
+  }
+}

@@ -1,0 +1,112 @@
+import type { Value } from '../../core/expression/index.ts';
+import type { DeviceRow } from '../series/index.ts';
+
+/** A metric's latest value (null if unavailable), its timestamp and receive time, and its reporting interval (0 if not known yet). */
+export type Sample = [value: number | string | null, tsMs: number, seenMs: number, intervalMs: number];
+
+/** One metric of a device (`key` is `site/device`), and the leaf of the device's CRDT document that holds its sample. */
+export interface Input {
+  key: string;
+  metric: string;
+  leaf: string;
+}
+export const inputOf = (key: string, metric: string): Input => ({ key, metric, leaf: `=sample.${metric}` });
+
+export interface Moment {
+  tsMs: number;
+  seenMs: number;
+  isLive: boolean;
+}
+
+/** By default a sample is stale after this many reporting intervals, within the limits of AGE_MS. */
+const INTERVALS = 3;
+const AGE_MS = { min: 120_000, unknown: 75 * 60_000, max: 3 * 3_600_000 };
+/** The interval is the longest recent gap between readings, since some sensors report in bursts. Each reading shrinks it by this. */
+const DECAY = 0.9;
+/** A shorter gap is between parts of one report. */
+const GAP_MS_MIN = 1_000;
+/** A sample may be this much newer than the reading that uses it, since clocks differ and shards are read independently. */
+const AHEAD_MS_MAX = 5_000;
+
+export interface SampleLeaves {
+  get(key: string, leaf: string): unknown;
+  set(key: string, leaf: string, sample: Sample): void;
+}
+
+/**
+ * The latest values of the metrics that formulas read, each with its own time. A gateway keeps those that it ingests, and saves them
+ * in the CRDT state with the device's latest values, for other gateways and for a restart.
+ */
+export class Samples {
+  readonly #leaves: SampleLeaves;
+  readonly #own = new Map<string, { row: DeviceRow; samples: Map<string, Sample>; unsaved: Set<string> }>();
+
+  constructor(leaves: SampleLeaves) {
+    this.#leaves = leaves;
+  }
+
+  note(row: DeviceRow, input: Input, value: Value, { tsMs, seenMs, isLive }: Moment): void {
+    const [own, saved] = [this.#local(input), this.#saved(input)];
+    const [, lastMs = tsMs, lastSeenMs = seenMs, knownMs = 0] = own ?? saved ?? [];
+    // An older reading replaces a sample only in a replay, after the clock was set back, or if the sample is a seed.
+    const mayGoBack = seenMs < lastSeenMs ? own === undefined || isLive : own === undefined && knownMs === 0;
+    if (tsMs < lastMs && !mayGoBack) return;
+    const gapMs = Math.min(tsMs - lastMs, AGE_MS.max);
+    const intervalMs = gapMs < GAP_MS_MIN ? knownMs : Math.round(Math.max(gapMs, knownMs * DECAY));
+    let device = this.#own.get(row.key);
+    if (device?.row !== row) {
+      device = { row, samples: new Map(), unsaved: new Set() };
+      this.#own.set(row.key, device);
+    }
+    device.samples.set(input.leaf, [value ?? null, tsMs, seenMs, intervalMs]);
+    if (isLive || seenMs >= (saved?.[2] ?? 0)) device.unsaved.add(input.leaf);
+  }
+
+  /** Starts an input from its device's latest value and last-seen time, so that a new formula need not wait for its next report. */
+  seed({ key, leaf }: Input, value: Value, seenMs: number): void {
+    this.#leaves.set(key, leaf, [value ?? null, seenMs, seenMs, 0]);
+  }
+
+  save(key: string): void {
+    const device = this.#own.size === 0 ? undefined : this.#own.get(key);
+    if (device === undefined) return;
+    for (const leaf of device.unsaved) this.#leaves.set(key, leaf, device.samples.get(leaf) as Sample);
+    device.unsaved.clear();
+  }
+
+  /** The sample to use at `tsMs`. A replay prefers the one that it has read itself, as the saved one may be from later. */
+  find(input: Input, tsMs = Number.POSITIVE_INFINITY): Sample | undefined {
+    const [own, saved] = [this.#local(input), this.#saved(input)];
+    return own === undefined || (saved !== undefined && saved[2] > own[2] && saved[1] <= tsMs) ? saved : own;
+  }
+
+  /** The input's value at a timestamp; undefined if it was stale or unavailable then, or only a later value is known. */
+  valueAt(input: Input, tsMs: number, maxAgeMs: number | undefined): Value {
+    const sample = this.find(input, tsMs);
+    return sample && sample[1] <= tsMs + AHEAD_MS_MAX ? fresh(sample, tsMs - sample[1], maxAgeMs) : undefined;
+  }
+
+  /** The input's latest value, if it was still arriving at a receive time. */
+  valueSeenAt(input: Input, seenMs: number, maxAgeMs: number | undefined): Value {
+    const sample = this.find(input);
+    return sample && fresh(sample, seenMs - sample[2], maxAgeMs);
+  }
+
+  #local({ key, leaf }: Input): Sample | undefined {
+    const device = this.#own.get(key);
+    // A row is deleted when its device is removed or its shard moves to another gateway.
+    if (device?.row.isDeleted) this.#own.delete(key);
+    return device?.row.isDeleted ? undefined : device?.samples.get(leaf);
+  }
+
+  #saved({ key, leaf }: Input): Sample | undefined {
+    const sample = this.#leaves.get(key, leaf);
+    return Array.isArray(sample) ? (sample as Sample) : undefined;
+  }
+}
+
+function fresh([value, , , intervalMs]: Sample, ageMs: number, maxAgeMs: number | undefined): Value {
+  const usualMs =
+    intervalMs === 0 ? AGE_MS.unknown : Math.min(Math.max(INTERVALS * intervalMs, AGE_MS.min), AGE_MS.max);
+  return ageMs <= (maxAgeMs ?? usualMs) ? (value ?? undefined) : undefined;
+}

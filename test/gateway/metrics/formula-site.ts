@@ -1,0 +1,83 @@
+import { type AddRequest, METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
+import { VirtualClock } from '../../../core/time/index.ts';
+import { SiteFormulas, SiteMetrics } from '../../../gateway/admin/index.ts';
+import type { SharedState } from '../../../gateway/cluster/crdt/index.ts';
+import { FormulaBook, FormulaStage, FormulaTasks, Samples } from '../../../gateway/metrics/index.ts';
+import { NOW_MS, pipeline, settingsOf } from './site.ts';
+
+/** One gateway's formulas, from the API to the decoded readings. Nodes that get the same `shared` and `time` are one site. */
+export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwner = true) {
+  const settings = settingsOf(shared, time);
+  const samples = new Samples({
+    get: (key, leaf) => shared.state.leaf({ collection: 'device', key, leaf })?.value,
+    set: (key, leaf, sample) => shared.write({ collection: 'device', key, leaf }, sample),
+  });
+  const state = { settings, samples, formulas: new FormulaBook(settings) };
+  const { decode, registry, counts } = pipeline(settings, { stages: [new FormulaStage(() => state)] });
+  const device = (name: string) => {
+    const entry = registry.get('home', name);
+    return entry && { ...entry, settings: Object.fromEntries(settings.latest(`home/${name}`)?.settings ?? []) };
+  };
+  const devices = () => [...registry.entries()];
+  const metrics = new SiteMetrics({
+    site: 'home',
+    settings,
+    device,
+    devices,
+    statedUnit: () => undefined,
+    warnings: async () => [],
+  });
+  const timers = new VirtualClock();
+  const published: unknown[] = [];
+  const tasks = new FormulaTasks({
+    site: 'home',
+    state,
+    clock: {
+      wallMs: () => time.nowMs,
+      monotonicMs: () => timers.monotonicMs(),
+      setTimer: (ms, run) => timers.setTimer(ms, run),
+    },
+    owns: () => isOwner,
+    publish: async (topic, payload) => void published.push(...decode([payload, time.nowMs, topic]).fields),
+    forget: (name, metric) => registry.find('home', name)?.forgetMetric(metric),
+  });
+  const formulas = new SiteFormulas({
+    site: 'home',
+    state,
+    metrics,
+    device,
+    nowMs: () => time.nowMs,
+    create: (name) => registry.noteAvailability('home', name, 'online'),
+    forget: (removed) => tasks.forget(removed),
+  });
+  const applied = async <T>(change: () => Promise<T>): Promise<T> => {
+    const result = await change();
+    time.nowMs += 1_000;
+    return result;
+  };
+  return {
+    state,
+    time,
+    counts,
+    decode,
+    device,
+    add: async (name: string, metric: string, formula: string, more: Partial<AddRequest> = {}) =>
+      formulas.add(name, METRIC_SETTINGS.add.body.parse({ metric, formula, ...more }), applied),
+    remove: (name: string, metric: string) => formulas.remove(name, metric, applied),
+    set: (name: string, request: Parameters<SiteMetrics['set']>[1]) => metrics.set(name, request, applied),
+    view: (name: string, metric: string) => formulas.explain(metrics.view(name, metric)),
+    /** Ingests a reading `afterMs` later, saves the samples as a gateway soon would, and returns the stored fields. */
+    send(name: string, values: object, afterMs = 10_000, kind = 'state') {
+      time.nowMs += afterMs;
+      const { fields } = decode([JSON.stringify(values), time.nowMs, `mesh/v1/home/${name}/${kind}`]);
+      samples.save(`home/${name}`);
+      return fields[0];
+    },
+    /** Runs the timer `afterMs` later, and returns the readings that it published. */
+    async tick(afterMs = 1_000) {
+      time.nowMs += afterMs;
+      await timers.advance(1_000);
+      return published.splice(0);
+    },
+  };
+}
