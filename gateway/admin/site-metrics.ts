@@ -88,14 +88,18 @@ export class SiteMetrics {
     const value = own(entry.metrics) ?? null;
     const settings = own(entry.settings) ?? {};
     const isNumeric = typeof (value ?? 0) === 'number';
+    const sinceMs = this.#options.settings.latest(deviceKey(entry.site, entry.device))?.sinceMs.get(metric);
+    const raw = own(entry.raw);
+    // A value from before the calibration is not in the unit that was set with it.
+    const isUncorrected = isRescaled(settings) && raw === undefined && value !== null && settings.unit !== undefined;
     return {
       device: entry.device,
       metric,
       value,
-      raw: value === null || isRescaled(settings) ? (own(entry.raw) ?? value) : value,
-      unit: (isNumeric && (metricOf(metric)?.symbol ?? own(entry.units))) || undefined,
+      raw: value === null || isRescaled(settings) ? (raw ?? value) : value,
+      unit: (isNumeric && (metricOf(metric)?.symbol ?? (!isUncorrected && own(entry.units)))) || undefined,
       settings,
-      sinceMs: this.#options.settings.latest(deviceKey(entry.site, entry.device))?.sinceMs.get(metric),
+      sinceMs,
       outOfRange: own(entry.outOfRange)?.count ?? 0,
     };
   }

@@ -12,7 +12,13 @@ export function metricRoutes(
   { metrics, formulas }: { metrics: SiteMetrics; formulas: SiteFormulas },
   parts: AuditParts,
 ): void {
-  const route = router(app);
+  const route = router(app, {
+    invalid: ({ issues }) =>
+      new LatticeError(
+        'USAGE',
+        issues.map(({ path, message }) => `${path.join('.') || 'request'}: ${message}.`).join(' '),
+      ),
+  });
   const deviceOf = (params: { site: string; device: string }): string => {
     if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
     return params.device;

@@ -1,5 +1,5 @@
 import { isCorrecting, isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
-import { Column, FLAGS, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
+import { Column, FLAGS, interned, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
 import type { MetricSettings, Period } from './settings.ts';
 
 /** Results are rounded to this many significant digits of the larger operand, so that 21.7 - 0.7 is 21. */
@@ -39,11 +39,10 @@ interface Variant {
   fields: readonly number[];
 }
 
-/** What a period's settings do to the readings of one shape. */
-interface Program {
+/** What a period's settings do to the readings of one shape. Its own variant is for values that are in range. */
+interface Program extends Variant {
   period: Period;
   steps: readonly Step[];
-  inRange: Variant;
   /** By the fields that are out of range. */
   variants: Map<string, Variant> | undefined;
 }
@@ -59,10 +58,10 @@ export class Calibration implements Stage {
 
   apply(batch: ReadingBatch, index: number, atMs: number): void {
     const shape = batch.shapes[index] as Shape;
-    const period = this.#settings()?.at(shape.device.key, atMs);
+    let program = PROGRAM.get(shape);
+    const period = this.#settings()?.at(shape.device.key, atMs, program?.period);
     if (period === undefined) return;
     batch.flags[index] = (batch.flags[index] as number) | FLAGS.decoded | FLAGS.adjusted;
-    let program = PROGRAM.get(shape);
     if (program?.period !== period) program = PROGRAM.set(shape, programOf(shape, period));
     const { steps } = program;
     const first = batch.valueAt[index] as number;
@@ -75,7 +74,7 @@ export class Calibration implements Stage {
       step.value = Number.NaN;
       outside += `${at} `;
     }
-    const { reshape, fields } = outside === '' ? program.inRange : cachedVariant(shape, program, outside);
+    const { reshape, fields } = outside === '' ? program : cachedVariant(shape, program, outside);
     if (reshape === undefined) return;
     reshape.apply(batch, index);
     for (let at = 0; at < steps.length; at++) {
@@ -90,7 +89,8 @@ function programOf(shape: Shape, period: Period): Program {
     const setting = period.settings.get(name) ?? {};
     return shape.kinds[field] === 'number' && isCorrecting(setting) ? [stepOf(name, field, setting)] : [];
   });
-  return { period, steps, inRange: variantOf(shape, steps), variants: undefined };
+  const { reshape, fields } = variantOf(shape, steps);
+  return { period, steps, reshape, fields, variants: undefined };
 }
 
 function stepOf(metric: string, field: number, setting: MetricSetting): Step {
@@ -111,7 +111,7 @@ function variantOf(shape: Shape, steps: readonly Step[]): Variant {
   const unavailable = steps.filter(({ value }) => Number.isNaN(value)).map(({ metric }) => metric);
   const raw = steps.filter((step) => step.isRescaled || Number.isNaN(step.value)).map(({ metric }) => metric);
   const reshape = raw.length === 0 ? undefined : new Reshape(shape, { unavailable, raw });
-  return { reshape, fields: steps.map(({ metric }) => reshape?.fieldOf(metric) ?? NONE) };
+  return { reshape, fields: interned(steps.map(({ metric }) => reshape?.fieldOf(metric) ?? NONE)) };
 }
 
 /** Visits the out-of-range values of buffered readings, except those that were counted before. */

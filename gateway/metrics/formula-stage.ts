@@ -61,10 +61,10 @@ export class FormulaStage implements Stage {
     const state = this.#state();
     if (state === undefined) return;
     const shape = batch.shapes[index] as Shape;
-    const period = state.settings.at(shape.device.key, seenMs);
+    let program = PROGRAM.get(shape);
+    const period = state.settings.at(shape.device.key, seenMs, program?.period);
     const { watched } = state.formulas;
     if (period === undefined && (watched.size === 0 || !watched.has(shape.device.key))) return;
-    let program = PROGRAM.get(shape);
     if (program?.watched !== watched || program.period !== period)
       program = PROGRAM.set(shape, programOf(shape, period, state.formulas));
     if (program.steps.length + program.kept.length === 0) return;

@@ -27,10 +27,10 @@ const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 /** A cleared option is remembered this long, for messages that are read late. */
 const CLEARED_AGE_MS_MAX = 30 * 86_400_000;
 
-/** A device's settings by metric, for the receive times from `fromMs` to before `untilMs`. Any change replaces the object. */
+/** A device's settings by metric, for the receive times from `fromMs` to before `untilMs`. Any change replaces the object, and empties its range. */
 export interface Period {
   readonly fromMs: number;
-  readonly untilMs: number;
+  untilMs: number;
   readonly settings: ReadonlyMap<string, MetricSetting>;
   /** When each metric's setting last changed. */
   readonly sinceMs: ReadonlyMap<string, number>;
@@ -61,7 +61,7 @@ export class MetricSettings {
     for (const { key } of state.docs(METRIC_COLLECTION)) this.#periods.set(key, NOT_READ);
     state.onChange(({ collection, key }) => {
       if (collection !== METRIC_COLLECTION) return;
-      this.#periods.set(key, NOT_READ);
+      this.#replace(key, NOT_READ);
       for (const listener of this.#listeners) listener(key);
     });
   }
@@ -76,13 +76,13 @@ export class MetricSettings {
     return this.#periods.keys();
   }
 
-  /** The settings for a reading that was received at `atMs`. */
-  at(key: string, atMs: number): Period | undefined {
+  /** The settings for a reading that was received at `atMs`. Passing the `last` result for the device saves a lookup. */
+  at(key: string, atMs: number, last?: Period): Period | undefined {
+    if (last !== undefined && last.fromMs <= atMs && atMs < last.untilMs) return last;
     const known = this.#periods.size === 0 ? undefined : this.#periods.get(key);
     if (known === undefined || (known.fromMs <= atMs && atMs < known.untilMs)) return known;
     const period = this.#read(key, atMs);
-    if (period === undefined) this.#periods.delete(key);
-    else this.#periods.set(key, period);
+    this.#replace(key, period);
     return period;
   }
 
@@ -133,6 +133,13 @@ export class MetricSettings {
     const changes = this.#clearing(`${site}/${device}`);
     if (changes.length > 0) this.#forgetCleared();
     await this.change(changes);
+  }
+
+  #replace(key: string, period: Period | undefined): void {
+    const old = this.#periods.get(key);
+    if (old !== undefined) old.untilMs = Number.NEGATIVE_INFINITY;
+    if (period === undefined) this.#periods.delete(key);
+    else this.#periods.set(key, period);
   }
 
   #clearing(key: string): DeviceChange[] {

@@ -19,6 +19,15 @@ export interface ShapeChange {
 
 const SAMPLES = { number: 0, boolean: false, string: '' } as const;
 let scratch = new Float64Array(64);
+const LISTS_MAX = 1_000;
+const lists = new Map<string, readonly number[]>();
+
+/** Shares equal lists of field positions between devices, so that they stay in the processor's cache. */
+export function interned(list: readonly number[]): readonly number[] {
+  const key = list.join();
+  if (!lists.has(key) && lists.size < LISTS_MAX) lists.set(key, list);
+  return lists.get(key) ?? list;
+}
 
 /** Changes the fields of readings that have one shape. A stage builds it once, and keeps it in a cell of that shape. */
 export class Reshape {
@@ -41,8 +50,8 @@ export class Reshape {
     this.shape = new Shape(from.device, stored, metrics.length, unavailable);
     this.shape.source = from.source ?? from;
     this.shape.rawOf = raw.length === 0 ? from.rawOf : [...raw, ...(from.rawOf ?? [])];
-    this.#sources = this.shape.series.map(({ name }) =>
-      names.indexOf(raw.find((metric) => rawFieldOf(metric) === name) ?? name),
+    this.#sources = interned(
+      this.shape.series.map(({ name }) => names.indexOf(raw.find((metric) => rawFieldOf(metric) === name) ?? name)),
     );
     this.#unavailableText = unavailable?.join(' ');
   }

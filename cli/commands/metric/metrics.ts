@@ -9,8 +9,8 @@ import {
   type MetricView,
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
-import { METRIC_OPTIONS } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { settingText } from '../../views/metric-setting.ts';
 import { SETTABLE } from './settable.ts';
 
 interface Options extends Record<string, unknown> {
@@ -64,7 +64,8 @@ export async function removeMetric(device: string, metric: string, options: Opti
 function printChanged(changed: MetricChanged, { json }: { json: boolean }, summary?: string): number {
   const { device, metric, warnings } = changed;
   const text =
-    summary ?? `${metric} of ${device} has ${settingsText(changed) || 'no settings'}, from its next reading on.`;
+    summary ??
+    `${metric} of ${device} has ${settingText(changed.settings) || 'no settings'}, from its next reading on.`;
   process.stdout.write(`${json ? JSON.stringify(changed) : oneLine(text, 2_000)}\n`);
   for (const warning of json ? [] : warnings) process.stderr.write(`Warning: ${warning}\n`);
   return EXIT.ok;
@@ -72,7 +73,7 @@ function printChanged(changed: MetricChanged, { json }: { json: boolean }, summa
 
 function rowOf(view: MetricView): string[] {
   const { device, metric, raw, outOfRange, sinceMs, problem } = view;
-  const settings = settingsText(view);
+  const settings = settingText(view.settings);
   return [
     device,
     metric,
@@ -86,9 +87,4 @@ function rowOf(view: MetricView): string[] {
 
 function valueText({ value, unit = '' }: MetricView): string {
   return value === null ? 'unavailable' : `${value} ${unit}`.trimEnd();
-}
-
-function settingsText({ settings }: MetricView): string {
-  const set = METRIC_OPTIONS.filter((option) => settings[option] !== undefined);
-  return set.map((option) => `${option} ${JSON.stringify(settings[option])}`).join(', ');
 }

@@ -35,7 +35,7 @@ export interface DeviceEntry {
   /** What the user has set, by metric. `units`, `labels` and `roles` include it. */
   settings?: Record<string, MetricSetting>;
   /** The latest values that calibration or a valid range changed, as they were before. */
-  raw?: Record<string, number | undefined>;
+  raw?: Record<string, number>;
   /** The counts of values outside their valid range, by metric. `issues` includes them. */
   outOfRange?: Record<string, CountedIssue>;
 }
@@ -202,7 +202,10 @@ export class LiveDevice {
     const { row, availability, meta, lastSeenMs, input } = this;
     const metrics = this.values();
     const entry: DeviceEntry = { site: row.site, device: row.device, availability, meta, lastSeenMs, metrics };
-    if (this.hasRawValues) entry.raw = this.#collect(LISTED, (slot) => this.rawValue(this.#names[slot] as string));
+    for (const name of this.hasRawValues ? this.#names : []) {
+      const raw = this.rawValue(name);
+      if (raw !== undefined) entry.raw = { ...entry.raw, [name]: raw };
+    }
     return input === undefined ? entry : { ...entry, input };
   }
 

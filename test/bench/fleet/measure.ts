@@ -18,7 +18,7 @@ export interface Run extends Fleet {
   measureS: number;
   /** Seconds of latency measurement. It runs after the CPU measurement, which its queries would distort. */
   latencyS?: number;
-  /** Runs once the load has started, before the warm-up. */
+  /** Runs before the load, once each device has sent one reading. */
   prepare?: (() => Promise<void>) | undefined;
 }
 
@@ -58,8 +58,8 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
     const openMs = clock.monotonicMs();
     await load.open(side);
     const connectS = rounded((clock.monotonicMs() - openMs) / 1_000, 1);
+    const sinceMs = run.prepare === undefined ? 0 : await prepared(side, run);
     load.start();
-    await run.prepare?.();
     await delay(clock, 1_000 * run.warmUpS);
     const first = await counters();
     const memoriesMb: number[] = [];
@@ -70,7 +70,7 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
     const last = await counters();
     const p99Ms = run.latencyS === undefined ? undefined : await latencyP99(side, run.latencyS);
     load.stop();
-    const total = isDrained ? await settledCount(side, 'humidity', 0, load.sent, QUIET_MS) : undefined;
+    const total = isDrained ? await settledCount(side, 'humidity', sinceMs, load.sent, QUIET_MS) : undefined;
     if (load.failure !== undefined) throw new Error(`${side.name}: ${load.failure}`);
     const stored = last.stored - first.stored;
     return {
@@ -87,6 +87,17 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
   } finally {
     load.close();
   }
+}
+
+/** Sends a first reading of each device and runs `prepare`. Resolves with a time after those readings. */
+async function prepared({ ports, username, password }: Side, { devices, prepare }: Run): Promise<number> {
+  const client = await connectAsync(`mqtt://127.0.0.1:${ports[0]}`, { username, password });
+  const payload = JSON.stringify({ temperature: 20, humidity: 50, pressure: 1_000 });
+  const topics = Array.from({ length: devices }, (_, number) => meshTopic(SITE, `d${number}`, 'state'));
+  await Promise.all(topics.map((topic) => client.publishAsync(topic, payload, { qos: 1 })));
+  await client.endAsync();
+  await prepare?.();
+  return Math.floor(clock.wallMs());
 }
 
 /**

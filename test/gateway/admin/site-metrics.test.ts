@@ -54,6 +54,7 @@ test('shows labels, units and counters in the device entry and in Home Assistant
   await set({ metric: 'temperature', label: 'Cold room', unit: 'C' });
   await set({ metric: 'door', label: 'Front door' });
   expect(await set({ metric: 'level', unit: 'cm', counter: true })).toMatchObject({ value: 5, raw: 5, unit: 'cm' });
+  expect((await set({ metric: 'level', scale: 0.1 })).unit).toBeUndefined();
   const entry = metrics.entry('cellar');
   expect(entry.units).toEqual({ flow: 'L/min', level: 'cm' });
   expect(entry.roles?.['level']).toBe('counter');

@@ -39,7 +39,7 @@ test('scales, then adds the offset, then checks the range, and keeps the raw val
   expect(registry.get('home', 'd')).toMatchObject({ raw: { level: 101, temperature: -127 } });
   expect(registry.get('home', 'd')?.metrics).toEqual({ level: null, temperature: null, on: true });
   decode(['{"level":null,"temperature":5}', LATER_MS]);
-  expect(registry.get('home', 'd')?.raw).toEqual({});
+  expect(registry.get('home', 'd')?.raw).toBeUndefined();
 });
 
 test('stores and counts a reading whose only value is out of range, or overflows', async () => {
