@@ -428,6 +428,19 @@ export const ERROR_CODES = {
   },
   ALERT_RULE_UNKNOWN: { what: 'The alert rule does not exist.', remedy: 'List rules with `lattice alert list`.' },
 
+  // automations
+  AUTOMATION_INVALID: { what: 'The automation is invalid.', remedy: 'See `lattice automation add --help`.' },
+  AUTOMATION_CONFLICT: {
+    what: 'Another automation has this name or this switch, or they would trigger each other.',
+    remedy: 'See `lattice automation list`.',
+  },
+  AUTOMATION_UNKNOWN: { what: 'The automation does not exist.', remedy: 'See `lattice automation list`.' },
+  AUTOMATION_FAULT: {
+    what: 'A switch does not report the state that it was sent, or an automation was stopped for switching too often.',
+    remedy:
+      'See `lattice automation history`. Check that the device is online, and that its account may read its command topic.',
+  },
+
   // scheduled jobs
   JOB_UNKNOWN: {
     what: 'The job does not exist or is disabled.',
