@@ -1,0 +1,98 @@
+import { z } from 'zod';
+import { alertNameSchema } from './alert-rules.ts';
+
+export const AUTOMATIONS_MAX = 100;
+
+const DAY_MS = 86_400_000;
+const span = (minMs: number, days: number): z.ZodInt =>
+  z
+    .int()
+    .min(minMs, `must be at least ${minMs / 1_000} s`)
+    .max(days * DAY_MS, `must be at most ${days * 24} h`);
+const onOff = z.enum(['on', 'off']);
+const pattern = z.string().regex(/^[\w.*-]{1,64}$/, 'must be a device name, in which * matches any characters');
+const patterns = z.array(pattern).max(20).default([]);
+const actions = z.array(z.string().max(2_000)).max(4).default([]);
+
+export const automationRequestSchema = z.strictObject({
+  name: alertNameSchema,
+  when: z.string().max(300).optional(),
+  devices: patterns,
+  exclude: patterns,
+  locations: z.array(z.string().min(1).max(100)).max(20).default([]),
+  forMs: span(0, 30).default(0),
+  hysteresis: z.number().min(0).optional(),
+  between: z.array(z.string().max(20)).max(8).default([]).describe('Daily windows such as `22:00-06:00`.'),
+  cron: z.string().max(100).optional(),
+  durationMs: span(1_000, 1).optional().describe('How long each run of `cron` lasts.'),
+  switch: z.string().max(200).optional().describe('DEVICE or DEVICE:OUTPUT.'),
+  minOnMs: span(0, 1).default(0),
+  minOffMs: span(0, 1).default(0),
+  maxRunMs: span(1_000, 30).optional(),
+  staleMs: span(1_000, 30).default(900_000),
+  safe: onOff.default('off'),
+  onEnter: actions,
+  onLeave: actions,
+  replace: z.boolean().default(false),
+});
+export type AutomationRequest = z.input<typeof automationRequestSchema>;
+
+const switchStateSchema = z.object({
+  /** The commanded state; absent before the first command. */
+  state: onOff.optional(),
+  sinceMs: z.number().optional(),
+  reason: z.string(),
+  reported: onOff.optional(),
+  /** Why the automation needs attention, such as a switch that does not obey. */
+  problem: z.string().optional(),
+  overrideUntilMs: z.number().optional(),
+});
+
+/** An automation's settings without their secrets, and its state. */
+export const automationSchema = z.object({
+  ...automationRequestSchema.omit({ replace: true }).shape,
+  ...switchStateSchema.shape,
+  isPaused: z.boolean(),
+  createdBy: z.string(),
+  warnings: z.array(z.string()),
+});
+export type Automation = z.infer<typeof automationSchema>;
+
+export const switchViewSchema = switchStateSchema.extend({ switch: z.string(), automation: z.string().optional() });
+export type SwitchView = z.infer<typeof switchViewSchema>;
+
+export const automationsViewSchema = z.object({
+  timeZone: z.string(),
+  /** The gateway that acts; absent while none does. */
+  actor: z.string().optional(),
+  automations: z.array(automationSchema),
+  /** Switches that are being driven without an automation. */
+  manual: z.array(switchViewSchema),
+});
+export type AutomationsView = z.infer<typeof automationsViewSchema>;
+
+export const automationEventSchema = z.object({
+  atMs: z.number(),
+  automation: z.string().optional(),
+  switch: z.string().optional(),
+  event: z.enum(['on', 'off', 'fault', 'recovered']),
+  reason: z.string(),
+});
+export type AutomationEvent = z.infer<typeof automationEventSchema>;
+
+export const automationTestSchema = z.object({
+  /** What the inputs and the schedule ask for, before the timers. */
+  state: onOff,
+  reason: z.string(),
+  inputs: z.array(z.string()),
+  commands: z.array(z.string()),
+  results: z.array(z.object({ action: z.string(), error: z.string().optional() })),
+});
+export type AutomationTest = z.infer<typeof automationTestSchema>;
+
+export const switchRequestSchema = z.strictObject({
+  state: z.enum(['on', 'off', 'auto']).describe('`auto` ends an override.'),
+  output: z.string().max(128).optional(),
+  forMs: span(1_000, 30).optional().describe('Default: 1 h if an automation drives the switch, otherwise no limit.'),
+});
+export type SwitchRequest = z.infer<typeof switchRequestSchema>;

@@ -1,0 +1,211 @@
+import {
+  type Alert,
+  type Level,
+  type Observation,
+  step as stepAlerts,
+  type Threshold,
+} from '../../alerts/core/index.ts';
+import { thresholdOf } from './inputs.ts';
+import type { Action, Rule, Target } from './rule.ts';
+
+/*
+ * Decides the state of one output, as a pure function. In order of precedence:
+ *
+ *     manual override, pause or removal, maximum run time, minimum off time, loop stop, schedule, safe state,
+ *     minimum on time, condition
+ *
+ * Times are monotonic unless they are named wall times. The timers follow the commanded state, never the reported one.
+ */
+
+/** A manual command. The highest serial wins. */
+export interface Override {
+  serial: number;
+  target: Target;
+  /** Undefined ends the previous override. */
+  isOn?: boolean | undefined;
+  untilMs: number;
+  /** A single command, which expires at `untilMs` instead of being reverted. */
+  isOnce: boolean;
+  by: string;
+}
+
+export interface Control {
+  /** The last rule that was applied. It is kept for its safe state and actions once it is removed. */
+  rule?: Rule | undefined;
+  target?: Target | undefined;
+  /** `leaving`: a last command is repeated until the switch confirms it, or until `leaveMs`. */
+  mode: 'idle' | 'rule' | 'override' | 'leaving';
+  leaveMs: number;
+  serial: number;
+  isOn?: boolean | undefined;
+  changedMs: number;
+  reason: string;
+  /** Whether the enter actions ran last. */
+  isEntered: boolean;
+  /** The devices for which the condition holds: pending until `forMs` has passed, then firing until it clears. */
+  breaches: { device: string; sinceMs: number; isFiring: boolean }[];
+  /** The latest cron run. */
+  run?: { startWallMs: number; untilMs: number } | undefined;
+  isLockedOut: boolean;
+  isStopped: boolean;
+  /** The rule's changes within LOOP.withinMs. */
+  changesMs: number[];
+}
+
+export interface Situation {
+  rule: Rule | undefined;
+  override: Override | undefined;
+  nowMs: number;
+  /** The condition's level for each device whose inputs are fresh. */
+  levels: ReadonlyMap<string, Level>;
+  /** Undefined while the site's time is not known. `startWallMs` is that of the cron run in progress. */
+  time: { wallMs: number; isInWindow: boolean; startWallMs: number | undefined } | undefined;
+  reported: boolean | undefined;
+  /** Whether the switch has taken the last command. */
+  isSettled: boolean;
+}
+
+interface Demand {
+  isOn: boolean;
+  reason: string;
+  /** The safe state, for lack of an input. */
+  isSafe?: boolean;
+}
+
+export const NEW_CONTROL: Control = {
+  mode: 'idle',
+  leaveMs: 0,
+  serial: 0,
+  changedMs: 0,
+  reason: 'not started',
+  isEntered: false,
+  breaches: [],
+  isLockedOut: false,
+  isStopped: false,
+  changesMs: [],
+};
+export const LOOP = { changes: 20, withinMs: 60_000 };
+/** How long a last command is repeated. A late `off` is harmless, unlike a late `on`. */
+const LEAVE_MS = { on: 10_000, off: 3_600_000 };
+/** After the clock was set back by less than this, cron runs are not repeated. */
+const SET_BACK_MS_MAX = 86_400_000;
+
+export function step(before: Control, situation: Situation): { control: Control; actions: Action[] } {
+  const { rule, override, nowMs } = situation;
+  const control = { ...before, rule: rule ?? before.rule, target: rule?.target ?? override?.target ?? before.target };
+  const active = rule?.isPaused === false ? rule : undefined;
+  if (rule?.id !== before.rule?.id) Object.assign(control, { isLockedOut: false, isStopped: false, changesMs: [] });
+  if (active === undefined || active.when !== before.rule?.when) control.breaches = [];
+  const demand = active && demandOf(control, active, situation);
+  const command = (isOn: boolean, reason: string): void => {
+    // The first `off` starts no minimum off time, unless it stops something.
+    const isNoChange = control.isOn === undefined && !isOn && situation.reported !== true;
+    if (isOn !== control.isOn) control.changedMs = nowMs - (isNoChange ? (rule?.minOffMs ?? 0) : 0);
+    [control.isOn, control.reason] = [isOn, reason];
+  };
+  const leave = (isOn: boolean, reason: string, leaveMs = nowMs + LEAVE_MS[isOn ? 'on' : 'off']): void => {
+    command(isOn, reason);
+    [control.mode, control.leaveMs] = ['leaving', leaveMs];
+  };
+  const manual = override !== undefined && nowMs < override.untilMs ? override : undefined;
+  control.serial = override?.serial ?? before.serial;
+  if (manual?.isOn !== undefined && !manual.isOnce) {
+    control.mode = 'override';
+    command(manual.isOn, `switched by ${manual.by}`);
+  } else if (active !== undefined && demand !== undefined) {
+    // Nobody knows what an idle switch did meanwhile, so its run starts now.
+    if (before.mode === 'idle' && control.isOn) control.isOn = undefined;
+    control.mode = 'rule';
+    const { isOn, reason } = limited(control, active, demand, nowMs);
+    if (isOn !== control.isOn) control.changesMs = [...control.changesMs.filter(isWithinLoop(nowMs)), nowMs];
+    control.isStopped ||= control.changesMs.length >= LOOP.changes;
+    command(isOn, reason);
+  } else if (manual?.isOn !== undefined && manual.serial !== before.serial) {
+    leave(manual.isOn, `switched by ${manual.by}`, manual.untilMs);
+  } else if (before.mode === 'rule') {
+    leave(control.rule?.safe === 'on', rule === undefined ? 'removed: safe state' : 'paused: safe state');
+  } else if (before.mode === 'override') {
+    leave(rule?.safe === 'on', 'the override ended');
+  } else if (situation.isSettled || control.target === undefined || nowMs >= control.leaveMs) {
+    [control.mode, control.rule] = ['idle', rule];
+  }
+  control.isEntered = active !== undefined && (control.mode === 'rule' ? control.isOn === true : before.isEntered);
+  if (control.isEntered === before.isEntered) return { control, actions: [] };
+  return { control, actions: (control.isEntered ? control.rule?.onEnter : control.rule?.onLeave) ?? [] };
+}
+
+const isWithinLoop = (nowMs: number) => (atMs: number) => nowMs - atMs < LOOP.withinMs;
+
+/** What the schedule and the condition ask for. Advances `control.breaches` and `control.run`. */
+function demandOf(control: Control, rule: Rule, { levels, time, nowMs }: Situation): Demand {
+  control.breaches = breachesOf(control, rule, levels, nowMs);
+  const safe = (cause: string): Demand => ({ isOn: rule.safe === 'on', reason: `${cause}: safe state`, isSafe: true });
+  if (control.isStopped) return safe(`stopped after ${LOOP.changes} changes in a minute`);
+  if (rule.cron !== undefined || rule.between.length > 0) {
+    if (time === undefined) return safe('the time is not known');
+    const { wallMs, startWallMs, isInWindow } = time;
+    const lastMs = control.run?.startWallMs ?? 0;
+    if (startWallMs !== undefined && (startWallMs > lastMs || lastMs - startWallMs > SET_BACK_MS_MAX))
+      control.run = { startWallMs, untilMs: nowMs + startWallMs + (rule.durationMs ?? 0) - wallMs };
+    const isRunning = rule.cron === undefined || (control.run !== undefined && nowMs < control.run.untilMs);
+    if (!isInWindow || !isRunning) return { isOn: false, reason: 'outside its schedule' };
+  }
+  if (rule.when === undefined) return { isOn: true, reason: 'on schedule' };
+  if (levels.size === 0) return safe('no fresh reading');
+  if (control.breaches.some(({ isFiring }) => isFiring)) return { isOn: true, reason: 'the condition holds' };
+  return { isOn: false, reason: `the condition ${control.breaches.length > 0 ? 'is pending' : 'does not hold'}` };
+}
+
+/** Advances the alerts' state machine. A device without fresh inputs counts as gone. */
+function breachesOf(
+  { breaches }: Control,
+  rule: Rule,
+  levels: Situation['levels'],
+  nowMs: number,
+): Control['breaches'] {
+  const longAgoMs = Number.NEGATIVE_INFINITY;
+  const before = new Map<string, Alert>();
+  for (const { device, sinceMs, isFiring } of breaches)
+    before.set(device, { phase: isFiring ? 'firing' : 'pending', sinceMs, lastMs: longAgoMs });
+  const observations = [...new Set([...before.keys(), ...levels.keys()])].map(
+    (device): Observation => ({ device, level: levels.get(device) ?? 'gone', atMs: nowMs }),
+  );
+  const settings = {
+    forMs: rule.forMs,
+    createdAtMs: longAgoMs,
+    silences: [],
+    condition: thresholdOf(rule) as Threshold,
+  };
+  const { alerts } = stepAlerts(settings, before, { nowMs, observations, isSettled: true });
+  return [...alerts].flatMap(([device, { phase, sinceMs, end }]) =>
+    phase === 'over' || end !== undefined ? [] : { device, sinceMs, isFiring: phase === 'firing' },
+  );
+}
+
+/** Applies the timers to a demand. Advances `control.isLockedOut`. */
+function limited(control: Control, rule: Rule, demand: Demand, nowMs: number): Demand {
+  const heldMs = nowMs - control.changedMs;
+  if (control.isOn && demand.isOn && heldMs >= (rule.maxRunMs ?? Number.POSITIVE_INFINITY)) control.isLockedOut = true;
+  // Neither a stale input nor a pending condition ends the lockout, or an unreliable sensor would restart the run.
+  const isPending = control.breaches.length > 0 && demand.reason !== 'outside its schedule';
+  if (!demand.isOn && !demand.isSafe && !isPending) control.isLockedOut = false;
+  if (control.isLockedOut) return { isOn: false, reason: 'locked out after the maximum run time' };
+  if (control.isOn === false && demand.isOn && heldMs < rule.minOffMs)
+    return { isOn: false, reason: 'minimum off time' };
+  if (control.isOn && !demand.isOn && !demand.isSafe && heldMs < rule.minOnMs)
+    return { isOn: true, reason: 'minimum on time' };
+  return demand;
+}
+
+/** Moves a control's times to another monotonic clock. */
+export function shifted<T extends Control>(control: T, byMs: number): T {
+  const { leaveMs, changedMs, breaches, run, changesMs } = control;
+  return {
+    ...control,
+    leaveMs: leaveMs + byMs,
+    changedMs: changedMs + byMs,
+    breaches: breaches.map((each) => ({ ...each, sinceMs: each.sinceMs + byMs })),
+    run: run && { ...run, untilMs: run.untilMs + byMs },
+    changesMs: changesMs.map((atMs) => atMs + byMs),
+  };
+}

@@ -1,0 +1,70 @@
+export interface Beat {
+  isReady: boolean;
+  isActing: boolean;
+}
+
+export interface Peer {
+  id: string;
+  isUp: boolean;
+}
+
+/** A gateway that has not been heard for this long no longer counts. */
+export const SILENCE_MS = 3_000;
+/**
+ * How long a gateway waits to hear from its peers. After a start or a stall its state may be outdated, so it waits `unreachable`
+ * for a connection and `connected` for a beat. `woken` covers peers of a release without automations.
+ */
+const LISTEN_MS = { unreachable: 5_000, connected: 15_000, woken: 2_000 };
+/** A candidate waits this long, so that its beat and that of another candidate can cross. */
+const CANDIDATE_MS = 300;
+
+/**
+ * Chooses the gateway that acts, without a quorum: the one that already does, otherwise the ready one with the lowest name. Each
+ * side of a partition chooses its own, and the higher name yields when they meet.
+ */
+export class Election implements Beat {
+  isReady = false;
+  isActing = false;
+  wokenMs: number;
+  readonly #name: string;
+  readonly #beats = new Map<string, Beat & { atMs: number }>();
+  #startedMs: number;
+  #readyMs = 0;
+
+  constructor(name: string, nowMs: number) {
+    this.#name = name;
+    this.#startedMs = nowMs;
+    this.wokenMs = nowMs;
+  }
+
+  /** Call after a pause in which this gateway did not listen. */
+  reset(nowMs: number, hasStalled: boolean): void {
+    [this.isReady, this.isActing, this.wokenMs] = [false, false, nowMs];
+    if (!hasStalled) return;
+    this.#startedMs = nowMs;
+    this.#beats.clear();
+  }
+
+  hear(peer: string, { isReady, isActing }: Beat, atMs: number): void {
+    this.#beats.set(peer, { isReady, isActing, atMs });
+  }
+
+  actor(nowMs: number): string | undefined {
+    if (this.isActing) return this.#name;
+    return [...this.#beats].find(([, { isActing, atMs }]) => isActing && nowMs - atMs < SILENCE_MS)?.[0];
+  }
+
+  update(canAct: boolean, peers: readonly Peer[], nowMs: number): void {
+    const isAwaited = ({ id, isUp }: Peer): boolean =>
+      (this.#beats.get(id)?.atMs ?? Number.NEGATIVE_INFINITY) < this.wokenMs &&
+      (nowMs - this.#startedMs < (isUp ? LISTEN_MS.connected : LISTEN_MS.unreachable) ||
+        (isUp && nowMs - this.wokenMs < LISTEN_MS.woken));
+    if (!this.isReady) this.#readyMs = nowMs;
+    this.isReady = canAct && (this.isReady || !peers.some(isAwaited));
+    const heard = [...this.#beats].filter(([, { atMs }]) => nowMs - atMs < SILENCE_MS);
+    const isOutranked = heard.some(([name, { isReady, isActing }]) =>
+      this.isActing ? isActing && name < this.#name : isActing || (isReady && name < this.#name),
+    );
+    this.isActing = this.isReady && !isOutranked && (peers.length === 0 || nowMs - this.#readyMs >= CANDIDATE_MS);
+  }
+}

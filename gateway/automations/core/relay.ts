@@ -1,0 +1,52 @@
+const RETRY_MS = { first: 2_000, max: 60_000 };
+/** A switch is faulty after this many retries, and healthy again once it has agreed for `calmMs`. */
+const FAULT = { retries: 2, calmMs: 10_000 };
+/** Allows for the error of converting a report's receive time. */
+const SLACK_MS = 50;
+
+export interface Report {
+  isOn: boolean | undefined;
+  atMs: number;
+}
+
+/**
+ * Decides when to send a switch its command: at once, then with backoff until it reports that state. `on` is also repeated
+ * every minute, which restarts the device's own timeout.
+ */
+export class Relay {
+  readonly isOn: boolean;
+  /** The switch has confirmed the command, or has long reported its state. */
+  isSettled = false;
+  /** Undefined until there is evidence either way. */
+  isFaulty: boolean | undefined;
+  readonly #sinceMs: number;
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #differedMs: number;
+  #sends = 0;
+  #misses = 0;
+
+  constructor(isOn: boolean, nowMs: number) {
+    this.isOn = isOn;
+    this.#sinceMs = nowMs;
+    this.#differedMs = nowMs;
+  }
+
+  /** Returns whether to send the command now. */
+  poll(report: Report | undefined, nowMs: number): boolean {
+    const agrees = report?.isOn === this.isOn;
+    // An older report may hide a change whose report was lost. It is no fault either: some devices report only changes.
+    const isConfirmed = agrees && this.#sends > 0 && report.atMs >= this.#sinceMs - SLACK_MS;
+    if (!agrees) this.#differedMs = nowMs;
+    const isCalm = nowMs - this.#differedMs >= FAULT.calmMs;
+    this.isSettled = isConfirmed || isCalm;
+    if (isCalm) [this.isFaulty, this.#misses] = [false, 0];
+    if (isConfirmed && !this.isOn) return false;
+    const exponent = agrees ? this.#sends - 1 : this.#misses;
+    const waitMs = isConfirmed ? RETRY_MS.max : Math.min(RETRY_MS.max, RETRY_MS.first * 2 ** exponent);
+    if (nowMs - this.#sentMs < waitMs) return false;
+    if (!agrees && this.#sends > 0 && ++this.#misses >= FAULT.retries) this.isFaulty = true;
+    this.#sends++;
+    this.#sentMs = nowMs;
+    return true;
+  }
+}

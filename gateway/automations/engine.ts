@@ -1,0 +1,290 @@
+import type { Logger } from 'pino';
+import { messageOf } from '../../core/errors/index.ts';
+import type { Clock, ClockStep, Timer } from '../../core/time/index.ts';
+import type { Transport } from '../cluster/transport/index.ts';
+import { Actor, logged, type Now, type Round } from './core/actor.ts';
+import type { Override } from './core/controller.ts';
+import { type Beat, Election, SILENCE_MS } from './core/election.ts';
+import { type Directory, Inputs } from './core/inputs.ts';
+import { type Action, keyOf, type Rule, type Sample, type Target } from './core/rule.ts';
+import { type Output, type Snapshot, Table } from './core/table.ts';
+
+const CHANNEL = 'automations';
+const TICK_MS = { regular: 500, soon: 20 };
+/** Inputs and running timers are saved at least this often. */
+const SAVE_MS_MAX = 60_000;
+/** An action that had to wait longer than this for the disk is dropped. */
+const ACTION_MS_MAX = 10_000;
+
+export interface Saved extends Snapshot {
+  wallMs: number;
+  rules: Rule[];
+}
+
+interface Frame extends Snapshot, Beat {
+  /** The sender ticks, and expects beats. */
+  isAwake: boolean;
+  digest: number;
+  wallMs: number;
+}
+
+/** Sends commands once, or not at all: nothing may be queued. */
+export interface Effects {
+  /** Connects or disconnects, and returns whether commands can be sent. */
+  use(isNeeded: boolean): boolean;
+  /** Resolves with the state that a GPIO output replied (null without a reply), and with undefined for other switches. */
+  switch(target: Target, isOn: boolean): Promise<boolean | null | undefined>;
+  run(action: Action, output: Pick<Output, 'rule' | 'isEntered' | 'reason'>): Promise<void>;
+}
+
+export interface EngineOptions {
+  gateway: string;
+  timeZone: string;
+  transport: Pick<Transport, 'send' | 'onFrame' | 'peers'>;
+  /** A clock whose wallMs() returns mesh time. */
+  clock: Clock;
+  isTimeKnown: () => boolean;
+  directory: Directory;
+  effects: Effects;
+  save: (saved: Saved) => Promise<void>;
+  /** Called when the devices to watch may have changed. */
+  onChange?: () => void;
+  log: Logger;
+}
+
+/** Runs automations in one gateway. All gateways share inputs and state and save them; one of them acts. Idle, it has no timer. */
+export class Engine {
+  /** By `keyOf`. */
+  rules = new Map<string, Rule>();
+  /** Whether the rules have been read, from the KV store or the disk. */
+  isLoaded = false;
+  readonly table: Table;
+  readonly election: Election;
+  readonly #options: EngineOptions;
+  #actor: Actor | undefined;
+  #timer: (Timer & { dueMs: number }) | undefined;
+  /** Undefined while idle. */
+  #tickedMs: number | undefined;
+  /** The time that the machine has slept, which its monotonic clock omits. */
+  #sleptMs = 0;
+  #savedMs = 0;
+  #saving: Promise<void> = Promise.resolve();
+  #isSaveQueued = false;
+  #unlisten: (() => void) | undefined;
+
+  constructor(options: EngineOptions) {
+    this.#options = options;
+    this.table = new Table(new Inputs(options.directory));
+    this.election = new Election(options.gateway, this.nowMs());
+  }
+
+  nowMs(): number {
+    return this.#options.clock.monotonicMs() + this.#sleptMs;
+  }
+
+  now(): Now {
+    return { nowMs: this.nowMs(), wallMs: this.#options.clock.wallMs(), isTimeKnown: this.#options.isTimeKnown() };
+  }
+
+  get isInUse(): boolean {
+    const { outputs, overrides } = this.table;
+    const isNew = ([key, { serial }]: [string, Override]): boolean => serial > (outputs.get(key)?.serial ?? 0);
+    return (
+      this.rules.size > 0 || [...outputs.values()].some(({ mode }) => mode !== 'idle') || [...overrides].some(isNew)
+    );
+  }
+
+  start(saved: Saved | undefined): void {
+    const { transport, clock, log } = this.#options;
+    this.#unlisten = transport.onFrame(CHANNEL, (peer, bytes) => {
+      try {
+        this.#hear(peer, JSON.parse(bytes.toString()) as Frame);
+      } catch (error) {
+        log.warn({ peer, reason: messageOf(error) }, 'skipping an unreadable automation frame');
+      }
+    });
+    if (saved === undefined) return;
+    // Only the wall clock can measure the downtime. If it went back, the age of the inputs is unknown.
+    const downMs = clock.wallMs() - saved.wallMs;
+    const isKnown = downMs > -SILENCE_MS;
+    this.table.merge(
+      isKnown ? saved : { ...saved, samples: [] },
+      this.nowMs() - (isKnown ? Math.max(0, downMs) : SAVE_MS_MAX),
+    );
+    this.setRules(saved.rules);
+  }
+
+  /** Leaves the switches as they are, for the next gateway or the next start. */
+  async stop(): Promise<void> {
+    this.#unlisten?.();
+    this.#unlisten = undefined;
+    if (this.#tickedMs !== undefined) void this.#save();
+    this.#sleep();
+    await this.#saving;
+  }
+
+  setRules(rules: readonly Rule[]): void {
+    const hadRules = this.rules.size > 0;
+    this.rules = new Map(rules.map((rule) => [keyOf(rule), rule]));
+    this.isLoaded = true;
+    const { inputs } = this.table;
+    for (const { from, to } of rules.flatMap(({ moved }) => moved ?? []))
+      for (const sample of inputs.all()) if (sample.device === from) inputs.note({ ...sample, device: to });
+    if (hadRules || rules.length > 0) void this.#save();
+    this.#changed();
+  }
+
+  /** Resolves when the override is on this gateway's disk, or could not be written. */
+  override(override: Override): Promise<void> {
+    this.#share({ nowMs: this.nowMs(), overrides: [override] });
+    this.#changed();
+    return this.#save();
+  }
+
+  note(samples: Sample[]): void {
+    this.#share({ nowMs: this.nowMs(), samples });
+    this.#wake();
+  }
+
+  onStep({ cause, byMs }: ClockStep): void {
+    if (cause === 'suspend') this.#sleptMs += byMs;
+    // The saved wall time must be on the clock that the next start will see.
+    if (this.#tickedMs !== undefined && Math.abs(byMs) > SILENCE_MS) void this.#save();
+  }
+
+  #share(snapshot: Snapshot): void {
+    this.table.merge(snapshot, snapshot.nowMs);
+    this.#send(snapshot);
+  }
+
+  #hear(peer: string, frame: Frame): void {
+    const nowMs = this.nowMs();
+    // A frame that waited, as during a stall, would make old inputs and timers look fresh. The digests repair what is dropped.
+    const transitMs = this.#options.clock.wallMs() - frame.wallMs;
+    const isLate = transitMs > SILENCE_MS;
+    if (!isLate || frame.isActing) this.election.hear(peer, frame, nowMs);
+    if (isLate) return;
+    if (this.table.merge(frame, nowMs - Math.max(0, transitMs))) {
+      void this.#save();
+      this.#changed();
+    } else if (frame.samples !== undefined) this.#wake();
+    if (!frame.isAwake || frame.outputs !== undefined || frame.samples !== undefined) return;
+    if (!frame.isReady || frame.digest !== this.table.digest) this.#send(this.table.snapshot(nowMs), [peer]);
+    else if (this.#tickedMs === undefined) this.#send({ nowMs }, [peer]);
+  }
+
+  #send(snapshot: Snapshot, peers = this.#peers().map(({ id }) => id)): void {
+    if (peers.length === 0) return;
+    const { isReady, isActing } = this.election;
+    const frame: Frame = {
+      ...snapshot,
+      isReady,
+      isActing,
+      isAwake: this.#tickedMs !== undefined,
+      digest: this.table.digest,
+      wallMs: this.#options.clock.wallMs(),
+    };
+    const bytes = Buffer.from(JSON.stringify(frame));
+    for (const peer of peers) this.#options.transport.send(peer, CHANNEL, bytes);
+  }
+
+  /** The gateways of this site. */
+  #peers(): ReturnType<Transport['peers']> {
+    return this.#options.transport.peers().filter(({ id }) => !id.includes('/'));
+  }
+
+  #changed(): void {
+    this.#options.onChange?.();
+    this.#wake();
+  }
+
+  #wake(delayMs = TICK_MS.soon): void {
+    const dueMs = this.nowMs() + delayMs;
+    if (this.#unlisten === undefined || (this.#timer === undefined ? !this.isInUse : this.#timer.dueMs <= dueMs))
+      return;
+    this.#timer?.cancel();
+    const timer = this.#options.clock.setTimer(delayMs, () => this.#tick());
+    this.#timer = { dueMs, cancel: () => timer.cancel() };
+  }
+
+  #sleep(): void {
+    const wasAwake = this.#tickedMs !== undefined;
+    this.#timer?.cancel();
+    [this.#timer, this.#tickedMs, this.#actor] = [undefined, undefined, undefined];
+    this.election.reset(this.nowMs(), false);
+    this.#options.effects.use(false);
+    this.#options.onChange?.();
+    if (wasAwake) this.#send({ nowMs: this.nowMs() });
+  }
+
+  #tick(): void {
+    const { effects, timeZone, log } = this.#options;
+    const { election, table } = this;
+    const nowMs = this.nowMs();
+    const hasStalled = nowMs - (this.#tickedMs ?? nowMs) >= SILENCE_MS;
+    if (hasStalled || this.#tickedMs === undefined) election.reset(nowMs, hasStalled);
+    [this.#timer, this.#tickedMs] = [undefined, nowMs];
+    election.update(effects.use(true) && this.isLoaded, this.#peers(), nowMs);
+    this.#actor = election.isActing ? (this.#actor ?? new Actor(table, timeZone)) : undefined;
+    try {
+      if (this.#actor !== undefined) this.#act(this.#actor.round(this.rules, this.now()));
+    } catch (error) {
+      log.error({ reason: messageOf(error) }, 'automations failed; retrying');
+    }
+    this.#send({ nowMs });
+    const saveMs = Math.min(SAVE_MS_MAX, ...[...this.rules.values()].map(({ staleMs }) => staleMs / 4));
+    if (nowMs - this.#savedMs >= saveMs) void this.#save();
+    const isStarting = election.actor(nowMs) === undefined && nowMs - election.wokenMs < SILENCE_MS;
+    if (this.isInUse) this.#wake(isStarting ? 100 : TICK_MS.regular);
+    else this.#sleep();
+  }
+
+  #act({ changed, commands, actions }: Round): void {
+    const { effects, log } = this.#options;
+    const nowMs = this.nowMs();
+    if (changed.length > 0) this.#send({ nowMs, outputs: changed });
+    for (const { target, isOn } of commands) {
+      effects.switch(target, isOn).then(
+        (value) =>
+          value === undefined ||
+          this.note([{ device: target.device, metric: target.output, value, atMs: this.nowMs() }]),
+        (error: unknown) => log.debug({ device: target.device, reason: messageOf(error) }, 'failed to switch'),
+      );
+    }
+    if (changed.length === 0) return;
+    // Actions run after the save, so that a crash can lose one but not repeat it.
+    const saved = this.#save();
+    for (const { key, output, action } of actions) {
+      saved
+        .then(() => {
+          if (this.nowMs() - nowMs > ACTION_MS_MAX) throw new Error('it expired');
+          return effects.run(action, output);
+        })
+        .catch((error: unknown) => this.#noteFailure(key, `the ${action.kind} action failed: ${messageOf(error)}`));
+    }
+  }
+
+  #noteFailure(key: string, reason: string): void {
+    const { outputs } = this.table;
+    const output = outputs.get(key);
+    if (output === undefined || this.#unlisten === undefined) return;
+    this.#options.log.warn({ automation: output.rule?.name }, reason);
+    const next = { ...logged(output, 'fault', reason, this.#options.clock.wallMs()), version: output.version + 1 };
+    this.#share({ nowMs: this.nowMs(), outputs: [[key, next]] });
+    void this.#save();
+  }
+
+  /** Never rejects: a full disk must not stop the switching. */
+  #save(): Promise<void> {
+    const { save, clock, log } = this.#options;
+    if (this.#isSaveQueued || !this.isLoaded) return this.#saving;
+    [this.#isSaveQueued, this.#savedMs] = [true, this.nowMs()];
+    this.#saving = this.#saving
+      .then(() => {
+        this.#isSaveQueued = false;
+        return save({ ...this.table.snapshot(this.nowMs()), wallMs: clock.wallMs(), rules: [...this.rules.values()] });
+      })
+      .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the state of automations'));
+    return this.#saving;
+  }
+}

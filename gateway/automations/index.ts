@@ -1,0 +1,5 @@
+export { MeshEffects } from './effects.ts';
+export { Engine, type Saved } from './engine.ts';
+export { RuleBook } from './rule-book.ts';
+export { AutomationService } from './service.ts';
+export { Tap } from './tap.ts';

@@ -1,0 +1,74 @@
+import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { delay } from '../../core/time/index.ts';
+import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
+import type { Coordinator } from '../cluster/coordination/index.ts';
+import type { Rule } from './core/rule.ts';
+
+const PREFIX = 'lattice/automations/v1/rules/';
+/** Written with every change, so that two rules cannot pass their conflict checks at the same time. */
+const HEAD_KEY = 'lattice/automations/v1/head';
+const RETRY_MS = 500;
+
+export interface RuleBookOptions extends AuditLogOptions {
+  group: Coordinator;
+  onRules: (rules: Rule[]) => void;
+  log: Logger;
+}
+
+/** The automations in the KV store. Each change commits in one transaction with its audit entry. */
+export class RuleBook {
+  readonly #options: RuleBookOptions;
+  #revision = -1;
+
+  constructor(options: RuleBookOptions) {
+    this.#options = options;
+  }
+
+  async follow(signal: AbortSignal): Promise<void> {
+    const { group, clock, log } = this.#options;
+    while (!signal.aborted) {
+      try {
+        const { revision } = await this.#load(signal);
+        for await (const { events } of group.watch({ key: HEAD_KEY }, { fromRevision: revision + 1, signal }))
+          if (events.length > 0) await this.#load(signal);
+      } catch (error) {
+        log.debug({ code: codeOf(error), reason: messageOf(error) }, 'failed to read the automations; retrying');
+      }
+      await delay(clock, RETRY_MS, signal);
+    }
+  }
+
+  /** `next` gets all rules, and returns the new value of the named one; undefined removes it. */
+  async change(name: string, { act, details }: Act, next: (rules: Rule[]) => Rule | undefined): Promise<void> {
+    const key = PREFIX + name;
+    for (let isDone = false; !isDone; ) {
+      const head = await this.#options.group.get(HEAD_KEY);
+      const rule = next((await this.#load()).rules);
+      ({ succeeded: isDone } = await auditedTransaction(
+        this.#options,
+        { act, details: { name, ...details } },
+        {
+          compare: [{ key: HEAD_KEY, target: 'modRevision', op: '=', value: head?.modRevision ?? 0 }],
+          operations: [
+            rule === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: JSON.stringify(rule) },
+            { op: 'put', key: HEAD_KEY, value: name },
+          ],
+        },
+      ));
+    }
+    await this.#load();
+  }
+
+  async rules(): Promise<Rule[]> {
+    return (await this.#load()).rules;
+  }
+
+  async #load(signal?: AbortSignal): Promise<{ rules: Rule[]; revision: number }> {
+    const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, signal && { signal });
+    const rules = keyValues.map(({ value }) => JSON.parse(value) as Rule);
+    if (revision > this.#revision) this.#options.onRules(rules);
+    this.#revision = Math.max(revision, this.#revision);
+    return { rules, revision };
+  }
+}

@@ -1,0 +1,312 @@
+import { randomUUID } from 'node:crypto';
+import type { SiteKeyRing } from '../../core/auth/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import type * as api from '../../core/protocol/automations.ts';
+import { AUTOMATIONS_MAX } from '../../core/protocol/automations.ts';
+import { type GatewayStatus, parseValue } from '../../core/protocol/index.ts';
+import { type Clock, delay } from '../../core/time/index.ts';
+import { clarifiedWhen, movedSelector, movedWhen, type Selector, samplesIn } from '../alerts/core/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
+import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
+import { checkRule, conflictOf } from './checks.ts';
+import { Actor, sampleText } from './core/actor.ts';
+import { NEW_CONTROL, step } from './core/controller.ts';
+import { type Directory, INPUT_DEVICES_MAX, inputsFrom, thresholdOf } from './core/inputs.ts';
+import { type Action, keyOf, onOff, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
+import { OUTPUTS_MAX } from './core/table.ts';
+import type { Effects, Engine } from './engine.ts';
+import type { RuleBook } from './rule-book.ts';
+import { outputsOf, switchOf } from './switches.ts';
+import { AGE_MS_MAX, type Tap } from './tap.ts';
+import { problemOf, ruleView, switchView } from './views.ts';
+
+const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
+/** How long a request waits for its effect. */
+const SETTLE_MS = { poll: 25, max: 5_000 };
+
+export interface AutomationServiceOptions {
+  engine: Engine;
+  tap: Tap;
+  book: RuleBook;
+  effects: Effects;
+  directory: Directory & { entries(): Iterable<DeviceEntry>; ownName(device: string): string };
+  /** Whether the user's own ACL denies a topic. */
+  isDenied: (user: string, topic: string) => boolean;
+  keys: SiteKeyRing;
+  timeZone: string;
+  clock: Clock;
+}
+
+/** The automation operations of the API. In each method, `by` is the user. Reads and `switch` need no quorum. */
+export class AutomationService {
+  readonly #options: AutomationServiceOptions;
+
+  constructor(options: AutomationServiceOptions) {
+    this.#options = options;
+  }
+
+  view(): api.AutomationsView {
+    const { engine, timeZone, directory } = this.#options;
+    if (!engine.isLoaded) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The automations cannot be read yet.');
+    const entries = engine.rules.size === 0 ? [] : [...directory.entries()];
+    return {
+      timeZone,
+      actor: engine.election.actor(engine.nowMs()),
+      automations: [...engine.rules.values()].map((rule) => this.#viewOf(rule, entries)),
+      manual: [...engine.table.outputs].flatMap(([key, { mode, target }]) =>
+        target === undefined || mode === 'idle' || engine.rules.has(key) ? [] : switchView(engine, target),
+      ),
+    };
+  }
+
+  /** `name` is an automation, a device or DEVICE:OUTPUT. */
+  history({ name, limit }: { name?: string | undefined; limit: number }): api.AutomationEvent[] {
+    return [...this.#options.engine.table.outputs.values()]
+      .flatMap(({ history }) => history.toReversed())
+      .filter((event) => [undefined, event.automation, event.switch, event.switch?.split(':')[0]].includes(name))
+      .sort((a, b) => b.atMs - a.atMs)
+      .slice(0, limit);
+  }
+
+  /** Only the acting gateway reports them. */
+  problems(): NonNullable<GatewayStatus['problems']> {
+    const { election, table } = this.#options.engine;
+    const reasons = election.isActing ? [...table.outputs.values()].flatMap((output) => problemOf(output) ?? []) : [];
+    return reasons.map((reason) => ({ code: 'AUTOMATION_FAULT', reason: `${reason}.` }));
+  }
+
+  async add({ replace, switch: name, ...request }: Request, by: string): Promise<api.Automation> {
+    const { book, keys, timeZone, directory, engine } = this.#options;
+    const [device, ...output] = name?.split(':') ?? [];
+    const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
+      texts.map((text) => parseAction(text, keys)),
+    );
+    const target = device === undefined ? undefined : this.#targetOf(device, output.join(':') || undefined, by);
+    const rule: Rule = { ...request, id: randomUUID(), target, onEnter, onLeave, isPaused: false, createdBy: by };
+    const isReported = (metric: string): boolean => [...directory.entries()].some(({ metrics }) => metric in metrics);
+    rule.when &&= clarifiedWhen(rule.when.replace(/\p{Cc}/gu, ' ').trim(), isReported);
+    if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
+    if (rule.cron !== undefined && target === undefined) rule.durationMs ??= AGE_MS_MAX;
+    for (const action of [...onEnter, ...onLeave]) if (action.kind === 'publish') this.#checkTopic(action.topic, by);
+    checkRule(rule, timeZone);
+    const { state, sinceMs, reason, reported, problem, warnings, createdBy, ...settings } = ruleView(engine, rule, []);
+    await book.change(
+      rule.name,
+      { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...settings, by })) },
+      (rules) => {
+        const others = rules.filter((each) => each.name !== rule.name);
+        const conflict =
+          others.length < rules.length && !replace
+            ? `The automation ${rule.name} exists. Add --replace to change it.`
+            : conflictOf(rule, others, directory);
+        if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
+        return others.length < AUTOMATIONS_MAX
+          ? rule
+          : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);
+      },
+    );
+    return this.#applied(rule);
+  }
+
+  async remove(name: string, by: string): Promise<api.Automation> {
+    const { book, engine } = this.#options;
+    const rule = existing(await book.rules(), name);
+    await book.change(name, { act: AUTOMATIONS.remove.audit, details: { by } }, (rules) => void existing(rules, name));
+    await this.#until(() => engine.table.outputs.get(keyOf(rule))?.mode !== 'rule');
+    return ruleView(engine, rule, []);
+  }
+
+  async setPaused(name: string, isPaused: boolean, by: string): Promise<api.Automation> {
+    const { book } = this.#options;
+    const act = { act: (isPaused ? AUTOMATIONS.pause : AUTOMATIONS.resume).audit, details: { by } };
+    await book.change(name, act, (rules) => ({ ...existing(rules, name), id: randomUUID(), isPaused }));
+    return this.#applied(existing(await book.rules(), name));
+  }
+
+  async test(
+    name: string,
+    values: [string, string][],
+    run: 'enter' | 'leave' | undefined,
+  ): Promise<api.AutomationTest> {
+    const { engine, effects, timeZone } = this.#options;
+    const { inputs } = engine.table;
+    const rule = { ...existing([...engine.rules.values()], name), isPaused: false, forMs: 0 };
+    const now = engine.now();
+    const live = inputs.freshFor(rule, now.nowMs);
+    const assumed = values.map(([reference, text]) => {
+      const [metric = '', device = live[0]?.device ?? rule.devices[0]?.replaceAll('*', 'x') ?? ''] =
+        reference.split('@');
+      if (!thresholdOf(rule)?.inputs.some((input) => input.isQuantity || input.metric === metric))
+        refuse(`The condition does not use ${metric}.`);
+      return { device, metric, value: parseValue(text), atMs: now.nowMs };
+    });
+    const samples = [...live.filter(({ metric }) => !assumed.some((each) => each.metric === metric)), ...assumed];
+    const situation = {
+      rule,
+      nowMs: now.nowMs,
+      levels: inputs.levels(rule, samples),
+      time: new Actor(engine.table, timeZone).timeOf(rule, now),
+    };
+    const { isOn = false, reason } = step(NEW_CONTROL, {
+      ...situation,
+      override: undefined,
+      reported: undefined,
+      isSettled: false,
+    }).control;
+    const actionsOf = (isEntered: boolean): Action[] => (isEntered ? rule.onEnter : rule.onLeave);
+    const { target } = rule;
+    const command = target?.commands
+      ? [actionText({ kind: 'publish', ...target.commands[onOff(isOn)] })]
+      : target && [
+          actionText({
+            kind: 'call',
+            device: target.device,
+            method: 'gpio',
+            params: { output: target.output, value: Number(isOn) },
+          }),
+        ];
+    const results = (run === undefined ? [] : actionsOf(run === 'enter')).map((action) =>
+      effects.run(action, { rule, isEntered: run === 'enter', reason: 'this is a test' }).then(
+        () => ({ action: actionText(action) }),
+        (error: unknown) => ({ action: actionText(action), error: messageOf(error) }),
+      ),
+    );
+    const commands = [...(command ?? []), ...actionsOf(isOn).map(actionText)];
+    return {
+      state: onOff(isOn),
+      reason,
+      inputs: samples.map(sampleText),
+      commands,
+      results: await Promise.all(results),
+    };
+  }
+
+  /** The outputs that a device has reported, and the GPIO outputs that have been used. */
+  outputs(device: string): api.SwitchView[] {
+    const { engine, directory } = this.#options;
+    const entry = directory.entry(device);
+    const used = [...engine.table.outputs.values()].flatMap(({ target }) =>
+      target?.device === device && !target.commands ? target : [],
+    );
+    const reported = (entry === undefined ? [] : outputsOf(entry)).map((output) => this.#targetOf(device, output));
+    return [...reported, ...used].map((target) => switchView(engine, target));
+  }
+
+  /** Resolves once the switch has confirmed the command, or after a few seconds with a `problem`. */
+  async switch(device: string, { state, output, forMs }: api.SwitchRequest, by: string): Promise<api.SwitchView> {
+    const { engine, clock } = this.#options;
+    const { outputs, overrides, inputs } = engine.table;
+    const target = this.#targetOf(device, output, by);
+    const key = switchKey(target);
+    if (state === 'auto' && forMs !== undefined) refuse('`auto` takes no duration.');
+    if (!outputs.has(key) && [...outputs.values()].filter(({ mode }) => mode !== 'idle').length >= OUTPUTS_MAX)
+      refuse(`At most ${OUTPUTS_MAX} switches can be driven at a time.`);
+    const isOnce = forMs === undefined && engine.rules.get(key)?.isPaused !== false;
+    const isOn = state === 'auto' ? undefined : state === 'on';
+    // The wall time orders the overrides of gateways that cannot reach each other.
+    const serial = Math.max((overrides.get(key)?.serial ?? 0) + 1, Math.floor(clock.wallMs()));
+    const sinceMs = engine.nowMs();
+    const untilMs = sinceMs + (forMs ?? (isOnce ? OVERRIDE_MS.once : OVERRIDE_MS.default));
+    await engine.override({ serial, target, isOn, untilMs, isOnce, by });
+    const isApplied = (): boolean => (outputs.get(key)?.serial ?? 0) >= serial;
+    await this.#until(() => {
+      const report = inputs.reportOf(target, engine.nowMs());
+      return isApplied() && (isOn === undefined || (report.isOn === isOn && report.atMs >= sinceMs));
+    });
+    const view = switchView(engine, target);
+    if (!isApplied()) return { ...view, problem: 'No gateway has sent the command yet' };
+    return {
+      ...view,
+      problem:
+        isOn === undefined || view.reported === state ? undefined : `${view.switch} has not confirmed the command`,
+    };
+  }
+
+  /** Makes the rules follow a renamed or merged device. Idempotent. */
+  async moveDevice(from: string, to: string, isMerge = false): Promise<void> {
+    const { book, directory } = this.#options;
+    const move = <T extends object>(part: T): T =>
+      'device' in part && part.device === from ? { ...part, device: to } : part;
+    const distinct = ({ devices, exclude }: Selector) => ({ devices: [...new Set(devices)], exclude });
+    const movedRule = (rule: Rule): Rule => ({
+      ...rule,
+      ...distinct(movedSelector(rule, from, to, isMerge)),
+      ...(rule.when !== undefined && { when: movedWhen(rule.when, from, to) }),
+      ...(rule.target && { target: move(rule.target) }),
+      onEnter: rule.onEnter.map(move),
+      onLeave: rule.onLeave.map(move),
+    });
+    for (const rule of await book.rules()) {
+      if (JSON.stringify(movedRule(rule)) === JSON.stringify(rule) && inputsFrom(rule, from, directory).length === 0)
+        continue;
+      await book.change(rule.name, { act: 'automation.move', details: { from, to } }, (rules) => {
+        const known = rules.find(({ name }) => name === rule.name);
+        return known && { ...movedRule(known), moved: { from, to } };
+      });
+    }
+  }
+
+  #targetOf(device: string, channel: string | undefined, by?: string): Target {
+    const { directory } = this.#options;
+    const entry = directory.entry(device);
+    if (entry === undefined)
+      throw new LatticeError(
+        'SWITCH_UNKNOWN',
+        `No device named ${JSON.stringify(device)} has reported; see \`lattice device list\`.`,
+      );
+    const ownName = directory.ownName(device);
+    const found = switchOf({ ...entry, device: ownName }, channel);
+    if (found.kind === 'gpio') return { device, ownName, output: found.output };
+    const commands = { on: found.command(true), off: found.command(false) };
+    // A device chooses its own topic.
+    if (by !== undefined) this.#checkTopic(commands.on.topic, by);
+    return { device, ownName, output: found.output, commands };
+  }
+
+  #checkTopic(topic: string, by: string): void {
+    checkTopic(topic);
+    if (this.#options.isDenied(by, topic))
+      throw new LatticeError('TOPIC_FORBIDDEN', `${by} may not publish on ${topic}.`);
+  }
+
+  async #applied(rule: Rule): Promise<api.Automation> {
+    const { engine, directory } = this.#options;
+    await this.#until(() => engine.table.outputs.get(keyOf(rule))?.rule?.id === rule.id);
+    return this.#viewOf(rule, [...directory.entries()]);
+  }
+
+  #viewOf(rule: Rule, entries: readonly DeviceEntry[]): api.Automation {
+    const { engine, tap, directory } = this.#options;
+    const missing = new Set(thresholdOf(rule)?.inputs);
+    const warnings: string[] = [];
+    for (const entry of entries) {
+      const inputs = inputsFrom(rule, entry.device, directory);
+      for (const input of inputs) if (samplesIn(entry, input).length > 0) missing.delete(input);
+      if (inputs.length > 0 && tap.lagging.has(entry.device))
+        warnings.push(
+          `The readings of ${entry.device} are over ${AGE_MS_MAX / 1_000} s old when they arrive, and are ignored; check its clock.`,
+        );
+      if (entry.device === rule.target?.device && entry.availability === 'offline')
+        warnings.push(`${entry.device} is offline.`);
+    }
+    for (const { metric, device = rule.devices.join(', ') } of missing)
+      warnings.push(`There is no value of ${metric} from ${device}.`);
+    if (engine.table.inputs.evicted > 0)
+      warnings.push(`Automations watch over ${INPUT_DEVICES_MAX} devices, so values are being dropped.`);
+    if (engine.election.actor(engine.nowMs()) === undefined) warnings.push('No gateway is acting at present.');
+    return ruleView(engine, rule, warnings);
+  }
+
+  async #until(isDone: () => boolean): Promise<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + SETTLE_MS.max;
+    while (!isDone() && clock.monotonicMs() < endMs) await delay(clock, SETTLE_MS.poll);
+  }
+}
+
+function existing(rules: readonly Rule[], name: string): Rule {
+  const rule = rules.find((each) => each.name === name);
+  if (rule === undefined) throw new LatticeError('AUTOMATION_UNKNOWN', `There is no automation ${name}.`);
+  return rule;
+}

@@ -1,0 +1,126 @@
+import { isProbe, shardOf } from '../../core/protocol/index.ts';
+import type { Clock, Timer } from '../../core/time/index.ts';
+import { liveValue } from '../devices/registry/index.ts';
+import { FLAGS, type ReadingBatch, type Shape } from '../series/index.ts';
+import { type Directory, inputsFrom, thresholdOf } from './core/inputs.ts';
+import type { Sample } from './core/rule.ts';
+import type { Engine } from './engine.ts';
+
+/** An older reading never acts, whether it waited in the device or at a broker. */
+export const AGE_MS_MAX = 30_000;
+/** A reading older than `afterMs` may be part of a backlog, and waits for a newer one while the device is catching up. */
+const LATE = { afterMs: 3_000, holdMs: 1_000, gainMs: 200 };
+/** The cache of devices is cleared at this size, and at this age, since locations change. */
+const CACHE = { devicesMax: 100_000, ageMsMax: 10_000 };
+const LAGGING_MAX = 20;
+
+export interface TapOptions {
+  site: string;
+  clock: Clock;
+  directory: Directory;
+  engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'nowMs' | 'note'>;
+  /** The shard on which a device's messages arrive, if this gateway has seen one. */
+  shardOf: (device: string) => number | undefined;
+}
+
+/** Passes the live readings that automations use from this gateway's ingestion to the engine. */
+export class Tap {
+  /** Devices whose last live reading was too old. */
+  readonly lagging = new Set<string>();
+  usesLocations = false;
+  readonly #options: TapOptions;
+  /** By device: which of its metrics are used, and the age of its last reading. */
+  readonly #watched = new Map<string, { isUsed: (metric: string) => boolean; ageMs: number } | null>();
+  readonly #held = new Map<string, { samples: Map<string, Sample>; timer: Timer }>();
+  readonly #shards = new Map<string, number>();
+  #clearedMs = 0;
+  #isInUse = false;
+
+  constructor(options: TapOptions) {
+    this.#options = options;
+  }
+
+  /** Call when the rules or the switches change. Returns whether a shard has become urgent. */
+  refresh(): boolean {
+    const before = this.urgentShards();
+    const { site, engine, shardOf: knownShardOf } = this.#options;
+    this.#isInUse = engine.isInUse;
+    this.usesLocations = [...engine.rules.values()].some(({ locations }) => locations.length > 0);
+    this.#watched.clear();
+    const named = [...engine.rules.values()].flatMap((rule) => [
+      ...rule.devices.filter((name) => !name.includes('*')),
+      ...(thresholdOf(rule)?.inputs.flatMap(({ device }) => device ?? []) ?? []),
+    ]);
+    if (!this.#isInUse) this.#shards.clear();
+    for (const device of this.#isInUse ? named : [])
+      this.#shards.set(device, knownShardOf(device) ?? shardOf(site, device));
+    return this.urgentShards().some((shard) => !before.includes(shard));
+  }
+
+  /** The shards whose messages should be fetched without the usual pause. */
+  urgentShards(): number[] {
+    return [...new Set(this.#shards.values())];
+  }
+
+  /** Call with each reading that is its device's newest. */
+  note(batch: ReadingBatch, index: number): void {
+    if (!this.#isInUse) return;
+    const { site, clock, engine } = this.#options;
+    const { device: row, series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
+    const { device } = row;
+    const watched = row.site === site ? this.#watch(device) : null;
+    // A replayed dead letter is neither live nor fed.
+    if (
+      watched === null ||
+      batch.has(index, FLAGS.history | FLAGS.unheard) ||
+      !batch.has(index, FLAGS.live | FLAGS.fed)
+    )
+      return;
+    const waitedMs = clock.wallMs() - (batch.receivedMs[index] as number);
+    const ageMs = Math.max(waitedMs, clock.wallMs() - (batch.tsMs[index] as number));
+    const isCatchingUp = ageMs > LATE.afterMs && Math.abs(watched.ageMs - ageMs) > LATE.gainMs;
+    watched.ageMs = ageMs;
+    if (this.#shards.size < CACHE.devicesMax) this.#shards.set(device, batch.shard[index] as number);
+    this.lagging.delete(device);
+    if (ageMs > AGE_MS_MAX || waitedMs < -AGE_MS_MAX) {
+      if (this.lagging.size < LAGGING_MAX) this.lagging.add(device);
+      return;
+    }
+    const held = this.#held.get(device);
+    const samples = held?.samples ?? new Map<string, Sample>();
+    const atMs = engine.nowMs() - Math.max(0, waitedMs);
+    const add = (metric: string, value: Sample['value']): unknown =>
+      watched.isUsed(metric) && samples.set(metric, { device, metric, value, atMs });
+    for (let field = 0; field < metricCount; field++)
+      add(series[field]?.name as string, liveValue(batch, index, field));
+    for (const metric of unavailable) add(metric, null);
+    if (samples.size === 0 || (held !== undefined && !isCatchingUp && ageMs > LATE.afterMs)) return;
+    held?.timer.cancel();
+    // Even a live reading waits for the rest of its batch, so that only the newest counts.
+    const timer = clock.setTimer(isCatchingUp ? LATE.holdMs : 0, () => {
+      this.#held.delete(device);
+      engine.note([...samples.values()]);
+    });
+    this.#held.set(device, { samples, timer });
+  }
+
+  #watch(device: string): { isUsed: (metric: string) => boolean; ageMs: number } | null {
+    const { engine, directory } = this.#options;
+    const isOld = this.usesLocations && engine.nowMs() - this.#clearedMs > CACHE.ageMsMax;
+    if (isOld || this.#watched.size >= CACHE.devicesMax) {
+      this.#watched.clear();
+      this.#clearedMs = engine.nowMs();
+    }
+    const known = this.#watched.get(device);
+    if (known !== undefined) return known;
+    const { rules, table } = engine;
+    const inputs = isProbe(device) ? [] : [...rules.values()].flatMap((rule) => inputsFrom(rule, device, directory));
+    const owners = [...rules.values(), ...table.outputs.values(), ...table.overrides.values()];
+    const outputs = owners.flatMap(({ target }) => (target?.device === device ? target.output : []));
+    const names = new Set([...inputs.map(({ metric }) => metric), ...outputs]);
+    const isAll = inputs.some(({ isQuantity }) => isQuantity);
+    const watched = names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), ageMs: 0 };
+    this.#watched.set(device, watched);
+    return watched;
+  }
+}

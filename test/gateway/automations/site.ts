@@ -1,0 +1,251 @@
+import { pino } from 'pino';
+import { createSigningKey } from '../../../core/auth/index.ts';
+import { type AutomationRequest, automationRequestSchema } from '../../../core/protocol/automations.ts';
+import type { MetricValue } from '../../../core/protocol/index.ts';
+import { type Clock, VirtualClock } from '../../../core/time/index.ts';
+import { actionText } from '../../../gateway/automations/actions.ts';
+import { AutomationService, Engine, RuleBook, type Saved, Tap } from '../../../gateway/automations/index.ts';
+import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
+import type { Transport } from '../../../gateway/cluster/transport/index.ts';
+import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
+import { FLAGS, SeriesTable } from '../../../gateway/series/index.ts';
+import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
+import { batchOf } from '../series/batch-of.ts';
+
+const NAMES = ['gateway-1', 'gateway-2'];
+export const FAN = { name: 'fan', when: 'temperature > 30', devices: ['greenhouse'], switch: 'plug' };
+
+interface Node {
+  engine: Engine;
+  tap: Tap;
+  service: AutomationService;
+  stopped: AbortController;
+  onFrame?: Parameters<Transport['onFrame']>[1] | undefined;
+  /** While it is frozen, the callbacks that wait. */
+  frozen?: (() => void)[] | undefined;
+}
+
+/** Gateways, a sensor and a Tasmota plug, in virtual time. Each boot has a monotonic clock of its own. */
+export class Site {
+  readonly clock = new VirtualClock(Date.parse('2027-01-15T12:00:00Z'));
+  readonly store = new MemoryStore(this.clock);
+  readonly group = new MemoryCoordinator(this.store);
+  readonly nodes = new Map<string, Node>();
+  readonly devices = new Map<string, DeviceEntry>();
+  /** Every command that left a gateway on the plug's side of the network. */
+  readonly commands: { isOn: boolean; atMs: number; by: string }[] = [];
+  readonly actions: string[] = [];
+  readonly errors: string[] = [];
+  /** The plug's changes of state. */
+  readonly toggles: boolean[] = [];
+  isOn = false;
+  isLost: () => boolean = () => false;
+  isTimeKnown = true;
+  /** During a partition, the gateways on whose sides the sensor and the plug are. */
+  partition: { sensor: string; plug: string } | undefined;
+  readonly #disks = new Map<string, string>();
+  readonly #author = { name: 'gateway', key: createSigningKey() };
+  readonly #table = new SeriesTable();
+  readonly #names: string[];
+  #boots = 0;
+
+  private constructor(count: number) {
+    this.#names = NAMES.slice(0, count);
+  }
+
+  static async start(count = 1): Promise<Site> {
+    const site = new Site(count);
+    await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
+    site.describe('greenhouse', { temperature: 20 });
+    site.describe('plug', { relay: false, power: 0 }, 'tasmota');
+    for (const name of site.#names) site.boot(name);
+    await site.pass(20_000);
+    return site;
+  }
+
+  get nowMs(): number {
+    return this.clock.monotonicMs();
+  }
+
+  get service(): AutomationService {
+    return (this.nodes.values().next().value as Node).service;
+  }
+
+  get actors(): string[] {
+    return [...this.nodes].flatMap(([name, { engine, frozen }]) => (engine.election.isActing && !frozen ? name : []));
+  }
+
+  describe(device: string, metrics: DeviceEntry['metrics'], input?: string): void {
+    const entry = { site: 'home', device, availability: undefined, meta: undefined, lastSeenMs: 0, metrics };
+    this.devices.set(device, { ...entry, ...(input && { input }) });
+  }
+
+  add(rule: Partial<AutomationRequest> = {}, by = 'ada'): ReturnType<AutomationService['add']> {
+    return this.settle(this.service.add(automationRequestSchema.parse({ ...FAN, ...rule }), by));
+  }
+
+  /** `ageMs` is the reading's age on receipt, and `waitedMs` its time at the broker. The last gateway ingests it. */
+  send(
+    device: string,
+    metrics: Record<string, MetricValue>,
+    { ageMs = 0, waitedMs = 0, flags = +FLAGS.fed } = {},
+  ): void {
+    const receivedMs = this.clock.wallMs() - waitedMs;
+    const reading = { site: 'home', device, boot: undefined, seq: undefined, tsMs: receivedMs - ageMs, metrics };
+    const batch = batchOf([{ ...reading, timeQuality: 'sync' }], this.#table, flags);
+    batch.receivedMs[0] = receivedMs;
+    this.#owner(device)?.tap.note(batch, 0);
+  }
+
+  sendUnavailable(device: string, metric: string): void {
+    const reading = { site: 'home', device, boot: undefined, seq: undefined, tsMs: this.clock.wallMs() };
+    const batch = batchOf([{ ...reading, metrics: { uptime: 1 }, timeQuality: 'sync' }], this.#table, FLAGS.fed);
+    batch.shapes[0] = this.#table.rowOf('home', device).shapeOf({ uptime: 1 }, 1, [metric]);
+    this.#owner(device)?.tap.note(batch, 0);
+  }
+
+  /** Sends the temperature once a second for a while. */
+  async hold(temperature: number, ms = 1_000): Promise<void> {
+    for (let left = ms; left > 0; left -= 1_000) {
+      this.send('greenhouse', { temperature });
+      await this.pass(Math.min(left, 1_000));
+    }
+  }
+
+  setRelay(isOn: boolean): void {
+    if (isOn !== this.isOn) this.toggles.push(isOn);
+    this.isOn = isOn;
+    this.clock.setTimer(10, () => {
+      if (this.isLost()) return;
+      this.describe('plug', { relay: isOn, power: 0 }, 'tasmota');
+      this.send('plug', { relay: isOn });
+    });
+  }
+
+  stepClock(byMs: number): void {
+    this.clock.setWallMs(this.clock.wallMs() + byMs);
+    for (const { engine } of this.nodes.values())
+      engine.onStep({ byMs, toMs: this.clock.wallMs(), cause: 'correction' });
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let left = ms; left > 0; left -= 250) {
+      this.clock.advance(Math.min(250, left));
+      for (let turn = 0; turn < 6; turn++) await undefined;
+    }
+  }
+
+  /** Runs the clock until the work is done. */
+  async settle<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
+    const done = (): void => {
+      isDone = true;
+    };
+    work.then(done, done);
+    while (!isDone) {
+      await new Promise(setImmediate);
+      this.clock.advance(25);
+    }
+    return work;
+  }
+
+  /** As SIGKILL: nothing is saved or sent. */
+  kill(name: string): void {
+    this.nodes.get(name)?.stopped.abort();
+    this.nodes.delete(name);
+  }
+
+  /** As SIGSTOP. Returns SIGCONT. */
+  freeze(name: string): () => void {
+    const node = this.nodes.get(name) as Node;
+    const waiting: (() => void)[] = [];
+    node.frozen = waiting;
+    return () => {
+      node.frozen = undefined;
+      for (const callback of waiting) callback();
+    };
+  }
+
+  stop(): void {
+    for (const name of this.#names) this.kill(name);
+    this.store.stop();
+  }
+
+  boot(name: string, { hasQuorum = true } = {}): void {
+    const node = { stopped: new AbortController() } as Node;
+    const { signal } = node.stopped;
+    const originMs = this.nowMs - (++this.#boots % 3) * 50_000_000;
+    const whenRunning = (of: Node, callback: () => void): unknown =>
+      of.stopped.signal.aborted || (of.frozen === undefined ? callback() : of.frozen.push(callback));
+    const clock: Clock = {
+      monotonicMs: () => this.nowMs - originMs,
+      wallMs: () => this.clock.wallMs(),
+      setTimer: (ms, callback) => this.clock.setTimer(ms, () => whenRunning(node, callback)),
+    };
+    const log = pino({ level: 'warn' }, { write: (line) => this.errors.push(line) });
+    const isUp = (peer: string): boolean => this.nodes.has(peer) && this.partition === undefined;
+    const directory = {
+      entry: (device: string) => this.devices.get(device),
+      entries: () => this.devices.values(),
+      locationOf: (device: string) => (device.startsWith('bed') ? 'Tunnel' : undefined),
+      ownName: (device: string) => device.replace('-renamed', ''),
+    };
+    const effects: ConstructorParameters<typeof Engine>[0]['effects'] = {
+      use: (isNeeded) => isNeeded,
+      switch: async ({ ownName }, isOn) => {
+        if (ownName !== 'plug' || (this.partition?.plug ?? name) !== name) return undefined;
+        this.commands.push({ isOn, atMs: this.nowMs, by: name });
+        if (!this.isLost()) this.setRelay(isOn);
+        return undefined;
+      },
+      run: async (action) => {
+        if (action.kind === 'webhook') throw new Error('HTTP 500');
+        if (!signal.aborted) this.actions.push(actionText(action));
+      },
+    };
+    const common = { clock, directory, effects, log, timeZone: 'Europe/Berlin' };
+    const engine = new Engine({
+      ...common,
+      gateway: name,
+      isTimeKnown: () => this.isTimeKnown,
+      transport: {
+        peers: () => this.#names.flatMap((id) => (id === name ? [] : ({ id, isUp: isUp(id) } as never))),
+        onFrame: (_, listener) => {
+          node.onFrame = listener;
+          return () => {};
+        },
+        send: (peer, _, bytes) => {
+          const to = this.nodes.get(peer);
+          if (to === undefined || !isUp(peer) || signal.aborted) return false;
+          this.clock.setTimer(2, () => whenRunning(to, () => to.onFrame?.(name, Buffer.from(bytes), undefined)));
+          return true;
+        },
+      },
+      save: async (saved) => void (signal.aborted || this.#disks.set(name, JSON.stringify(saved))),
+      onChange: () => node.tap.refresh(),
+    });
+    const tap = new Tap({ ...common, site: 'home', engine, shardOf: () => undefined });
+    const book = new RuleBook({
+      ...common,
+      group: this.group,
+      author: this.#author,
+      onRules: (rules) => engine.setRules(rules),
+    });
+    const isDenied = (user: string, topic: string): boolean => user === 'limited' && topic.startsWith('cmnd/');
+    const keys = { siteKey: 'a-site-key-for-tests' };
+    Object.assign(node, {
+      engine,
+      tap,
+      service: new AutomationService({ ...common, engine, tap, book, isDenied, keys }),
+    });
+    this.nodes.set(name, node);
+    const disk = this.#disks.get(name);
+    engine.start(disk === undefined ? undefined : (JSON.parse(disk) as Saved));
+    if (hasQuorum) void book.follow(signal);
+  }
+
+  #owner(device: string): Node | undefined {
+    const side = this.partition?.[device === 'plug' ? 'plug' : 'sensor'];
+    return [...this.nodes].findLast(([name, { frozen }]) => frozen === undefined && (side ?? name) === name)?.[1];
+  }
+}
