@@ -12,4 +12,10 @@ export {
   selectsField,
   selectsValue,
 } from './erasure.ts';
+export { type ExportEvent, type ExportRow, type ExportStart, readEvents } from './events.ts';
+export { type ExportRequest, type ExportSite, exportEvents } from './export.ts';
+export { influxQlSource } from './influxql-source.ts';
+export { metricsQlSource } from './metricsql-source.ts';
 export { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
+export type { Source } from './source.ts';
+export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';

@@ -3,6 +3,7 @@ import { ALERTS } from './alerts.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
+import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
 import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
@@ -10,7 +11,20 @@ import { SITE } from './site.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 
 // All operations. Commands import only their own area's file, so that they do not build every schema.
-const AREAS = [GATEWAY, DEVICES, INPUTS, METRIC_SETTINGS, SHADOWS, FLEET, DELIVERY, ALERTS, ARTIFACTS, ROLLOUTS, SITE];
+const AREAS = [
+  GATEWAY,
+  DEVICES,
+  INPUTS,
+  METRIC_SETTINGS,
+  SHADOWS,
+  FLEET,
+  DELIVERY,
+  EXPORT,
+  ALERTS,
+  ARTIFACTS,
+  ROLLOUTS,
+  SITE,
+];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
 
 /** Whether the console may forward a request. Gateways check again, so a compromised console gains nothing. */

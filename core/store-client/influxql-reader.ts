@@ -21,6 +21,8 @@ import { type StoreDeps, withoutLogin } from './target.ts';
 export const COUNT_DELETED = `SELECT sum("numbered"), sum("readings") FROM "${MEASUREMENTS.deletion}"`;
 
 const UNIT_MS: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000 };
+/** A longer query is posted, because servers limit the length of a URL. */
+const URL_QUERY_MAX = 4_000;
 const bucketsSchema = z.object({
   buckets: z.array(z.object({ retentionRules: z.array(z.object({ everySeconds: z.number() })) })),
 });
@@ -109,9 +111,13 @@ export class InfluxQlReader implements EngineReader {
   }
 
   #get(path: string, parameters: Record<string, string>): Promise<Answer> {
-    return this.#http.send({ method: 'GET', path, parameters }).catch((cause: unknown) => {
-      throw unreachableAt(this.#url, cause);
-    });
+    const body = new URLSearchParams(parameters).toString();
+    const form = { method: 'POST', path, body, contentType: 'application/x-www-form-urlencoded' } as const;
+    return this.#http
+      .send(body.length > URL_QUERY_MAX ? form : { method: 'GET', path, parameters })
+      .catch((cause: unknown) => {
+        throw unreachableAt(this.#url, cause);
+      });
   }
 }
 

@@ -35,6 +35,12 @@ const exportedSchema = z.object({
   timestamps: z.array(z.number()),
 });
 
+interface FieldSeries {
+  measurement: string;
+  tags: Record<string, string>;
+  fields: readonly string[];
+}
+
 /** Reads VictoriaMetrics, which stores the field f of the measurement m as the metric m_f, with the database as the label db. */
 export class MetricsQlReader implements EngineReader {
   readonly #database: string;
@@ -73,22 +79,48 @@ export class MetricsQlReader implements EngineReader {
     return series.flatMap(({ values }) => values.filter((value) => value !== null));
   }
 
-  /** The timestamp of each sample that these fields of a series have in a range. */
+  /** Each sample that these fields of a series have in a range. */
   async samples(
-    series: { measurement: string; tags: Record<string, string>; fields: readonly string[] },
+    series: FieldSeries,
     fromMs: number,
     toMs: number,
-  ): Promise<{ field: string; timeMs: number }[]> {
+  ): Promise<{ field: string; timeMs: number; value: number | null }[]> {
     const names = series.fields.map((field) => `${series.measurement}_${field}`);
     const found = await this.#export(this.#selector(names, series.tags), fromMs, toMs);
     // Keep only the exact series, because a selector also matches series with additional labels.
     const own = found.filter(({ metric }) =>
       Object.keys(metric).every((label) => label === '__name__' || label === 'db' || Object.hasOwn(series.tags, label)),
     );
-    return own.flatMap(({ metric, timestamps }) => {
+    return own.flatMap(({ metric, timestamps, values }) => {
       const field = (metric['__name__'] ?? '').slice(series.measurement.length + 1);
-      return timestamps.map((timeMs) => ({ field, timeMs }));
+      return timestamps.map((timeMs, at) => ({ field, timeMs, value: values[at] ?? null }));
     });
+  }
+
+  /** The timestamp of the first or last sample that these fields have in a range. */
+  async edgeMs(edge: 'first' | 'last', series: FieldSeries, fromMs: number, toMs: number): Promise<number | undefined> {
+    // The window has the limits that countReadings explains, and must not end within -search.latencyOffset of now.
+    const nowMs = Math.round(this.#clock.wallMs());
+    const [startMs, endMs] = [Math.max(fromMs, 2 * DAY_MS), Math.min(toMs, nowMs + 2 * DAY_MS)];
+    if (startMs > endMs) return undefined;
+    const atMs = Math.min(endMs, nowMs - HOUR_MS);
+    const window = `[${endMs - startMs + 1}ms] offset ${atMs - endMs}ms`;
+    const found: number[] = [];
+    for (const field of series.fields) {
+      const query = `t${edge}_over_time(${this.#selector([`${series.measurement}_${field}`], series.tags)}${window})`;
+      for (const { value } of await this.#query('/api/v1/query', { query, time: seconds(atMs) }))
+        found.push(Math.round(Number(value?.[1]) * 1_000));
+    }
+    return found.sort((one, other) => one - other).at(edge === 'first' ? 0 : -1);
+  }
+
+  /** The values that a label has ever had in the series of a measurement with these tags. */
+  async labelValues(label: string, measurement: string, tags: Record<string, string>): Promise<string[]> {
+    const form = { 'match[]': this.#selector([`${measurement}_`], tags, '.+'), start: seconds(DAY_MS) };
+    const body = await this.#post(`/api/v1/label/${label}/values`, form);
+    const values = tryParseJson(body, z.object({ data: z.array(z.string()) }))?.data;
+    if (values === undefined) throw this.#notVictoria('its response has another format');
+    return values;
   }
 
   async countReadings(): Promise<ReadingCount> {
@@ -152,13 +184,13 @@ export class MetricsQlReader implements EngineReader {
   }
 
   /** Builds a series selector with a dummy filter that changes every second, because a cached selector misses new series for 10 s. */
-  #selector(names: readonly string[], labels: Record<string, string> = {}): string {
+  #selector(names: readonly string[], labels: Record<string, string> = {}, suffixPattern = ''): string {
     const pattern = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
     const filters = Object.entries({ db: this.#database, ...labels }).map(
       ([label, value]) => `${label.replace(/^\d|[^\p{L}\d_]/gu, '\\$&')}=${JSON.stringify(value)}`,
     );
     const second = Math.floor(this.#clock.wallMs() / 1_000);
-    return `{__name__=~${JSON.stringify(pattern)},${filters.join(',')},lattice_at!="${second}"}`;
+    return `{__name__=~${JSON.stringify(pattern + suffixPattern)},${filters.join(',')},lattice_at!="${second}"}`;
   }
 
   async #query(path: string, parameters: Record<string, string>) {

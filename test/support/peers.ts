@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
 import { describe } from 'vitest';
 
 /** The real programs that tests use, and their Debian packages. */
@@ -47,7 +49,19 @@ export const ARE_PEERS_REQUIRED = process.env['LATTICE_TEST_REQUIRE_PEERS'] === 
 /** Servers are installed in sbin, which is not on a normal user's PATH. */
 export const PEER_PATH = `${process.env['PATH']}:/usr/sbin:/sbin`;
 
-export function isInstalled(peer: Peer): boolean {
+/** Debian has no DuckDB, so it comes from conda-forge, into this folder. */
+export const DUCKDB_PREFIX = join(
+  process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'),
+  'lattice-tests',
+  'duckdb',
+);
+
+/** DuckDB's command, if it is installed. */
+export function findDuckDb(): string | undefined {
+  return [join(DUCKDB_PREFIX, 'bin', 'duckdb'), 'duckdb'].find((command) => isInstalled(command));
+}
+
+export function isInstalled(peer: Peer | (string & {})): boolean {
   if (peer.startsWith('/')) return existsSync(peer);
   return spawnSync('sh', ['-c', `command -v ${peer}`], { env: { ...process.env, PATH: PEER_PATH } }).status === 0;
 }

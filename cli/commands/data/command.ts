@@ -1,8 +1,12 @@
 import type { Command } from 'commander';
+import { addExportCommands } from './export-command.ts';
+
+const HELP = `
+Examples:
+  $ lattice data consumption                       kWh per day
+  $ lattice data export --from 7d -o readings.csv  a week of readings, for a spreadsheet`;
 
 export function addDataCommands(program: Command): void {
-  program
-    .command('data')
-    .description('export or delete stored readings')
-    .addHelpText('after', '\nExample:\n  $ lattice data --help');
+  const data = program.command('data').description('export or delete stored readings, and show consumption');
+  addExportCommands(data.addHelpText('after', HELP));
 }

@@ -53,7 +53,9 @@ export function findColumns(
   const sample = layout.sample.map(({ cells }) => cells);
   const periods = [...headings.keys()].filter((at) => isPeriodColumn(sample.map((cells) => cellAt(cells, at))));
   const starts = sample.map((cells) => cells.map((cell, at) => (periods.includes(at) ? startOf(cell) : cell)));
-  const chosen = options.timeColumn === undefined ? undefined : namedColumn(layout.headings, options.timeColumn);
+  // In a file of `lattice data export`, `time` is local and lacks the milliseconds.
+  const exact = /^time,device,metric,.*,time_utc$/.test(headings.join()) ? headings.length - 1 : undefined;
+  const chosen = options.timeColumn === undefined ? exact : namedColumn(layout.headings, options.timeColumn);
   const time = options.needsTime ? timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]) : [];
   if (options.needsTime && time.length === 0)
     throw report.error(`no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`);

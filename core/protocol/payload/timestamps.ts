@@ -67,10 +67,10 @@ function epochMs(epoch: number): number | undefined {
 /** Converts a local time, given as `Date.UTC` of its parts, to Unix ms. A time that daylight saving skips uses the earlier offset. */
 export function zonedToUtcMs(localMs: number, timeZone: string, nearMs = 0): number {
   if (timeZone === 'UTC') return localMs;
-  const early = localMs - offsetMs(timeZone, localMs - DAY_MS);
-  const late = localMs - offsetMs(timeZone, localMs + DAY_MS);
-  if (early === late || late + offsetMs(timeZone, late) !== localMs) return early;
-  if (early + offsetMs(timeZone, early) !== localMs) return late;
+  const early = localMs - utcOffsetMs(timeZone, localMs - DAY_MS);
+  const late = localMs - utcOffsetMs(timeZone, localMs + DAY_MS);
+  if (early === late || late + utcOffsetMs(timeZone, late) !== localMs) return early;
+  if (early + utcOffsetMs(timeZone, early) !== localMs) return late;
   return Math.abs(early - nearMs) <= Math.abs(late - nearMs) ? early : late;
 }
 
@@ -99,7 +99,8 @@ function zoneOf(timeZone: string): Zone {
   return zone;
 }
 
-function offsetMs(timeZone: string, utcMs: number): number {
+/** Positive east of UTC. */
+export function utcOffsetMs(timeZone: string, utcMs: number): number {
   const { format, offsets } = zoneOf(timeZone);
   const step = Math.floor(utcMs / OFFSET_STEP_MS);
   const known = offsets.get(step);

@@ -1,6 +1,7 @@
 import { DELEGATION_HEADER, type Delegation, type KeySource, signDelegation } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { gatewayRequest, readResponse, tryGateways } from '../../../core/gateway-client/index.ts';
+import { EXPORT } from '../../../core/operations/export.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
 /** Longer than a method call and its audit entry may take. */
@@ -65,7 +66,7 @@ export class GatewayClient {
       },
       body: body?.length ? Buffer.from(body) : undefined,
       redirect: 'error',
-      timeoutMs: REQUEST_TIMEOUT_MS,
+      timeoutMs: url === EXPORT.readings.path ? EXPORT.readings.timeoutMs : REQUEST_TIMEOUT_MS,
       signal,
     });
   }

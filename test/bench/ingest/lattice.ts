@@ -17,7 +17,7 @@ export async function startLattice(
     settings,
     keyFile,
   }: { folder: string; profileTo?: string | undefined; settings?: object; keyFile?: string | undefined },
-): Promise<Side & { endpoints: Endpoints }> {
+): Promise<Side & { endpoints: Endpoints; restart(): Promise<number> }> {
   const mesh = await TestMesh.prepare(folder);
   if (settings !== undefined) mesh.configure(settings);
   if (profileTo !== undefined) {
@@ -39,7 +39,7 @@ export async function startLattice(
       String(counts.gateways),
       ...encryption,
     );
-  const forget = endWithParent(mesh.pid);
+  let forget = endWithParent(mesh.pid);
   const { endpoints } = mesh;
   trustEndpoints(endpoints);
   return {
@@ -51,6 +51,14 @@ export async function startLattice(
     store: endpoints.store,
     username: endpoints.username,
     password: endpoints.password,
+    /** Restarts a node, and resolves with its new process id. */
+    restart: async () => {
+      await mesh.interrupt();
+      forget();
+      await mesh.up(...encryption);
+      forget = endWithParent(mesh.pid);
+      return mesh.pid;
+    },
     stop: async () => {
       if (profileTo !== undefined) {
         await endAll([...endpoints.gateways, ...endpoints.brokers, endpoints.store].map(({ pid }) => pid));

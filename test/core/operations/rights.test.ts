@@ -49,9 +49,11 @@ GET /gaps reader console
 POST /gaps/acknowledge operator console gap.ack
 GET /v1/store/count reader
 GET /v1/store/probes reader
+POST /data/export reader console
 GET /alerts reader console
 GET /alerts/rules reader console
 POST /alerts/rules operator console alert.add
+POST /alerts/rules/:name operator console alert.edit
 DELETE /alerts/rules/:name operator console alert.remove
 POST /alerts/rules/:name/silence operator console alert.silence
 DELETE /alerts/rules/:name/silence operator console alert.unsilence

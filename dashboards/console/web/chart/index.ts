@@ -1,4 +1,4 @@
 export { Chart } from './chart.tsx';
-export { boundsOf, fetchHistories, type TimeRange, useHistories } from './history.ts';
+export { boundsOf, type TimeRange, useHistories } from './history.ts';
 export { MetricChart } from './metric-chart.tsx';
 export { HistoryWarnings } from './warnings.tsx';

@@ -1,45 +1,5 @@
-import { parse } from 'csv-parse/sync';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { csvOf } from '../../../../dashboards/console/web/pages/explore/csv.ts';
 import { rangeParams, viewOf } from '../../../../dashboards/console/web/pages/explore/view.ts';
-
-describe('the CSV file', () => {
-  it.each([
-    '=1+1',
-    '+1',
-    '-2+3',
-    '-18',
-    '@SUM(A1)',
-    ' =1',
-    '\t=1',
-    '\r=1',
-    '\u0000=1',
-    '＝1',
-    '=HYPERLINK("http://x","y")',
-  ])('marks the text %j as text', (text) => {
-    const [[cell]] = parse(csvOf([[text]])) as [[string]];
-    expect(cell[0]).toBe("'");
-    expect(cell.replaceAll("'", '')).toBe(text);
-  });
-
-  it('keeps numbers and ordinary text as they are', () => {
-    expect(csvOf([[-18.5, 0, -1e-7, 'freezer-1', '°C', 'a "b", c']])).toBe(
-      '-18.5,0,-1e-7,freezer-1,°C,"a ""b"", c"\r\n',
-    );
-  });
-
-  it('keeps its columns and starts no formula, also when split at semicolons or tabs', () => {
-    const text = fc.string({ unit: fc.constantFrom(...'=+-@;,"\t\r\n a1') });
-    const property = fc.property(text, text, (first, second) => {
-      const csv = csvOf([[first, second, 1]]);
-      const rows = parse(csv, { record_delimiter: '\r\n' }) as string[][];
-      expect(rows.map((row) => row.map((cell) => cell.replaceAll("'", '')))).toEqual([[first, second, '1']]);
-      for (const cell of [...rows[0]!, ...csv.split(/[;\t\r\n]/)]) expect(cell).not.toMatch(/^[\s"]*[=+\-@]/);
-    });
-    fc.assert(property, { seed: 30, numRuns: 500 });
-  });
-});
 
 describe('the view in the URL', () => {
   const view = (search: string) => viewOf(new URLSearchParams(search));

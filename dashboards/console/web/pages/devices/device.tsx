@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { rolesOf } from '../../../../../core/protocol/field-kinds.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
 import { MetricChart } from '../../chart/index.ts';
@@ -11,6 +12,7 @@ import { rangeParams } from '../explore/view.ts';
 import { Inputs } from '../topics/inputs.tsx';
 import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
+import { ConsumptionCard } from './consumption.tsx';
 import { kindOf } from './credentials.tsx';
 import { MetricsCard } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
@@ -23,6 +25,7 @@ interface Entry extends Pick<DeviceRow, 'units'> {
   metrics: DeviceRow['values'];
   lastSeenMs?: number;
   input?: string;
+  roles?: Record<string, string>;
   settings?: Record<string, { label?: string }>;
 }
 
@@ -60,6 +63,8 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
     );
   }
   const values = { ...entry?.metrics, ...row?.values };
+  const roles = entry === undefined ? rolesOf(values) : (entry.roles ?? {});
+  const counters = Object.keys(roles).filter((metric) => roles[metric] === 'counter');
   const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
   // The entry is reloaded after a change to the metric settings, whereas the row follows with the next reading.
   const units = { ...row?.units, ...entry?.units };
@@ -89,6 +94,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       <Inputs account={name} />
       <History name={name} row={row} values={values} units={units} labels={labels} />
       <MetricsCard route={route} name={name} onSaved={reload} />
+      {counters.length > 0 && <ConsumptionCard device={name} counters={counters.sort()} />}
       <Rejections route={route} refreshMs={10_000} />
       <div class="columns">
         <ShadowCard route={route} />

@@ -4,9 +4,9 @@ import { queryString } from '../../api.ts';
 import { Chart, HistoryWarnings, useHistories } from '../../chart/index.ts';
 import { Card, Empty, ErrorMessage, Page } from '../../components/index.ts';
 import { duration, shown, withUnit } from '../../format.ts';
-import { useAction, useApi } from '../../hooks.ts';
+import { useApi } from '../../hooks.ts';
 import { setParams, useUrl } from '../../router.ts';
-import { downloadCsv } from './download.ts';
+import { DownloadCard } from './download.tsx';
 import { DevicePicker, MetricPicker } from './pickers.tsx';
 import { RangePicker } from './range-picker.tsx';
 import { rangeParams, type View, viewOf } from './view.ts';
@@ -22,25 +22,9 @@ export function ExplorePage() {
   // Rows are kept across changes of the selection, so that names do not flicker while the next ones load.
   const known = useMemo(() => new Map<string, DeviceRow>(), []);
   for (const row of data?.rows ?? []) known.set(row.id, row);
-  const download = useAction();
   const isReady = devices.length > 0 && metrics.length > 0;
   return (
-    <Page
-      title="Explore"
-      actions={
-        isReady && (
-          <button
-            type="button"
-            class="quiet"
-            aria-disabled={download.isBusy}
-            onClick={() => download.run(() => downloadCsv(view, known))}
-          >
-            Download CSV
-          </button>
-        )
-      }
-    >
-      <ErrorMessage error={download.error} />
+    <Page title="Explore">
       <ErrorMessage error={view.faults.length > 0 ? new Error(view.faults.join(' ')) : undefined} />
       <div class="explore">
         <div class="stack">
@@ -58,6 +42,7 @@ export function ExplorePage() {
               </Empty>
             </Card>
           )}
+          {isReady && <DownloadCard view={view} known={known} />}
         </div>
       </div>
     </Page>

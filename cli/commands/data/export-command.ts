@@ -1,0 +1,49 @@
+import { type Command, Option } from 'commander';
+import { meshOptions, run } from '../../../core/command/options.ts';
+import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
+
+export const FORMATS = ['csv', 'ndjson', 'parquet', 'table'] as const;
+
+function exportOptions(command: Command, every: string, format: string): Command {
+  return meshOptions(selectionOptions(command))
+    .option('--every <period>', `period in the site's time zone: 15m, 1h, 1d, 1w, 1mo, 1y (default: ${every})`)
+    .option('--counter', 'treat the metrics as counters (default: as `lattice metric list` shows)')
+    .addOption(new Option('--format <name>', `(default: by the file's extension; ${format})`).choices(FORMATS))
+    .option('-o, --output <file>', 'write this file instead of standard output');
+}
+
+export function addExportCommands(data: Command): void {
+  exportOptions(data.command('export'), 'each reading', 'table with --every at a terminal; else csv')
+    .option('--no-counter', 'give min, mean and max for counters too')
+    .description('export readings as CSV, NDJSON or Parquet')
+    .addHelpText(
+      'after',
+      `
+Writes one row for each value, device by device. --every gives each period's min, mean and max, or a counter's
+consumption, also where only rollups are left. It widens the range to whole periods.
+
+${TIMES_HELP}
+
+Examples:
+  $ lattice data export --device 'cold-*' --metric temperature --from 2026-03 --to 2026-04 --output march.csv
+  $ lattice data export --metric temperature --from 7d --every 1d
+  $ lattice data export --output all.parquet`,
+    )
+    .action(run(async (options) => (await import('./export.ts')).exportData(options)));
+  exportOptions(data.command('consumption'), '1d', 'else table')
+    .description("show counters' consumption, such as kWh per day")
+    .addHelpText(
+      'after',
+      `
+Resets, rollovers, outages and new meters are taken into account, and named in the last column. Without --from, --to
+and --every, it shows the last 30 days.
+
+${TIMES_HELP}
+
+Examples:
+  $ lattice data consumption
+  $ lattice data consumption --device heater --metric energy --every 1mo
+  $ lattice data consumption --metric litres --counter --from yesterday --every 1h`,
+    )
+    .action(run(async (options) => (await import('./export.ts')).showConsumption(options)));
+}

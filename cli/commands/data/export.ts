@@ -1,0 +1,126 @@
+import { extname, resolve } from 'node:path';
+import { count } from '../../../core/command/output.ts';
+import { replaceLine } from '../../../core/command/terminal.ts';
+import { EXIT, errnoOf, LatticeError } from '../../../core/errors/index.ts';
+import { callGateways, errorOf, openAtGateways } from '../../../core/gateway-client/index.ts';
+import * as history from '../../../core/history/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { EXPORT } from '../../../core/operations/export.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { printJson, shutdownSignal } from '../../clients/site.ts';
+import type { FORMATS } from './export-command.ts';
+import { openSink, type Sink } from './sink.ts';
+import { tableEncoder } from './table.ts';
+
+type Format = (typeof FORMATS)[number];
+export interface ExportOptions extends history.ExportRequest {
+  data: string;
+  json: boolean;
+  device?: string[] | undefined;
+  metric?: string[] | undefined;
+  format?: Format | undefined;
+  output?: string | undefined;
+}
+
+const EXTENSIONS = new Map(
+  Object.entries({ '.csv': 'csv', '.ndjson': 'ndjson', '.jsonl': 'ndjson', '.json': 'ndjson', '.parquet': 'parquet' }),
+) as Map<string, Format>;
+const OTHER_FORMATS = /^\.(?:xlsx?|ods|tsv|gz|zip|zst|xz)$/;
+const PROBE_TIMEOUT_MS = 5_000;
+const PROGRESS_MS = { terminal: 200, log: 5_000 };
+/** Ends the standard output of a failed export, which cannot be taken back. Parquet then lacks its footer. */
+const INCOMPLETE = {
+  csv: 'INCOMPLETE: the export failed\n',
+  ndjson: '{"error":"INCOMPLETE"}\n',
+  parquet: '',
+  table: '',
+};
+
+export function showConsumption(options: ExportOptions): Promise<number> {
+  const { from, to, every, output, json } = options;
+  const format = options.format ?? (output === undefined && !json ? 'table' : undefined);
+  const range = (from ?? to ?? every) === undefined ? { from: '30d' } : {};
+  return exportData({ ...options, ...range, format, every: every ?? '1d', onlyCounters: true });
+}
+
+/** Throws USAGE, UNREACHABLE, DISK_FAILED, or the store's error. */
+export async function exportData(options: ExportOptions): Promise<number> {
+  const { device, metric, from, to, every, counter, onlyCounters } = options;
+  const output = options.output === '-' ? undefined : options.output;
+  const format = formatOf({ ...options, output });
+  if (counter !== undefined && every === undefined) throw new LatticeError('USAGE', '--counter needs --every.');
+  const endpoints = loadEndpoints(resolve(options.data));
+  // Find a gateway that responds, because the export itself has no time limit.
+  await callGateways(endpoints, GATEWAY.status, { timeoutMs: PROBE_TIMEOUT_MS });
+  const signal = shutdownSignal();
+  const sink = await openSink(output);
+  try {
+    const body = { device, metric, from, to, every, counter, onlyCounters };
+    const response = await openAtGateways(endpoints, EXPORT.readings, { body, signal });
+    const { rows, warnings } = await writeExport(history.readEvents(response), format, sink);
+    if (rows === 0) warnings.push('No readings in this time range.');
+    for (const warning of warnings) process.stderr.write(`${warning}\n`);
+    if (output !== undefined && options.json) printJson({ output, format, rows, warnings });
+    else if (output !== undefined) process.stderr.write(`Exported ${count(rows)} rows to ${output}.\n`);
+    return EXIT.ok;
+  } catch (error) {
+    await sink.abandon(INCOMPLETE[format]);
+    // The reader of a closed pipe has what it wants, as in `| head`.
+    if (errnoOf(sink.fault) === 'EPIPE') return EXIT.ok;
+    if (!signal.aborted || sink.fault !== undefined) throw error;
+    process.stderr.write('The export was interrupted.\n');
+    return EXIT.failed;
+  }
+}
+
+function formatOf({ format, output, json, every }: ExportOptions): Format {
+  const isTerminal = output === undefined && process.stdout.isTTY;
+  if (format === 'parquet' && isTerminal) throw new LatticeError('USAGE', 'Parquet is binary; add --output FILE.');
+  if (format !== undefined) return format;
+  if (output === undefined) return json ? 'ndjson' : isTerminal && every !== undefined ? 'table' : 'csv';
+  const extension = extname(output).toLowerCase();
+  if (!OTHER_FORMATS.test(extension)) return EXTENSIONS.get(extension) ?? 'csv';
+  throw new LatticeError('USAGE', `Lattice writes no ${extension} files. Use .csv, .ndjson or .parquet.`);
+}
+
+async function writeExport(events: AsyncIterable<history.ExportEvent>, format: Format, sink: Sink) {
+  const intervalMs = process.stderr.isTTY ? PROGRESS_MS.terminal : PROGRESS_MS.log;
+  let [rows, devices, shownMs] = [0, 0, systemClock.monotonicMs()];
+  let encoder: history.Encoder<string | Uint8Array> | undefined;
+  // The head waits for the first row, so that a selection that matches nothing writes nothing.
+  const begin = async (): Promise<void> => {
+    if (rows > 0 || encoder === undefined) return;
+    if (format === 'csv' && sink.isFile) await sink.write(history.BYTE_ORDER_MARK);
+    await sink.write(encoder.head);
+  };
+  try {
+    for await (const event of events) {
+      if (event.type === 'error') throw errorOf(event) ?? new LatticeError('UNREACHABLE', event.detail);
+      if (event.type === 'start') [encoder, devices] = [await encoderOf(format, event), event.devices];
+      else if (event.type === 'end') {
+        await begin();
+        await sink.write(encoder?.end?.() ?? '');
+        await sink.commit();
+        return { rows, warnings: event.warnings };
+      } else {
+        if (event.rows.length > 0) await begin();
+        await sink.write(encoder?.rows(event.rows) ?? '');
+        rows += event.rows.length;
+        if ((!sink.isFile && process.stdout.isTTY) || systemClock.monotonicMs() - shownMs < intervalMs) continue;
+        shownMs = systemClock.monotonicMs();
+        const progress = `${count(rows)} rows, device ${event.done + 1} of ${devices}`;
+        if (process.stderr.isTTY) replaceLine(process.stderr, progress);
+        else process.stderr.write(`${progress}\n`);
+      }
+    }
+    throw new LatticeError('UNREACHABLE', 'The export has no end.');
+  } finally {
+    replaceLine(process.stderr);
+  }
+}
+
+async function encoderOf(format: Format, start: history.ExportStart): Promise<history.Encoder<string | Uint8Array>> {
+  if (format === 'parquet') return (await import('./parquet.ts')).parquetEncoder(start);
+  return { csv: history.csvEncoder, ndjson: history.ndjsonEncoder, table: tableEncoder }[format](start);
+}

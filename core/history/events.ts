@@ -1,0 +1,41 @@
+/* The response of the export operation: one JSON event per line. The console's page imports this file too. */
+
+export const RAW_COLUMNS = ['device', 'metric', 'value', 'unit'];
+export const AGGREGATE_COLUMNS = ['device', 'metric', 'min', 'mean', 'max', 'count', 'consumption', 'unit', 'note'];
+
+/** The time in epoch ms, then RAW_COLUMNS or AGGREGATE_COLUMNS. */
+export type ExportRow = [timeMs: number, device: string, metric: string, ...cells: (number | string | null)[]];
+
+export interface ExportStart {
+  type: 'start';
+  timeZone: string;
+  /** The usual length of a period, if the rows are aggregates; a day for months. */
+  everyMs?: number | undefined;
+  devices: number;
+}
+
+/** `done` counts the finished devices. Only an export that has its `end` is complete. */
+export type ExportEvent =
+  | ExportStart
+  | { type: 'rows'; done: number; rows: ExportRow[] }
+  | { type: 'end'; warnings: string[] }
+  | { type: 'error'; code: string; detail: string };
+
+/** Parses a response. The last event is always `end` or `error`, also if the connection breaks. */
+export async function* readEvents(response: Response): AsyncGenerator<ExportEvent> {
+  const reader = response.body?.getReader();
+  const decoder = new TextDecoder();
+  for (let rest = ''; ; ) {
+    const chunk = (await reader?.read().catch(() => undefined))?.value;
+    if (chunk === undefined) break;
+    const lines = decoder.decode(chunk, { stream: true }).split('\n');
+    lines[0] = rest + lines[0];
+    rest = lines.pop() ?? '';
+    for (const line of lines) {
+      const event = JSON.parse(line) as ExportEvent;
+      yield event;
+      if (event.type === 'end' || event.type === 'error') return;
+    }
+  }
+  yield { type: 'error', code: 'UNREACHABLE', detail: 'The connection broke before the export was complete.' };
+}

@@ -1,0 +1,149 @@
+import { LatticeError } from '../errors/index.ts';
+import { isRawField, metricOf, rolesOf } from '../protocol/index.ts';
+import { type Aggregate, counterAggregates, gaugeAggregates } from './aggregate.ts';
+import type { CounterOptions } from './counter.ts';
+import type { ExportEvent, ExportRow } from './events.ts';
+import { type Periods, periodsOf } from './periods.ts';
+import { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
+import type { Source } from './source.ts';
+import { counterStartMs, hasExpired, summariesOf } from './summaries.ts';
+
+export interface ExportRequest extends Selection {
+  every?: string | undefined;
+  /** Whether the metrics are counters. Default: by their roles. */
+  counter?: boolean | undefined;
+  onlyCounters?: boolean | undefined;
+}
+
+interface MetricFacts extends Omit<CounterOptions, 'dayStartMs'> {
+  unit?: string | undefined;
+  /** Undefined if the site does not know the metric, as after an import. */
+  isCounter?: boolean | undefined;
+}
+
+export interface ExportSite {
+  source: Source;
+  timeZone: string;
+  nowMs: number;
+  /** What the site knows about a metric besides its name. */
+  describe(device: string, metric: string): MetricFacts;
+}
+
+interface Column extends Omit<CounterOptions, 'dayStartMs'> {
+  field: string;
+  metric: string;
+  unit: string;
+  isCounter: boolean;
+}
+
+/** Fields about the reading itself, which are exported only by name. */
+const BOOKKEEPING = new Set(['seq', 'boot', 'tq']);
+const AGGREGATES_PER_EVENT = 500;
+const EXPIRED =
+  'Older readings in this range have expired and are left out. An hourly export (--every 1h) still covers them.';
+
+/** The selected readings or their aggregates, device by device. Throws USAGE, or the store's error. */
+export async function* exportEvents(request: ExportRequest, site: ExportSite): AsyncGenerator<ExportEvent> {
+  const { source, timeZone, nowMs } = site;
+  const periods = request.every === undefined ? undefined : periodsOf(request.every, timeZone);
+  const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
+  const stored = (await source.devices()).sort();
+  const devices = stored.filter((device) => isSelected(request.device, device));
+  const warnings = unmatched('device', request.device, devices, stored);
+  yield { type: 'start', timeZone, everyMs: periods?.widthMs, devices: devices.length };
+  const [found, known] = [new Set<string>(), new Set<string>()];
+  for (const [done, device] of devices.entries()) {
+    yield { type: 'rows', done, rows: [] };
+    const fields = await source.fields(device);
+    for (const field of fields.keys()) if (!BOOKKEEPING.has(field)) known.add(field.replace(/_text$/, ''));
+    const columns = columnsOf(request, site, device, fields);
+    if (columns.length === 0) continue;
+    for (const { field } of columns) found.add(field).add(field.replace(/_text$/, ''));
+    if (periods !== undefined) {
+      for (const column of columns)
+        for await (const rows of aggregated(site, device, column, periods, range)) yield { type: 'rows', done, rows };
+      continue;
+    }
+    const scan = { ...range, device, fields: columns.map(({ field }) => field) };
+    if (!warnings.includes(EXPIRED) && (await hasExpired(source, scan))) warnings.push(EXPIRED);
+    for await (const page of source.rows(scan)) {
+      const rows: ExportRow[] = [];
+      for (const row of page) {
+        for (const [at, { metric, unit }] of columns.entries()) {
+          const value = row[at + 1] ?? null;
+          if (value !== null) rows.push([row[0], device, metric, typeof value === 'boolean' ? +value : value, unit]);
+        }
+      }
+      yield { type: 'rows', done, rows };
+    }
+  }
+  const kind = request.onlyCounters && !request.counter ? 'counter' : periods ? 'numeric metric' : 'metric';
+  const patterns = request.metric ?? (kind === 'counter' ? ['*'] : []);
+  yield { type: 'end', warnings: [...warnings, ...unmatched(kind, patterns, [...found], [...known].sort())] };
+}
+
+function widened({ fromMs, toMs }: TimeRange, periods: Periods | undefined): TimeRange {
+  return {
+    fromMs: periods && fromMs > ALL_TIME.fromMs ? Math.max(ALL_TIME.fromMs, periods.at(fromMs).fromMs) : fromMs,
+    toMs: periods && toMs < ALL_TIME.toMs ? Math.min(ALL_TIME.toMs, periods.at(toMs - 1).toMs) : toMs,
+  };
+}
+
+function isSelected(patterns: readonly string[] | undefined, name: string): boolean {
+  return !patterns?.length || patterns.some((pattern) => matchesPattern(pattern, name));
+}
+
+/** A warning if some patterns match nothing. Throws USAGE if all do. */
+function unmatched(kind: string, patterns: readonly string[] = [], found: string[], known: string[]): string[] {
+  const missing = patterns.filter((pattern) => !found.some((name) => matchesPattern(pattern, name)));
+  if (missing.length === 0) return [];
+  const names = `${known.slice(0, 20).join(', ') || 'none'}${known.length > 20 ? ', …' : ''}`;
+  const advice = kind === 'counter' ? ' To treat a metric as a counter, name it and add --counter.' : '';
+  const text = `No stored ${kind} matches ${missing.map((each) => JSON.stringify(each)).join(' or ')}. Stored: ${names}.`;
+  if (found.length === 0) throw new LatticeError('USAGE', text + advice);
+  return [text + advice];
+}
+
+function columnsOf(request: ExportRequest, site: ExportSite, device: string, fields: Map<string, boolean>): Column[] {
+  return [...fields.keys()].sort().flatMap((field): Column[] => {
+    const isNumeric = fields.get(field) === true;
+    const name = isNumeric ? field : field.replace(/_text$/, '');
+    const isNamed = request.metric?.includes(field) === true;
+    const isByNameOnly = BOOKKEEPING.has(field) || (request.every !== undefined && isRawField(field));
+    if (!isNamed && (isByNameOnly || !isSelected(request.metric, name))) return [];
+    const facts = site.describe(device, name);
+    const unit = isNumeric ? (facts.unit ?? metricOf(name)?.symbol ?? '') : '';
+    const isCounter = request.counter ?? facts.isCounter ?? rolesOf({ [name]: 0 })[name] === 'counter';
+    if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && !isCounter)) return [];
+    // A metric that has both numbers and text keeps them apart, under the name of the text's field.
+    return [{ ...facts, field, metric: fields.has(name) ? field : name, unit, isCounter }];
+  });
+}
+
+async function* aggregated(
+  { source, timeZone }: ExportSite,
+  device: string,
+  column: Column,
+  periods: Periods,
+  range: TimeRange,
+): AsyncGenerator<ExportRow[]> {
+  const { field, metric, unit } = column;
+  const series = { ...range, device, field };
+  let aggregates: AsyncIterable<Aggregate>;
+  if (column.isCounter) {
+    const days = /today|daily/i.test(field) ? periodsOf('1d', timeZone) : undefined;
+    const around = { ...series, fromMs: await counterStartMs(source, series), toMs: ALL_TIME.toMs };
+    const dayStartMs = days && ((timeMs: number): number => days.at(timeMs).fromMs);
+    aggregates = counterAggregates(summariesOf(source, around), periods, range, { ...column, dayStartMs });
+  } else aggregates = gaugeAggregates(summariesOf(source, series, periods.stepMs), periods, range);
+  const rows: ExportRow[] = [];
+  for await (const { fromMs, gauge, consumption, notes } of aggregates) {
+    // Rounding hides the floating-point error of sums and differences.
+    const values = gauge
+      ? [gauge.min, Number((gauge.sum / gauge.count).toPrecision(12)), gauge.max, gauge.count, null]
+      : [null, null, null, null, Number(consumption?.toFixed(8))];
+    rows.push([fromMs, device, metric, ...values, unit, [...notes].join(' ')]);
+    if (rows.length >= AGGREGATES_PER_EVENT) yield rows.splice(0);
+  }
+  yield rows;
+}

@@ -1,0 +1,57 @@
+import { LatticeError } from '../errors/index.ts';
+import { utcOffsetMs, zonedToUtcMs } from '../protocol/payload/timestamps.ts';
+import { bucketStart } from '../time/index.ts';
+import type { TimeRange } from './selection.ts';
+
+// biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
+const Calendar = Date;
+const QUARTER_MS = 900_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 86_400_000;
+/** Weeks start on Monday; 1970 started on a Thursday. */
+const MONDAY_MS = 4 * DAY_MS;
+const UNIT_MS = { s: 1_000, m: 60_000, min: 60_000, h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS };
+const NAMED = new Map(Object.entries({ hour: '1h', day: '1d', week: '1w', month: '1mo', year: '1y' }));
+
+/** Consecutive periods of local time, such as days. */
+export interface Periods {
+  at(timeMs: number): TimeRange;
+  /** Periods consist of whole steps of this length in UTC, so a store can aggregate by step. */
+  stepMs: number;
+  /** The usual length; a day for months. */
+  widthMs: number;
+}
+
+/** `every` is such as 15m, 1h, 1d, 1w or 1mo. Throws USAGE. */
+export function periodsOf(every: string, timeZone: string): Periods {
+  const [, amount, unit] = /^([1-9]\d{0,3})(s|m|min|h|d|w|mo|y)$/.exec(NAMED.get(every) ?? every) ?? [];
+  const months = Number(amount) * (unit === 'y' ? 12 : Number(unit === 'mo'));
+  const widthMs = months > 0 ? DAY_MS : Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
+  if (!(DAY_MS % widthMs === 0 || widthMs % DAY_MS === 0)) {
+    const forms = 'an even part of a day, such as 15m, 1h or 6h, or whole days: 1d, 1w, 1mo, 1y';
+    throw new LatticeError('USAGE', `--every ${JSON.stringify(every)} must be ${forms}.`);
+  }
+  const offsetAt = (timeMs: number): number => utcOffsetMs(timeZone, timeMs);
+  const offsets = Array.from({ length: 100 }, (_, half) => offsetAt(Calendar.UTC(1990, 6 * half)));
+  const fits = (stepMs: number): boolean => [widthMs, ...offsets].every((ms) => ms % stepMs === 0);
+  const stepMs = [HOUR_MS, QUARTER_MS, 60_000].find(fits) ?? 1_000;
+
+  /** An hour that daylight saving repeats is two periods. A change of half an hour cuts its period short. */
+  const short = (timeMs: number): TimeRange => {
+    const offsetMs = offsetAt(timeMs);
+    let fromMs = bucketStart(timeMs + offsetMs, widthMs) - offsetMs;
+    let toMs = fromMs + widthMs;
+    while (offsetAt(fromMs) !== offsetMs) fromMs = bucketStart(fromMs, QUARTER_MS) + QUARTER_MS;
+    while (offsetAt(toMs - 1) !== offsetMs) toMs = bucketStart(toMs - 1, QUARTER_MS);
+    return { fromMs, toMs };
+  };
+  const startOf = (index: number): number =>
+    zonedToUtcMs(months > 0 ? Calendar.UTC(1970, index * months) : MONDAY_MS + index * widthMs, timeZone, -9e15);
+  const long = (timeMs: number): TimeRange => {
+    let index = Math.floor(months > 0 ? timeMs / (months * 30.436875 * DAY_MS) : (timeMs - MONDAY_MS) / widthMs);
+    while (startOf(index) > timeMs) index--;
+    while (startOf(index + 1) <= timeMs) index++;
+    return { fromMs: startOf(index), toMs: startOf(index + 1) };
+  };
+  return { at: widthMs <= HOUR_MS ? short : long, stepMs, widthMs };
+}

@@ -1,0 +1,31 @@
+import { MEASUREMENTS, type RollupLevel } from '../protocol/index.ts';
+import type { TimeRange } from './selection.ts';
+
+/** A timestamp in epoch ms, then a value for each field. */
+export type FieldRow = [timeMs: number, ...values: (number | string | boolean | null)[]];
+
+/** Fields of one device in a time range, from the rollups of `level` or else from raw readings. */
+export interface Scan extends TimeRange {
+  device: string;
+  fields: readonly string[];
+  level?: RollupLevel | undefined;
+}
+
+/** A page has about this many values, which bounds an export's memory and how long it blocks the event loop. */
+export const PAGE_VALUES = 5_000;
+export const READING = MEASUREMENTS.reading;
+
+/** One site's stored readings. Methods reject as those of EngineReader do. */
+export interface Source {
+  readonly hasRollups: boolean;
+  devices(): Promise<string[]>;
+  /** Each field that the device has ever had, and whether it is numeric. */
+  fields(device: string): Promise<Map<string, boolean>>;
+  /** Pages of rows, oldest first. */
+  rows(scan: Scan): AsyncGenerator<FieldRow[]>;
+  firstMs(scan: Scan): Promise<number | undefined>;
+  /** The time of the last value above zero, or of the last value if the store cannot filter. */
+  lastPositiveMs(scan: Scan): Promise<number | undefined>;
+  /** Pages of minimum, maximum, sum and count for each step, if the store can compute them. */
+  steps?(scan: Scan, stepMs: number): AsyncGenerator<FieldRow[]>;
+}

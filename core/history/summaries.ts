@@ -1,0 +1,97 @@
+import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { bucketStart } from '../time/index.ts';
+import type { Summary } from './aggregate.ts';
+import { ALL_TIME, type TimeRange } from './selection.ts';
+import type { Scan, Source } from './source.ts';
+
+export interface FieldRange extends TimeRange {
+  device: string;
+  field: string;
+}
+type Tier = FieldRange & { level?: RollupLevel | undefined };
+
+const PARTS = ['min', 'max', 'sum', 'count', 'last'] as const;
+const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
+/** How much of a counter's history before a range is read, to learn its ordinary steps. */
+const CONTEXT_MS = 7 * 24 * HOUR_MS;
+
+const levelsOf = (source: Source): RollupLevel[] => (source.hasRollups ? ROLLUP_LEVELS : []);
+const scanOf = (tier: Tier): Scan => ({
+  ...tier,
+  fields: tier.level ? PARTS.map((part) => rollupField(tier.field, part)) : [tier.field],
+});
+
+/** A field's history, oldest first, each time from the finest data that is left. With `stepMs`, the store may aggregate readings. */
+export async function* summariesOf(source: Source, range: FieldRange, stepMs?: number): AsyncGenerator<Summary[]> {
+  for (const tier of await tiersOf(source, range)) {
+    const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
+    yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
+  }
+}
+
+/** Where to start reading a counter: well before the range, and before any outage in which it reported 0. */
+export async function counterStartMs(source: Source, { device, field, fromMs }: FieldRange): Promise<number> {
+  for (const level of [undefined, ...levelsOf(source)]) {
+    const fields = [level ? rollupField(field, 'max') : field];
+    const lastMs = await source.lastPositiveMs({ device, fields, level, ...ALL_TIME, toMs: fromMs });
+    if (lastMs !== undefined) return lastMs - CONTEXT_MS;
+  }
+  return ALL_TIME.fromMs;
+}
+
+/** Whether readings in the range are left only as rollups. */
+export async function hasExpired(source: Source, scan: Scan): Promise<boolean> {
+  if (!source.hasRollups) return false;
+  const rawMs = await source.firstMs({ ...scan, fromMs: bucketStart(scan.fromMs, HOUR_MS), toMs: ALL_TIME.toMs });
+  const fields = scan.fields.map((field) => rollupField(field, 'count'));
+  for (const level of ROLLUP_LEVELS) {
+    const start = (timeMs: number): number => bucketStart(timeMs, ROLLUP_BUCKET_MS[level]);
+    const range = { fromMs: start(scan.fromMs), toMs: Math.min(scan.toMs, start(rawMs ?? ALL_TIME.toMs)) };
+    if ((await source.firstMs({ ...scan, ...range, fields, level })) !== undefined) return true;
+  }
+  return false;
+}
+
+/** Splits the time from the range's first hour on into hour rollups, minute rollups and raw readings, which expire in reverse order. */
+async function tiersOf(source: Source, range: FieldRange): Promise<Tier[]> {
+  const all = { ...range, fromMs: bucketStart(range.fromMs, HOUR_MS), toMs: ALL_TIME.toMs };
+  let tiers: Tier[] = [all];
+  let firstMs: number | undefined;
+  for (const level of levelsOf(source)) {
+    firstMs = (await source.firstMs(scanOf(tiers[0] as Tier))) ?? firstMs;
+    const fromMs = bucketStart(firstMs ?? all.toMs, ROLLUP_BUCKET_MS[level]);
+    const edge = { fromMs, toMs: fromMs + ROLLUP_BUCKET_MS[level] };
+    // Retention may have removed the start of the bucket in which the finer data begins. Its rollup then counts more.
+    const isCut = (await countIn(source, [{ ...all, level }], edge)) > (await countIn(source, tiers, edge));
+    const toMs = isCut ? edge.toMs : edge.fromMs;
+    tiers = [{ ...all, level, toMs }, ...tiers.map((tier) => ({ ...tier, fromMs: Math.max(tier.fromMs, toMs) }))];
+  }
+  return tiers;
+}
+
+async function countIn(source: Source, tiers: Tier[], { fromMs, toMs }: TimeRange): Promise<number> {
+  let total = 0;
+  for (const tier of tiers) {
+    const part = { ...tier, fromMs: Math.max(fromMs, tier.fromMs), toMs: Math.min(toMs, tier.toMs) };
+    for await (const page of read(source, part)) for (const { count } of page) total += count;
+  }
+  return total;
+}
+
+async function* read(source: Source, tier: Tier, stepMs?: number): AsyncGenerator<Summary[]> {
+  const widthMs = tier.level ? ROLLUP_BUCKET_MS[tier.level] : 0;
+  const steps = widthMs === 0 && stepMs !== undefined ? source.steps?.(scanOf(tier), stepMs) : undefined;
+  for await (const rows of steps ?? source.rows(scanOf(tier))) {
+    yield (rows as [number, number, ...number[]][]).map(
+      ([timeMs, min, max = min, sum = min, count = 1, last = max]) => ({
+        timeMs,
+        widthMs,
+        min,
+        max,
+        sum,
+        count,
+        last,
+      }),
+    );
+  }
+}

@@ -1,0 +1,55 @@
+import { utcOffsetMs } from '../protocol/payload/timestamps.ts';
+import { AGGREGATE_COLUMNS, type ExportRow, type ExportStart, RAW_COLUMNS } from './events.ts';
+
+/** Encodes an export piece by piece. */
+export interface Encoder<Piece = string> {
+  head: Piece;
+  rows(rows: readonly ExportRow[]): Piece;
+  end?(): Piece;
+}
+
+/** Excel needs it to read a file as UTF-8. */
+export const BYTE_ORDER_MARK = '\uFEFF';
+
+/**
+ * Where a spreadsheet would start a formula: at the start of a cell, and after a character at which some locales split a
+ * line despite the quotes. https://owasp.org/www-community/attacks/CSV_Injection
+ */
+const FORMULA_START = /(?<=^|[;\t\r\n])(?=[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/gu;
+const PLAIN = /^[\w°%][\w./-]*$/;
+
+// biome-ignore lint/style/noRestrictedGlobals: formats a timestamp, and reads no clock
+const isoOf = (timeMs: number): string => new Date(timeMs).toISOString();
+
+/** Such as 2026-03-29 14:30:00, which spreadsheets read as a date. With a fraction, Excel would show only minutes and seconds. */
+export function localTime(timeMs: number, timeZone: string): string {
+  const iso = isoOf(timeMs + utcOffsetMs(timeZone, timeMs));
+  return `${iso.slice(0, 10)} ${iso.slice(11, 19)}`;
+}
+
+export const columnsOf = ({ everyMs }: ExportStart): string[] => (everyMs ? AGGREGATE_COLUMNS : RAW_COLUMNS);
+
+/** RFC 4180 quoting. Numbers stay numbers, and text is never a formula. */
+export function csvCell(value: string | number | null): string {
+  if (typeof value !== 'string' || PLAIN.test(value)) return String(value ?? '');
+  const text = value.replace(FORMULA_START, "'");
+  return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+/** `time_utc` has the milliseconds, and tells apart the hour that daylight saving repeats. */
+export function csvEncoder(start: ExportStart, columns = columnsOf(start)): Encoder {
+  const line = ([timeMs, ...cells]: ExportRow): string =>
+    `${localTime(timeMs, start.timeZone)},${cells.map(csvCell).join(',')},${isoOf(timeMs)}\n`;
+  return { head: `time,${columns.join(',')},time_utc\n`, rows: (rows) => rows.map(line).join('') };
+}
+
+export function ndjsonEncoder(start: ExportStart): Encoder {
+  const keys = columnsOf(start).map((name) => `,"${name}":`);
+  const line = ([timeMs, ...cells]: ExportRow): string => {
+    const offsetMs = utcOffsetMs(start.timeZone, timeMs);
+    const zone = `${offsetMs < 0 ? '-' : '+'}${isoOf(Math.abs(offsetMs)).slice(11, 16)}`;
+    const rest = cells.map((cell, at) => keys[at] + JSON.stringify(cell)).join('');
+    return `{"time":"${isoOf(timeMs + offsetMs).slice(0, -1)}${zone}","ts":${timeMs}${rest}}\n`;
+  };
+  return { head: '', rows: (rows) => rows.map(line).join('') };
+}

@@ -1,0 +1,28 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+
+const text = z.string().max(256);
+const patterns = z.array(text).max(1_000).optional();
+
+export const EXPORT = {
+  readings: operation(
+    'POST /data/export',
+    'Stream stored readings or their aggregates, as the events that [Exporting data](../data.md#http) describes.',
+    {
+      access: 'reader',
+      console: true,
+      isIdempotent: true,
+      timeoutMs: Number.POSITIVE_INFINITY,
+      responseType: 'application/x-ndjson',
+      body: z.strictObject({
+        device: patterns.describe('Device names or `*` patterns. Default: all.'),
+        metric: patterns.describe('Metric names or `*` patterns. Default: all.'),
+        from: text.optional(),
+        to: text.optional().describe('Not included.'),
+        every: text.optional().describe('Period to aggregate by, such as `1d`.'),
+        counter: z.boolean().optional().describe('Whether the metrics are counters. Default: by their roles.'),
+        onlyCounters: z.boolean().optional(),
+      }),
+    },
+  ),
+};

@@ -1,0 +1,17 @@
+import { type ExportEvent, readEvents } from '../../../core/history/events.ts';
+import type { ExportRequest } from '../../../core/history/export.ts';
+import { ApiError, request } from './api.ts';
+
+/** Runs an export at a gateway, and resolves with its warnings. Rejects with ApiError, also if it breaks off. */
+export async function runExport(
+  body: ExportRequest,
+  onEvent: (event: ExportEvent) => void,
+  signal?: AbortSignal,
+): Promise<string[]> {
+  for await (const event of readEvents(await request('/api/gateway/data/export', { body, signal }))) {
+    if (event.type === 'error') throw new ApiError({ code: event.code, message: event.detail, remedy: '' });
+    if (event.type === 'end') return event.warnings;
+    onEvent(event);
+  }
+  return [];
+}

@@ -1,0 +1,69 @@
+import { useState } from 'preact/hooks';
+import type { ExportEvent, ExportRow } from '../../../../../core/history/events.ts';
+import { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder } from '../../../../../core/history/text-formats.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { boundsOf } from '../../chart/index.ts';
+import { Card, ErrorMessage, SelectField } from '../../components/index.ts';
+import { runExport } from '../../export.ts';
+import { count } from '../../format.ts';
+import { useAction } from '../../hooks.ts';
+import type { View } from './view.ts';
+
+const REVOKE_MS = 60_000;
+const ROWS = [
+  ['', 'Each reading'],
+  ['15m', 'Every 15 minutes'],
+  ['1h', 'Hourly'],
+  ['1d', 'Daily'],
+  ['1mo', 'Monthly'],
+] as const;
+
+/** Saves the view as the CSV of `lattice data export`, with each device's name and location. */
+export function DownloadCard({ view, known }: { view: View; known: ReadonlyMap<string, DeviceRow> }) {
+  const [every, setEvery] = useState<(typeof ROWS)[number][0]>('');
+  const [status, setStatus] = useState('');
+  const action = useAction();
+  const named = (row: ExportRow): ExportRow => [
+    ...row,
+    known.get(row[1])?.name ?? row[1],
+    known.get(row[1])?.area ?? '',
+  ];
+  const download = async (): Promise<void> => {
+    const { fromMs, toMs } = boundsOf(view.range);
+    const [from = '', to] = [fromMs, toMs + 1].map((timeMs) => new Date(timeMs).toISOString());
+    // The browser moves blobs to disk as they grow.
+    const parts: Blob[] = [];
+    let encoder: Encoder | undefined;
+    let rows = 0;
+    const onEvent = (event: ExportEvent): void => {
+      if (event.type === 'start') encoder = csvEncoder(event, [...columnsOf(event), 'name', 'location']);
+      if (event.type !== 'rows') return;
+      parts.push(new Blob([encoder?.rows(event.rows.map(named)) ?? '']));
+      rows += event.rows.length;
+      setStatus(`${count(rows)} rows…`);
+    };
+    const request = { device: view.devices, metric: view.metrics, from, to, every: every || undefined };
+    const warnings = await runExport(request, onEvent).finally(() => setStatus(''));
+    setStatus([rows === 0 ? 'No readings in this time range.' : `Saved ${count(rows)} rows.`, ...warnings].join(' '));
+    if (rows === 0) return;
+    const link = document.createElement('a');
+    link.href = URL.createObjectURL(new Blob([BYTE_ORDER_MARK, encoder?.head ?? '', ...parts], { type: 'text/csv' }));
+    link.download = `lattice-${from.slice(0, 10)}.csv`;
+    link.click();
+    setTimeout(() => URL.revokeObjectURL(link.href), REVOKE_MS);
+  };
+  return (
+    <Card title="Download">
+      <div class="card-body stack">
+        <SelectField label="Rows" value={every} options={ROWS} onChange={setEvery} />
+        <div class="actions">
+          <button type="button" class="quiet" aria-disabled={action.isBusy} onClick={() => action.run(download)}>
+            Download CSV
+          </button>
+          <span role="status">{status}</span>
+        </div>
+      </div>
+      <ErrorMessage error={action.error} />
+    </Card>
+  );
+}

@@ -1,0 +1,95 @@
+import { Readable } from 'node:stream';
+import type { FastifyInstance } from 'fastify';
+import { codeOf, LatticeError } from '../../core/errors/index.ts';
+import {
+  type ExportEvent,
+  type ExportRequest,
+  type ExportSite,
+  exportEvents,
+  influxQlSource,
+  metricsQlSource,
+} from '../../core/history/index.ts';
+import { EXPORT } from '../../core/operations/export.ts';
+import {
+  createReader,
+  hasPolicies,
+  MetricsQlReader,
+  type Series,
+  type StoreConfig,
+} from '../../core/store-client/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
+import { describeError } from './errors.ts';
+import { router } from './router.ts';
+
+/** Each export holds one page of readings. Further requests are refused. */
+const EXPORTS_MAX = 32;
+const QUERY_TIMEOUT_MS = 120_000;
+
+export interface ExportApi {
+  site: string;
+  timeZone: string;
+  store: StoreConfig;
+  device: (name: string) => DeviceEntry | undefined;
+  clock: Clock;
+}
+
+export function exportRoutes(app: FastifyInstance, api: ExportApi): void {
+  let running = 0;
+  router(app)(EXPORT.readings, ({ body }, _request, reply) => {
+    if (reply.raw.destroyed) return undefined;
+    if (running >= EXPORTS_MAX) throw new LatticeError('UNREACHABLE', `${EXPORTS_MAX} exports are running already.`);
+    running++;
+    reply.raw.once('close', () => running--);
+    return Readable.from(linesOf(body, api), { objectMode: false });
+  });
+}
+
+/** Failures are events too, since most of them come after the response has begun. */
+async function* linesOf(request: ExportRequest, api: ExportApi): AsyncGenerator<string> {
+  try {
+    for await (const event of eventsOf(request, api)) yield `${JSON.stringify(event)}\n`;
+  } catch (error) {
+    yield `${JSON.stringify({ type: 'error', ...describeError(error) })}\n`;
+  }
+}
+
+async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
+  const { site, timeZone, store, clock } = api;
+  const urls = new Set([store.url, ...(store.group?.members ?? []).map(({ url }) => url)]);
+  const timeoutMs = Math.max(store.timeoutMs, QUERY_TIMEOUT_MS);
+  const readers = [...urls].map((url) => createReader({ ...store, url, timeoutMs }, { clock }));
+  let current = 0;
+  // Any store of a group can answer for all, so an export outlives the one that it started with.
+  const query = async (text: string, attempts = readers.length): Promise<Series[]> => {
+    try {
+      return (await readers[current]?.query?.(text)) ?? [];
+    } catch (error) {
+      if (attempts <= 1 || codeOf(error) !== 'STORE_UNREACHABLE') throw error;
+      current = (current + 1) % readers.length;
+      return query(text, attempts - 1);
+    }
+  };
+  const [first] = readers;
+  const source =
+    first instanceof MetricsQlReader ? metricsQlSource(first, site) : influxQlSource(query, site, hasPolicies(store));
+  const describe: ExportSite['describe'] = (device, metric) => {
+    const { metrics, units, roles, settings } = api.device(device) ?? {};
+    const own = <T>(all: Record<string, T> = {}): T | undefined =>
+      Object.hasOwn(all, metric) ? all[metric] : undefined;
+    const {
+      scale,
+      offset,
+      counter = own(metrics) === undefined ? undefined : own(roles) === 'counter',
+    } = own(settings) ?? {};
+    return { scale, offset, unit: own(units), isCounter: counter };
+  };
+  try {
+    for await (const event of exportEvents(request, { timeZone, describe, source, nowMs: clock.wallMs() })) {
+      if (event.type === 'end') event.warnings.push(...readers.flatMap(({ warnings = [] }) => [...warnings]));
+      yield event;
+    }
+  } finally {
+    for (const reader of readers) reader.close();
+  }
+}

@@ -1,0 +1,177 @@
+import { describe, expect, it } from 'vitest';
+import { counterAggregates, type Summary } from '../../../core/history/aggregate.ts';
+import type { CounterOptions } from '../../../core/history/counter.ts';
+import { ALL_TIME, type TimeRange } from '../../../core/history/index.ts';
+import { periodsOf } from '../../../core/history/periods.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { SEED } from '../../support/seed.ts';
+import { collect } from './collect.ts';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const START_MS = Date.parse('2026-03-02T00:00Z');
+type Reading = [timeMs: number, value: number];
+type Options = CounterOptions & { every?: string; zone?: string; range?: TimeRange };
+
+async function aggregates(summaries: Summary[], { every = '1d', zone = 'UTC', range = ALL_TIME, ...rest }: Options) {
+  async function* pages(): AsyncGenerator<Summary[]> {
+    for (let at = 0; at < summaries.length; at += 7) yield summaries.slice(at, at + 7);
+  }
+  const all = await collect(counterAggregates(pages(), periodsOf(every, zone), range, rest));
+  return all.map((each) => ({ ...each, consumption: Number(each.consumption?.toFixed(6)) }));
+}
+
+/** Raw readings, or with `widthMs` their rollups. */
+function summariesOf(readings: Reading[], widthMs = 0): Summary[] {
+  const groups = Map.groupBy(readings, ([timeMs], at) => (widthMs ? Math.floor(timeMs / widthMs) : at));
+  return [...groups].map(([index, group]) => {
+    const values = group.map(([, value]) => value);
+    const [min, max, last, count] = [Math.min(...values), Math.max(...values), values.at(-1)!, values.length];
+    return { timeMs: widthMs ? index * widthMs : group[0]![0], widthMs, min, max, last, count, sum: 0 };
+  });
+}
+
+const hourly = (values: number[]): Reading[] => values.map((value, at) => [START_MS + at * HOUR_MS, value]);
+const amounts = async (readings: Reading[], options: Options = {}, widthMs = 0): Promise<number[]> =>
+  (await aggregates(summariesOf(readings, widthMs), options)).map(({ consumption }) => consumption);
+
+describe("a counter's consumption", () => {
+  it.each<[string, number[], number[], CounterOptions?]>([
+    ['a reset', [100, 102, 1, 3], [2, 1, 2]],
+    ['a reset to 0', [100, 102, 0, 0, 2], [2, 0, 0, 2]],
+    ['a reset that passes the old total', [1, 2, 3, 0, 1, 2, 3, 4], [1, 1, 0, 1, 1, 1, 1]],
+    ['16 bits', [65_500, 65_530, 24, 54], [30, 30, 30]],
+    ['16 bits in large steps', [55_000, 60_000, 65_000, 4_464], [5_000, 5_000, 5_000]],
+    ['16 bits with a sign', [32_750, 32_760, -32_766, -32_756], [10, 10, 10]],
+    ['32 bits', [4_294_967_000, 4_294_967_200, 104], [200, 200]],
+    ['a rollover to exactly 0', [65_532, 65_534, 0, 2], [2, 2, 2]],
+    ['a decimal register', [99_998.1, 99_999.6, 1.1, 2.6], [1.5, 1.5, 1.5]],
+    ['16 bits in hundredths', [654.8, 655.2, 0.24], [0.4, 0.4]],
+    ['a calibrated register', [17_379, 17_383, 1_003], [4, 4], { scale: 0.25, offset: 1_000 }],
+    ['jitter', [100, 101, 100.9, 101, 102], [1, 0, 0, 1]],
+    ['jitter while idle', [100, 99.9, 100, 99.9, 100], [0, 0, 0, 0]],
+    ['an outage', [81_210, 81_212, 0, 0, 0, 81_250, 81_252], [2, 9.5, 9.5, 9.5, 9.5, 2]],
+    ['an outage with nothing else known', [81_212, 0, 81_250], [19, 19]],
+    ['an outage of a young meter', [10, 20, 30, 0, 0, 60], [10, 10, 10, 10, 10]],
+    ['two outages', [500, 501, 0, 503, 0, 505, 506], [1, 1, 1, 1, 1, 1]],
+    ['an outage at the start', [0, 0, 81_250, 81_252], [0, 0, 2]],
+    ['an outage that has not ended', [81_210, 81_212, 0, 0], [2, 0, 0]],
+    ['an outage that counts from 0', [900, 901, 0, 1, 2, 905], [1, 0, 1, 1, 2]],
+    ['an outage that ends a little lower', [900, 901, 0, 900.5, 902], [1, 0, 0, 1]],
+    ['one low value', [900, 901, 450, 903], [1, 1, 1]],
+    ['one high value', [900, 901, 950, 903, 904], [1, 1, 1, 1]],
+    ['an error code', [900, 901, 4_294_967_295, 4_294_967_295, 904], [1, 1, 1, 1]],
+    ['a negative error code', [900, 901, -1, -1, 904], [1, 1, 1, 1]],
+    ['a new meter with a lower total', [9_000, 9_001, 4_000, 4_001], [1, 0, 1]],
+    ['a new meter with a slightly lower total', [9_000, 9_001, 8_900, 8_901], [1, 0, 1]],
+    ['a new meter with a higher total', [1_200, 1_201, 50_000, 50_001], [1, 0, 1]],
+    ['a new meter after an outage', [1_200, 1_201, 0, 50_000, 50_001], [1, 0, 0, 1]],
+    ['a heater that leaves standby', [5, 5.001, 5.002, 16, 16.001], [0.001, 0.001, 10.998, 0.001]],
+    ['irrigation after idling', [0, 0, 500, 500, 1_000], [0, 500, 0, 500]],
+  ])('is right across %s', async (_, values, expected, options) => {
+    expect(await amounts(hourly(values), { ...options, every: '1h' })).toEqual(expected);
+  });
+
+  it('spreads a gap evenly, and marks periods that are estimated or partial', async () => {
+    const readings = [12, 24, 72, 78].map((hour): Reading => [START_MS + hour * HOUR_MS, 100 + hour]);
+    const days = await aggregates(summariesOf(readings), {});
+    expect(days.map(({ consumption, notes }) => [consumption, ...notes])).toEqual([
+      [12, 'partial'],
+      [24, 'estimated'],
+      [24, 'estimated'],
+      [6, 'partial'],
+    ]);
+  });
+
+  it('gives a range its share of an outage that spans it', async () => {
+    const range = { fromMs: START_MS + DAY_MS, toMs: START_MS + 2 * DAY_MS };
+    const readings = hourly(Array.from({ length: 200 }, (_, hour) => (hour > 5 && hour < 150 ? 0 : 81_212 + hour)));
+    expect(await amounts(readings, { range })).toEqual([24]);
+  });
+
+  it("gives a daily counter's last value of each day, also after a night offline or an equal day", async () => {
+    const hours = [
+      [0, 0],
+      [12, 5],
+      [23.9, 5],
+      [24.1, 0.1],
+      [30, 0.2],
+      [47.9, 0.2],
+      [48.1, 0],
+      [50, 0.2],
+      [60, 3],
+      [90, 7],
+    ];
+    const readings = hours.map(([hour = 0, value = 0]): Reading => [START_MS + hour * HOUR_MS, value]);
+    const dayStartMs = (timeMs: number): number => Math.floor(timeMs / DAY_MS) * DAY_MS;
+    expect(await amounts(readings, { dayStartMs })).toEqual([5, 0.2, 3, 7]);
+  });
+
+  const ZONES = ['UTC', 'Europe/Berlin', 'Asia/Kathmandu', 'America/Santiago', 'Australia/Lord_Howe', 'America/Havana'];
+
+  it.each(ZONES)(`matches a model meter with faults in %s (seed ${SEED})`, async (zone) => {
+    const random = seededRandom(SEED + ZONES.indexOf(zone));
+    const int = (max: number): number => Math.floor(random.next() * max);
+    const dateOf = new Intl.DateTimeFormat('sv', { timeZone: zone }).format;
+    const STEP_MS = HOUR_MS / 4;
+    for (let run = 0; run < 20; run++) {
+      const startMs = Date.parse(['2026-03-06', '2026-03-27', '2026-04-02', '2026-09-04', '2026-10-23'][run % 5]!);
+      const size = [2 ** 16, 2 ** 32, 1e6][int(3)]!;
+      const unit = [1, 10, 1_000][int(3)]!;
+      const fault = ['none', 'gap', 'outage', 'jitter', 'reset', 'new meter'][run % 6];
+      let register = fault === 'none' ? size - 1_000 - int(5_000) : 30_000 + int(10_000);
+      const readings: Reading[] = [];
+      const model = new Map<string, number>();
+      const [from, length] = [50 + int(200), 1 + int(150)];
+      // The rate is constant while the meter cannot be read, so that the model knows when it was consumed.
+      for (let at = 0, step = 0; at < 480; at++) {
+        const timeMs = startMs + at * STEP_MS;
+        const isFaulty = at >= from && at < from + length;
+        if (fault === 'reset' && at === from) register = 0;
+        if (at <= from || at > from + length) step = 10 + int(20);
+        if (at === from && (fault === 'new meter' || fault === 'jitter')) step = 0;
+        if (fault === 'new meter' && at === from) register = int(2) ? 5_000 + int(9_000) : 900_000;
+        if (at > 0) model.set(dateOf(timeMs - 1), (model.get(dateOf(timeMs - 1)) ?? 0) + step / unit);
+        register += at > 0 ? step : 0;
+        let shown = fault === 'none' ? register % size : register;
+        if (isFaulty && fault === 'outage') shown = 0;
+        if (isFaulty && fault === 'jitter') shown -= int(3);
+        if (!isFaulty || fault !== 'gap') readings.push([timeMs, shown / unit]);
+      }
+      const context = `run ${run}, ${fault}`;
+      const days = await aggregates(summariesOf(readings), { zone });
+      const expected = [...model].map(([date, amount]) => [date, Number(amount.toFixed(6))]);
+      expect(
+        days.map(({ fromMs, consumption }) => [dateOf(fromMs), consumption]),
+        context,
+      ).toEqual(expected);
+      // Hour rollups lose the order within the hour, and with it at most that hour's consumption.
+      const rolled = await amounts(readings, { zone }, HOUR_MS);
+      for (const [at, { consumption }] of days.entries())
+        expect(Math.abs((rolled[at] ?? 0) - consumption) * unit, context).toBeLessThan(4 * 30);
+    }
+  });
+});
+
+describe('periods', () => {
+  it.each([
+    ['1d', 'Europe/Berlin', '2026-03-29T12:00Z', '2026-03-29T00:00+01:00', 23],
+    ['1d', 'Europe/Berlin', '2026-10-25T12:00Z', '2026-10-25T00:00+02:00', 25],
+    ['1d', 'America/Santiago', '2026-09-06T12:00Z', '2026-09-06T01:00-03:00', 23],
+    ['1d', 'America/Havana', '2026-11-01T00:30-05:00', '2026-11-01T00:00-04:00', 25],
+    ['1h', 'Europe/Berlin', '2026-10-25T02:30+01:00', '2026-10-25T02:00+01:00', 1],
+    ['1h', 'Asia/Kolkata', '2026-01-01T00:10Z', '2026-01-01T05:00+05:30', 1],
+    ['1h', 'Australia/Lord_Howe', '2026-10-04T02:40+11:00', '2026-10-04T02:30+11:00', 0.5],
+    ['6h', 'Europe/Berlin', '2026-03-29T05:00+02:00', '2026-03-29T00:00+01:00', 5],
+    ['1w', 'America/New_York', '2026-03-08T23:00-04:00', '2026-03-02T00:00-05:00', 167],
+    ['1mo', 'Pacific/Auckland', '2026-01-31T11:00Z', '2026-02-01T00:00+13:00', 28 * 24],
+    ['year', 'UTC', '2028-12-31T23:59Z', '2028-01-01T00:00Z', 366 * 24],
+  ])('of %s in %s at %s', (every, zone, time, start, hours) => {
+    const fromMs = Date.parse(start);
+    expect(periodsOf(every, zone).at(Date.parse(time))).toEqual({ fromMs, toMs: fromMs + hours * HOUR_MS });
+  });
+
+  it.each(['', '0h', '7m', '36h', '1M', 'often', '5', 'constructor'])('refuses %j', (every) => {
+    expect(() => periodsOf(every, 'UTC')).toThrow(/--every .* must be/);
+  });
+});

@@ -1,0 +1,78 @@
+import { Readable } from 'node:stream';
+import { parse } from 'csv-parse/sync';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { csvEncoder, type ExportRow, ndjsonEncoder, readEvents } from '../../../core/history/index.ts';
+import { csvCell } from '../../../core/history/text-formats.ts';
+import { collect } from './collect.ts';
+
+const csvOf = (rows: (string | number)[][]): string => rows.map((row) => `${row.map(csvCell).join()}\r\n`).join('');
+
+describe('the CSV file', () => {
+  it.each([
+    '=1+1',
+    '+1',
+    '-2+3',
+    '-18',
+    '@SUM(A1)',
+    ' =1',
+    '\t=1',
+    '\r=1',
+    '\u0000=1',
+    '＝1',
+    '=HYPERLINK("http://x","y")',
+  ])('marks the text %j as text', (text) => {
+    const [[cell]] = parse(csvOf([[text]])) as [[string]];
+    expect(cell[0]).toBe("'");
+    expect(cell.replaceAll("'", '')).toBe(text);
+  });
+
+  it('keeps numbers and ordinary text as they are', () => {
+    expect(csvOf([[-18.5, 0, -1e-7, 'freezer-1', '°C', 'a "b", c']])).toBe(
+      '-18.5,0,-1e-7,freezer-1,°C,"a ""b"", c"\r\n',
+    );
+  });
+
+  it('keeps its columns and starts no formula, also when split at semicolons or tabs', () => {
+    const text = fc.string({ unit: fc.constantFrom(...'=+-@;,"\t\r\n a1') });
+    const property = fc.property(text, text, (first, second) => {
+      const csv = csvOf([[first, second, 1]]);
+      const rows = parse(csv, { record_delimiter: '\r\n' }) as string[][];
+      expect(rows.map((row) => row.map((cell) => cell.replaceAll("'", '')))).toEqual([[first, second, '1']]);
+      for (const cell of [...rows[0]!, ...csv.split(/[;\t\r\n]/)]) expect(cell).not.toMatch(/^[\s"]*[=+\-@]/);
+    });
+    fc.assert(property, { seed: 30, numRuns: 500 });
+  });
+});
+
+it('tells apart the hour that daylight saving repeats', () => {
+  const start = { type: 'start', timeZone: 'America/St_Johns', devices: 1 } as const;
+  const rows = ['03:45:00.007', '04:45:00.000'].map(
+    (time): ExportRow => [Date.parse(`2026-11-01T${time}Z`), 'a', 't', -1, '°C'],
+  );
+  expect(csvEncoder(start).head + csvEncoder(start).rows(rows)).toBe(`time,device,metric,value,unit,time_utc
+2026-11-01 01:15:00,a,t,-1,°C,2026-11-01T03:45:00.007Z
+2026-11-01 01:15:00,a,t,-1,°C,2026-11-01T04:45:00.000Z
+`);
+  const objects = ndjsonEncoder(start)
+    .rows(rows)
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  expect(objects.map(({ time }) => time)).toEqual(['2026-11-01T01:15:00.007-02:30', '2026-11-01T01:15:00.000-03:30']);
+  expect(objects[0]).toMatchObject({ ts: rows[0]?.[0], device: 'a', metric: 't', value: -1, unit: '°C' });
+});
+
+it('reads events across any chunks, and takes a response that is cut short for an error', async () => {
+  const events = [
+    { type: 'rows', done: 0, rows: [[1, 'a', 't', 2, '°C']] },
+    { type: 'end', warnings: [] },
+  ];
+  const bytes = Buffer.from(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+  const read = (...chunks: Buffer[]) =>
+    collect(readEvents(new Response(Readable.toWeb(Readable.from(chunks)) as ReadableStream)));
+  for (let at = 0; at < bytes.length; at++) {
+    expect(await read(bytes.subarray(0, at), bytes.subarray(at))).toEqual(events);
+    expect((await read(bytes.subarray(0, at))).at(-1)).toMatchObject({ type: 'error', code: 'UNREACHABLE' });
+  }
+});
