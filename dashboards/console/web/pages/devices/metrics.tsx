@@ -5,6 +5,7 @@ import { Card, FormDialog, Loaded, Table, TextField, Time } from '../../componen
 import { count } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
+import { FormulaDialog } from './formula.tsx';
 
 const REFRESH_MS = 5_000;
 const PAGE_SIZE = 25;
@@ -16,6 +17,7 @@ const FIELDS = [
   ['max', 'Maximum', undefined],
   ['unit', 'Unit', undefined],
 ] as const;
+const ACTIONS = ['Adjust', 'Edit', 'Remove'] as const;
 type Option = (typeof FIELDS)[number][0];
 
 export function MetricsCard({ route, name, onSaved }: { route: string; name: string; onSaved: () => void }) {
@@ -25,17 +27,30 @@ export function MetricsCard({ route, name, onSaved }: { route: string; name: str
       throw error;
     });
   const metrics = useResource(route, load, REFRESH_MS);
-  const [editing, setEditing] = useState<MetricView>();
+  const [open, setOpen] = useState<{ action: (typeof ACTIONS)[number]; view?: MetricView }>();
   const [warnings, setWarnings] = useState<string[]>([]);
   const isOperator = useIsOperator();
-  const saved = (changed: MetricChanged): void => {
-    setWarnings(changed.warnings);
+  const saved = (changed: MetricChanged, ...summary: string[]): void => {
+    setWarnings([...summary, ...changed.warnings]);
     metrics.reload();
     onSaved();
   };
+  const dialog = { route, onSaved: saved, onClose: () => setOpen(undefined) };
+  const remove = async (): Promise<void> =>
+    saved(await gateway(`${route}/metrics/remove`, { body: { metric: open?.view?.metric } }));
   if (metrics.data?.length === 0) return null;
   return (
-    <Card title="Metrics" id="metrics">
+    <Card
+      title="Metrics"
+      id="metrics"
+      actions={
+        isOperator && (
+          <button type="button" class="quiet" onClick={() => setOpen({ action: 'Edit' })}>
+            Add a formula
+          </button>
+        )
+      }
+    >
       {warnings.length > 0 && (
         <p class="card-body" role="status">
           {warnings.join(' ')}
@@ -50,7 +65,11 @@ export function MetricsCard({ route, name, onSaved }: { route: string; name: str
             pageSize={PAGE_SIZE}
             columns={[
               { label: 'Metric', cell: ({ metric }) => metric },
-              { label: 'Value', cell: ({ value, unit = '' }) => (value === null ? 'unavailable' : `${value} ${unit}`) },
+              {
+                label: 'Value',
+                cell: ({ value, unit = '', problem }) =>
+                  (value === null ? 'unavailable' : `${value} ${unit}`) + (problem ? ` (${problem})` : ''),
+              },
               { label: 'Raw value', cell: ({ raw }) => String(raw ?? '–') },
               { label: 'Settings', class: 'wide', cell: (view) => settingsText(view) || '–' },
               {
@@ -61,22 +80,36 @@ export function MetricsCard({ route, name, onSaved }: { route: string; name: str
               isOperator && {
                 label: 'Actions',
                 class: 'row-actions',
-                cell: (view) => (
-                  <button
-                    type="button"
-                    class="quiet"
-                    aria-label={`Adjust ${view.metric}`}
-                    onClick={() => setEditing(view)}
-                  >
-                    Adjust
-                  </button>
-                ),
+                cell: (view) =>
+                  ACTIONS.slice(0, view.settings.formula === undefined ? 1 : undefined).map((action) => (
+                    <button
+                      key={action}
+                      type="button"
+                      class="quiet"
+                      aria-label={`${action} ${view.metric}`}
+                      onClick={() => setOpen({ action, view })}
+                    >
+                      {action}
+                    </button>
+                  )),
               },
             ]}
           />
         )}
       </Loaded>
-      {editing && <AdjustDialog route={route} view={editing} onSaved={saved} onClose={() => setEditing(undefined)} />}
+      {open?.action === 'Adjust' && open.view && <AdjustDialog {...dialog} view={open.view} />}
+      {open?.action === 'Edit' && <FormulaDialog {...dialog} device={name} view={open.view} />}
+      {open?.action === 'Remove' && (
+        <FormDialog
+          title={`Remove ${open.view?.metric}`}
+          submitLabel="Remove"
+          isDanger
+          onSubmit={remove}
+          onClose={dialog.onClose}
+        >
+          <p>The metric is no longer computed. Its stored values stay.</p>
+        </FormDialog>
+      )}
     </Card>
   );
 }
@@ -97,7 +130,7 @@ function AdjustDialog(props: {
   const [edited, setEdited] = useState<Partial<Record<Option, string>>>({});
   const isShown = (option: Option): boolean => {
     if (option === 'label' || settings[option] !== undefined) return true;
-    return typeof (value ?? 0) === 'number' && (option === 'unit' ? unit : settings.formula) === undefined;
+    return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
   };
   const save = async (): Promise<void> => {
     // Sends only the edited options, so that a concurrent change to another one is kept.
