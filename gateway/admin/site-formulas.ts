@@ -123,8 +123,8 @@ export class SiteFormulas {
         metrics.view(deviceOf(input), input.metric);
       } catch (cause) {
         if (!(cause instanceof LatticeError) || !/\S-\S/.test(expression.text)) throw cause;
-        const remedy = 'Put spaces around a minus, and backquotes around a metric name with a hyphen.';
-        throw new LatticeError(cause.code, cause.message, { remedy: `${cause.remedy} ${remedy}` });
+        const hint = 'Put spaces around a minus, and backquotes around a metric name with a hyphen.';
+        throw new LatticeError(cause.code, `${cause.message} ${hint}`);
       }
     }
     if (isText(expression.root)) refuse('A formula must give a number; a condition gives 1 or 0.');

@@ -53,7 +53,9 @@ export class FormulaTasks {
       if (virtual.length === 0 || !key.startsWith(`${site}/`)) continue;
       this.#timer.arm();
       const device = key.slice(site.length + 1);
-      if (owns(shardOf(site, device))) this.#publish(device, virtual, before.get(device));
+      // Waits until a change applies, or the earlier formula would take the result for the device's own value.
+      const isPending = state.settings.at(key, clock.wallMs())?.untilMs !== Number.POSITIVE_INFINITY;
+      if (!isPending && owns(shardOf(site, device))) this.#publish(device, virtual, before.get(device));
     }
     for (const formula of state.formulas.removed) {
       this.#timer.arm();

@@ -244,6 +244,41 @@ describe('metric settings', () => {
     expect(await audited('metric.set')).toMatchObject([{ offset: -0.7 }, { min: -50, by: 'ada' }]);
     expect((await cli('metric', 'clear', 'cold-room', 'temperature', '--min')).settings).toEqual({ offset: -0.7 });
   });
+
+  it('compute metrics, also for a virtual device, and are audited', async () => {
+    const client = await connect(mesh.endpoints);
+    const publish = (device: string, values: object) =>
+      client.publishAsync(`mesh/v1/home/${device}/state`, JSON.stringify(values), { qos: 1 });
+    const views = async () => (await bob.send('GET', '/api/gateway/device-metrics?device=yard')).body;
+    await publish('polytunnel', { temperature: 25, humidity: 10 });
+    await publish('yard', { temperature: 5 });
+    await expect.poll(views, POLL).toMatchObject([{ value: 5 }]);
+    const added = await cli(
+      'metric',
+      'add',
+      'polytunnel',
+      'dew',
+      '--formula',
+      'round(dew_point(temperature, humidity), 1)',
+    );
+    expect(added).toMatchObject({ value: -8.8, unit: '°C' });
+    const gain = { metric: 'gain', formula: 'temperature@polytunnel - temperature@yard' };
+    expect((await bob.send('POST', `${DEVICES}/garden/metrics/add`, gain)).status).toBe(403);
+    expect((await ada.send('POST', `${DEVICES}/garden/metrics/add`, gain)).body).toMatchObject({ value: 20 });
+    await publish('polytunnel', { temperature: 50, humidity: 90 });
+    const stored = (metric: string) => async () =>
+      (await queryStore(mesh.endpoints, `SELECT last("${metric}") FROM "reading"`))[0]?.values[0]?.[1];
+    await expect.poll(stored('dew'), POLL).toBe(47.9);
+    await expect.poll(stored('gain'), POLL).toBe(45);
+    await cli('metric', 'remove', 'polytunnel', 'dew');
+    expect(await cli('metric', 'list', 'polytunnel')).toMatchObject([
+      { metric: 'humidity' },
+      { metric: 'temperature' },
+    ]);
+    await ada.send('POST', `${DEVICES}/garden/metrics/remove`, { metric: 'gain' });
+    expect(await audited('metric.add')).toMatchObject([{ metric: 'dew' }, { ...gain, by: 'ada' }]);
+    expect(await audited('metric.remove')).toHaveLength(2);
+  });
 });
 
 describe('imported history', () => {

@@ -187,6 +187,7 @@ describe('a formula', () => {
       ['in', 'x', 'temprature + 1', /Did you mean temperature\?/],
       ['in', 'x', 'temperature@outt', /Did you mean out\?/],
       ['inn', 'x', 'temperature', /Did you mean in\?/],
+      ['in', 'x', 'temperature@out-5', /spaces around a minus/],
       ['inn', 'x', '1', /must read other devices/],
       ['in', 'x', '1 +', /\^/],
       ['in', 'x', 'a > 1 ? "hot" : 0', /must give a number/],
@@ -230,4 +231,13 @@ test('a virtual device reports when an input does, and once when it loses one', 
   expect(await tick()).toEqual([]);
   send('plug-2', { power: 0 });
   expect(await tick()).toEqual([{ total: 160, kw: 0.16 }]);
+});
+
+test('a virtual device publishes a new formula only once it applies', async () => {
+  const { add, tick, state } = await site();
+  await add('house', 'a', 'temperature@out');
+  await add('house', 'b', 'a + 1');
+  await state.settings.change([['home/house', 'b', { formula: 'temperature@out * 5', virtual: true }]]);
+  expect(await tick(0)).toEqual([]);
+  expect(await tick()).toEqual([{ a: 5, b: 25 }]);
 });
