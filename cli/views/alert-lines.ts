@@ -1,4 +1,5 @@
-import { count } from '../../core/command/output.ts';
+import { count, duration } from '../../core/command/output.ts';
+import type { HeartbeatView } from '../../core/protocol/heartbeat.ts';
 import type { AlertDeliveries, GatewayStatus } from '../../core/protocol/index.ts';
 
 export function deliveryLines({ delivered, queued, retried, failed, dropped, lastError }: AlertDeliveries): string[] {
@@ -14,6 +15,20 @@ export function deliveryLines({ delivered, queued, retried, failed, dropped, las
   ];
 }
 
+export function heartbeatText({
+  host,
+  intervalMs,
+  calls,
+  failures,
+  lastCallMs,
+  failure,
+  paused,
+}: HeartbeatView): string {
+  const state = failure ? `FAILING: ${failure}` : paused ? `paused: ${paused}` : 'ok';
+  const last = lastCallMs === undefined ? '' : `, the last at ${new Date(lastCallMs).toISOString().slice(0, 19)}Z`;
+  return `Heartbeat to ${host} every ${duration(intervalMs)}: ${state}. ${count(failures)} failed, ${count(calls)} succeeded${last}`;
+}
+
 /** For `lattice status`; nothing on a site without rules. */
 export function alertLines(gateways: readonly Pick<GatewayStatus, 'id' | 'alerts'>[]): string[] {
   const site = gateways.find(({ alerts }) => alerts !== undefined)?.alerts;
@@ -25,8 +40,16 @@ export function alertLines(gateways: readonly Pick<GatewayStatus, 'id' | 'alerts
         ]
       : [],
   );
+  const alone = gateways.flatMap(({ id, alerts }) =>
+    alerts?.alone ? [`${id} notifies on its own. ${alerts.alone}`] : [],
+  );
   return [
     `Alerts   ${count(site.firing)} firing, ${count(site.pending)} pending; ${count(site.rules)} ${site.rules === 1 ? 'rule' : 'rules'}`,
-    ...[...deliveryLines(site.deliveries), ...backlogs].map((line) => `         ${line}`),
+    ...[
+      ...deliveryLines(site.deliveries),
+      ...(site.heartbeat ? [heartbeatText(site.heartbeat)] : []),
+      ...alone,
+      ...backlogs,
+    ].map((line) => `         ${line}`),
   ];
 }

@@ -1,9 +1,11 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import * as rules from '../protocol/alert-rules.ts';
+import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/heartbeat.ts';
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
 const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
+const heartbeat = z.object({ heartbeat: heartbeatSchema.optional() });
 
 export const ALERTS = {
   view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
@@ -41,6 +43,23 @@ export const ALERTS = {
   test: operation('POST /alerts/rules/:name/test', 'Send a test notification.', {
     ...ofRule,
     audit: 'alert.test',
+    response: rules.alertTestResultSchema,
+  }),
+  heartbeat: operation('GET /alerts/heartbeat', 'The heartbeat and its calls.', { console: true, response: heartbeat }),
+  setHeartbeat: operation('POST /alerts/heartbeat', 'Set the heartbeat URL.', {
+    ...change,
+    audit: 'alert.heartbeat.set',
+    body: heartbeatRequestSchema,
+    response: heartbeat,
+  }),
+  removeHeartbeat: operation('DELETE /alerts/heartbeat', 'Remove the heartbeat URL.', {
+    ...change,
+    audit: 'alert.heartbeat.remove',
+    response: z.object({}),
+  }),
+  testHeartbeat: operation('POST /alerts/heartbeat/test', 'Call the heartbeat URL once.', {
+    ...change,
+    audit: 'alert.heartbeat.test',
     response: rules.alertTestResultSchema,
   }),
   history: operation('GET /alerts/history', 'Recent firings and recoveries, newest first.', {

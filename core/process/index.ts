@@ -1,4 +1,5 @@
 export { type ChildMessage, hostService, listenError, type Service } from './host.ts';
+export { lastNtpSyncMs } from './ntp-status.ts';
 export {
   BROKER_SEMI_SPACE_MIB,
   GATEWAY_SEMI_SPACE_MIB,

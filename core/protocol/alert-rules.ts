@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { serviceOf, WEBHOOK_FORMATS } from '../webhooks/index.ts';
 import { deviceLabelSchema } from './device-labels.ts';
+import { heartbeatSchema } from './heartbeat.ts';
 
 const DAY_MS = 86_400_000;
 export const ALERT_RULES_MAX = 2_000;
@@ -225,6 +226,7 @@ export const alertsStatusSchema = z.object({
   /** For this gateway: state changes waiting for a quorum, and those discarded at a limit since startup. */
   unsent: z.number(),
   discarded: z.number(),
+  heartbeat: heartbeatSchema.optional(),
   /** Why this gateway notifies on its own. */
   alone: z.string().optional(),
 });

@@ -44,6 +44,9 @@ export class Directory {
 
   async #run(onAttempt: () => void): Promise<void> {
     const { group, clock, signal } = this.#options;
+    // Starts with this gateway's own copy, so that rules for a location also work after a start without a quorum.
+    const stale = await group.range({ prefix: LABELS_PREFIX }, { consistency: 'serializable', signal }).catch(() => {});
+    for (const { key, value } of stale?.keyValues ?? []) this.#set(key.slice(LABELS_PREFIX.length), labelIn(value));
     while (!signal.aborted) {
       try {
         const { revision } = await group.range({ key: LABELS_PREFIX }, { signal });

@@ -24,7 +24,9 @@ import {
 import { Directory, type DirectoryOptions } from './directory.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Evaluator, type NewEvent } from './evaluator.ts';
+import { Excursions } from './excursions.ts';
 import { Fallback, type FallbackOptions } from './fallback.ts';
+import { Heartbeat, type HeartbeatOptions } from './heartbeat.ts';
 import { InboxWriter } from './inbox-writer.ts';
 import { Mirror } from './mirror.ts';
 import type { Head } from './records.ts';
@@ -46,6 +48,10 @@ const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
 export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'>, Pick<FallbackOptions, 'disk'> {
   site: string;
   gateway: string;
+  timeZone?: string | undefined;
+  storage: HeartbeatOptions['storage'];
+  /** Runs from the start, and is awaited at the stop. */
+  alongside?: (engine: Engine) => Promise<void>;
   keys: SiteKeyRing;
   agreement: Pick<Consensus, 'coordinator' | 'onLeadership' | 'onMembers'> & {
     transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
@@ -71,6 +77,8 @@ export class Engine {
   readonly mirror: Mirror;
   readonly directory: Directory;
   readonly watcher: Watcher;
+  readonly excursions: Excursions;
+  readonly heartbeat: Heartbeat;
   readonly reports: Reports;
   readonly targets: Targets;
   gateways: readonly string[];
@@ -126,6 +134,16 @@ export class Engine {
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
     this.directory = directory;
     this.watcher = new Watcher({ site, mirror, writer: this.#writer, detector, directory, hasOldPeer });
+    this.excursions = new Excursions({
+      site,
+      timeZone: options.timeZone,
+      mirror,
+      directory,
+      announce: (event) => this.announce(event),
+      onBusy: () => this.#wake(),
+      nowMs: () => clock.wallMs(),
+    });
+    this.heartbeat = new Heartbeat({ ...options, mirror, peers: () => this.peers() });
     this.reports = new Reports(agreement.transport, clock);
     this.#evaluator = new Evaluator({
       site,
@@ -153,7 +171,7 @@ export class Engine {
   get isActing(): boolean {
     if (!this.isAlone) return this.#isLeader;
     const own = this.#options.gateway;
-    return !this.#peers().some(({ gateway, role }) => role === 'leader' || (role === 'alone' && gateway < own));
+    return !this.peers().some(({ gateway, role }) => role === 'leader' || (role === 'alone' && gateway < own));
   }
 
   /** Keeps `isAlone` and `isActing` current while `isNeeded` holds, even without alert rules. It is asked when a key changes. */
@@ -171,7 +189,7 @@ export class Engine {
 
   start(): void {
     const { agreement, clock, trust } = this.#options;
-    const { signal } = this;
+    const { signal, excursions, heartbeat } = this;
     this.#startedMs = clock.monotonicMs();
     this.#warmMs = this.#startedMs + WARM_UP_MS;
     this.#stops = [
@@ -188,7 +206,7 @@ export class Engine {
     ];
     const isInUse = (): boolean => this.#isInUse();
     const hasUnsent = (): boolean => this.#writer.unsent > 0;
-    const needsProbe = (): boolean => isInUse() || this.#users.some((isNeeded) => isNeeded());
+    const needsProbe = (): boolean => isInUse() || this.heartbeat.isSet || this.#users.some((isNeeded) => isNeeded());
     const canAnnounce = (): boolean => this.#announced.length > 0 && this.mirror.revision > 0;
     const canLead = (): boolean => this.#isReporting && isInUse();
     // Sends status reports to peers even without rules, since a peer needs one as soon as it sees the first rule.
@@ -211,6 +229,17 @@ export class Engine {
       this.#every(INTERVAL_MS.report, needsReport, () => this.#report()),
       this.#every(INTERVAL_MS.round, canLead, () => this.#lead()),
       this.#every(INTERVAL_MS.round, canAnnounce, () => this.#commitAnnounced()),
+      this.#every(
+        INTERVAL_MS.report,
+        () => excursions.isBusy,
+        async () => excursions.tick(),
+      ),
+      this.#every(
+        INTERVAL_MS.report,
+        () => heartbeat.isSet,
+        () => heartbeat.tick(signal),
+      ),
+      this.#options.alongside?.(this) ?? Promise.resolve(),
     ];
   }
 
@@ -233,10 +262,12 @@ export class Engine {
     await this.#fallback.save();
   }
 
-  /** Undefined while the site has never had a rule. */
+  /** Undefined while the site has never had a rule, and has no heartbeat. */
   status(): AlertsStatus | undefined {
     const { mirror } = this;
-    if (mirror.rules.size === 0 && mirror.head.sequence === 0) return undefined;
+    const heartbeat = this.heartbeat.view();
+    if (mirror.rules.size + mirror.head.delivered + mirror.head.retried === 0 && heartbeat === undefined)
+      return undefined;
     const active = activeAlerts(mirror, this.#options.clock.wallMs());
     const firing = active.filter(({ state }) => state === 'firing').length;
     return {
@@ -245,7 +276,13 @@ export class Engine {
       firing,
       deliveries: deliveriesOf(mirror),
       unsent: this.#writer.unsent + this.#announced.length,
-      discarded: this.#writer.discarded + this.watcher.untracked + this.#evaluator.untracked + this.#unannounced,
+      discarded:
+        this.#writer.discarded +
+        this.watcher.untracked +
+        this.#evaluator.untracked +
+        this.#unannounced +
+        this.excursions.discarded,
+      ...(heartbeat && { heartbeat }),
       ...(this.isAlone && { alone: this.cause() }),
     };
   }
@@ -261,7 +298,8 @@ export class Engine {
     return `${gateway} cannot write to the KV store (${this.#fallback.failure?.reason ?? 'starting'})`;
   }
 
-  #peers(): Report[] {
+  /** The reports of the other gateways that are reachable. */
+  peers(): Report[] {
     return this.reports.fresh().filter(({ gateway }) => gateway !== this.#options.gateway);
   }
 
@@ -269,7 +307,7 @@ export class Engine {
     if (!this.isAlone) return true;
     if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
     const shard = shardOf(this.#options.site, subjectOf(device).device);
-    return !this.#peers().some(({ currentShards }) => currentShards.includes(shard));
+    return !this.peers().some(({ currentShards }) => currentShards.includes(shard));
   }
 
   #renewTenure(): void {
@@ -280,7 +318,10 @@ export class Engine {
 
   async #commitAnnounced(): Promise<void> {
     const events = this.#announced.slice(0, ANNOUNCED.perCommit);
-    const enqueue = (head: Head): Operation[] => events.flatMap((event) => this.#evaluator.enqueue(event, head));
+    // A site without rules gets no `alert` measurement.
+    const stores = this.mirror.rules.size === 0 ? 0 : undefined;
+    const enqueue = (head: Head): Operation[] =>
+      events.flatMap((event) => this.#evaluator.enqueue(event, head, stores));
     await this.#committer.commit(enqueue, this.signal);
     this.#announced.splice(0, events.length);
   }
@@ -345,7 +386,14 @@ export class Engine {
     this.#isCaughtUp = own.currentShards.length > 0;
     const currentShards = this.mirror.revision > 0 ? own.currentShards : [];
     const role = this.isAlone ? 'alone' : this.#isLeader ? 'leader' : 'follower';
-    return { ...own, currentShards, role, gateway: this.#options.gateway, lagging: [...this.watcher.lagging] };
+    return {
+      ...own,
+      currentShards,
+      role,
+      heartbeat: this.heartbeat.isSet ? this.heartbeat.own : undefined,
+      gateway: this.#options.gateway,
+      lagging: [...this.watcher.lagging],
+    };
   }
 
   async #lead(): Promise<void> {
@@ -365,7 +413,7 @@ export class Engine {
 
   #awaitsMerge(): boolean {
     const nowMs = this.#options.clock.monotonicMs();
-    const peers = this.#peers();
+    const peers = this.peers();
     const isStarting = nowMs - this.#startedMs < MERGE_WAIT_MS && peers.length < this.gateways.length - 1;
     const isExpected = !this.isAlone && (isStarting || peers.some(({ role }) => role === 'alone'));
     this.#mergeWaitMs = isExpected ? (this.#mergeWaitMs ?? nowMs) : undefined;

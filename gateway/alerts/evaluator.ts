@@ -146,8 +146,8 @@ export class Evaluator {
   }
 
   /** The write that adds an event to the history and the delivery queue; none if the history has it already. */
-  enqueue(event: NewEvent, head: Head): Operation[] {
-    const { mirror, stores, nowMs } = this.#options;
+  enqueue(event: NewEvent, head: Head, stores = this.#options.stores): Operation[] {
+    const { mirror, nowMs } = this.#options;
     if (mirror.eventWithId(event.notification.id) !== undefined) return [];
     const sequence = ++head.sequence;
     const copies = Array.from({ length: event.isReminder ? 0 : stores }, (_, at): Target => `store/${at}`);

@@ -53,10 +53,14 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   }
 
   async start(signal: AbortSignal): Promise<void> {
-    const saved = await this.#options.disk.load();
+    const { disk, mirror } = this.#options;
+    const saved = await disk.load();
     this.#savedText = saved && JSON.stringify(saved);
+    // The saved rules serve for the backlog that arrives before the KV store answers. They do not count as loaded.
+    mirror.load(saved?.records ?? [], 0);
+    this.#options.onChange();
     if (saved?.base === undefined) this.#follow(signal);
-    else this.#detach();
+    else this.#detach(saved.base);
   }
 
   readonly transaction: Coordinator['transaction'] = async (transaction, options) => {
@@ -117,13 +121,12 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     void this.#options.mirror.run(AbortSignal.any([signal, this.#following.signal]), () => this.#changed());
   }
 
-  #detach(): void {
+  #detach(base?: KeyValue[]): void {
     const { mirror, log } = this.#options;
-    const saved = mirror.revision === 0 ? (JSON.parse(this.#savedText ?? '{}') as Partial<SavedAlerts>) : undefined;
     this.#following.abort();
-    if (saved !== undefined) mirror.load(saved.records ?? [], 1);
+    mirror.revision ||= 1;
     this.#base = new Mirror(this.#options);
-    this.#base.load(saved?.base ?? mirror.essentials(), 1);
+    this.#base.load(base ?? mirror.essentials(), 1);
     if (mirror.rules.size > 0) log.warn('the KV store is unavailable; this gateway sends alerts on its own');
     this.#switchTo('alone');
   }

@@ -54,7 +54,7 @@ export class Mirror {
   async read(signal: AbortSignal): Promise<number> {
     const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, { signal });
     signal.throwIfAborted();
-    this.load(keyValues, revision);
+    this.load(keyValues, Math.max(1, revision));
     return revision;
   }
 
@@ -130,7 +130,7 @@ export class Mirror {
     [this.head, this.headRevision] = [NO_HEAD, 0];
     this.rulesVersion++;
     for (const each of keyValues.toSorted((a, b) => a.createRevision - b.createRevision)) this.#apply(each.key, each);
-    this.revision = Math.max(1, revision);
+    this.revision = revision;
   }
 
   #apply(key: string, stored: KeyValue | undefined): void {

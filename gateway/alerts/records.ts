@@ -6,6 +6,7 @@ import { type Alert, type Alerts, type Observation, type Rule, storedWhen } from
 
 export const PREFIX = 'lattice/alerts/v1/';
 export const HEAD_KEY = `${PREFIX}head`;
+export const HEARTBEAT_KEY = `${PREFIX}heartbeat`;
 /** A rule's alerts are spread over this many KV values, so that each fits the size limit and all fit in one transaction. */
 const BUCKETS = 16;
 

@@ -11,7 +11,7 @@ import {
 } from '../../core/protocol/alert-rules.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
-import type { Coordinator } from '../cluster/coordination/index.ts';
+import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
 import {
   isAboutDevices,
@@ -190,6 +190,13 @@ export class RuleBook {
     } catch (error) {
       throw new LatticeError('ALERT_RULE_INVALID', `The rule cannot be edited: ${messageOf(error)}.`);
     }
+  }
+
+  /** Commits writes outside the rules together with their audit log entry. */
+  async commit(act: Act, operations: Operation[]): Promise<void> {
+    const { group, mirror, author, clock } = this.#options;
+    const result = await auditedTransaction({ group, clock, author }, act, { compare: [], operations });
+    if (result.succeeded && operations.length > 0) await mirror.reach(result.revision);
   }
 
   async #change<T extends RuleRecord | undefined>(

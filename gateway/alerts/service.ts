@@ -1,4 +1,6 @@
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { ALERTS } from '../../core/operations/alerts.ts';
+import type { HeartbeatRequest, HeartbeatView } from '../../core/protocol/heartbeat.ts';
 import type {
   AlertEvent,
   AlertNotification,
@@ -12,7 +14,7 @@ import type { AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { clarifiedWhen, type RuleRecord, ruleOf, writtenWhen } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine.ts';
-import { targetsOf } from './records.ts';
+import { HEARTBEAT_KEY, put, targetsOf } from './records.ts';
 import { RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { activeAlerts, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { type WarningSources, warningsOf } from './warnings.ts';
@@ -111,6 +113,41 @@ export class AlertService {
       );
     });
     return { results: await Promise.all(results) };
+  }
+
+  async heartbeat(): Promise<{ heartbeat: HeartbeatView | undefined }> {
+    await this.#loaded();
+    return { heartbeat: this.engine.heartbeat.view() };
+  }
+
+  async setHeartbeat(request: HeartbeatRequest, by: string): ReturnType<AlertService['heartbeat']> {
+    const setting = this.engine.heartbeat.settingOf(request);
+    const { secret: _secret, ...shown } = setting;
+    await this.#book.commit({ act: ALERTS.setHeartbeat.audit, details: { ...shown, by } }, [
+      put(HEARTBEAT_KEY, setting),
+    ]);
+    return this.heartbeat();
+  }
+
+  /** Throws ALERT_RULE_UNKNOWN if there is no heartbeat, as does `testHeartbeat`. */
+  async removeHeartbeat(by: string): Promise<void> {
+    const details = { host: await this.#heartbeatHost(), by };
+    await this.#book.commit({ act: ALERTS.removeHeartbeat.audit, details }, [
+      { op: 'delete', range: { key: HEARTBEAT_KEY } },
+    ]);
+  }
+
+  async testHeartbeat(by: string): Promise<AlertTestResult> {
+    const destination = await this.#heartbeatHost();
+    await this.#book.commit({ act: ALERTS.testHeartbeat.audit, details: { host: destination, by } }, []);
+    const reason = await this.engine.heartbeat.call(this.engine.signal).then(() => undefined, messageOf);
+    return { results: [{ destination, ok: reason === undefined, reason }] };
+  }
+
+  async #heartbeatHost(): Promise<string> {
+    const { heartbeat } = await this.heartbeat();
+    if (heartbeat === undefined) throw new LatticeError('ALERT_RULE_UNKNOWN', 'No heartbeat URL is set.');
+    return heartbeat.host;
   }
 
   /** Checks a new or changed rule against the devices' latest values. */

@@ -19,6 +19,10 @@ export function alertRoutes(app: FastifyInstance, alerts: AlertService | undefin
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
   route(ALERTS.silence, ({ params, body, user }) => service().silence(params.name, body, user));
   route(ALERTS.unsilence, ({ params, user }) => service().unsilence(params.name, user));
+  route(ALERTS.heartbeat, () => service().heartbeat());
+  route(ALERTS.setHeartbeat, ({ body, user }) => service().setHeartbeat(body, user));
+  route(ALERTS.removeHeartbeat, ({ user }) => service().removeHeartbeat(user));
+  route(ALERTS.testHeartbeat, ({ user }) => service().testHeartbeat(user));
   route(ALERTS.test, ({ params, user }) => service().test(params.name, user));
 }
 

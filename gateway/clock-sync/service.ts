@@ -57,6 +57,8 @@ const NO_ADDRESS = { host: '127.0.0.1', port: 0 };
  * saved state.
  */
 export class ClockService {
+  /** The last time that the previous run saved. */
+  savedMs: number | undefined;
   readonly #options: ClockServiceOptions;
   readonly #boot = randomToken();
   readonly #path: string;
@@ -104,6 +106,7 @@ export class ClockService {
   async start(): Promise<void> {
     const { clock } = this.#options;
     const saved = await readSavedClock(this.#path);
+    this.savedMs = saved?.lastMs;
     this.#node = this.#newNode(saved);
     this.#system.start();
     await this.#probes.start(this.#options.gateways.length === 1);

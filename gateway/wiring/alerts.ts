@@ -1,13 +1,14 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { codeOf, errnoOf, messageOf } from '../../core/errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../core/files/index.ts';
+import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
 import { SHARD_COUNT } from '../../core/protocol/index.ts';
 import { AlertService, type AlertServiceOptions } from '../alerts/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { isCaughtUp } from '../pipeline/accounting/index.ts';
 import type { GatewayDeps } from './deps.ts';
+import { DowntimeWatch } from './downtime.ts';
 import type { FleetParts } from './fleet.ts';
 import type { Readings } from './readings.ts';
 import type { SiteParts } from './site.ts';
@@ -33,10 +34,23 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
   const { agreement, author, meshClock: clock } = site;
   if (agreement === undefined || author === undefined || fleet.state === undefined) return undefined;
   const { delivery } = readings.recovered;
+  const seenMs = Array.from(fleet.state.devices.lastSeen(config.site), ([, atMs]) => atMs);
+  const downtime = new DowntimeWatch(config, deps, site, seenMs);
+  let percent: number | undefined;
+  const isDiskFull = (): boolean => (percent ?? 0) >= FULL_PERCENT || codeOf(readings.fault) === 'DISK_FULL';
+  const storageFault = (): string | undefined => {
+    if (isDiskFull()) return 'the disk is full';
+    if (!readings.replicator.isStoreUp) return 'the store is down';
+    if (!delivery.journals.all.some(({ state }) => state === 'up')) return 'no broker is reachable';
+    return readings.refusal;
+  };
   const service = new AlertService({
     site: config.site,
     gateway: config.id,
+    timeZone: config.timeZone,
     keys: config,
+    storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
+    alongside: (engine) => downtime.run(engine),
     agreement,
     author,
     publish,
@@ -58,18 +72,20 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
         .status(owns)
         .gaps.sort((a, b) => b.toMs - a.toMs)
         .slice(0, LOSSES_MAX);
-      const percent = await diskPercent(config.dataDir);
+      percent = await diskPercent(config.dataDir);
       return {
         currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
         brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
         isStoreUp: readings.replicator.status().every(({ isUp }) => isUp),
         diskPercent: percent,
-        isDiskFull: (percent ?? 0) >= FULL_PERCENT || codeOf(readings.fault) === 'DISK_FULL',
+        isDiskFull: isDiskFull(),
+        ...(await downtime.report()),
         losses: gaps.map(({ node, cause, toMs }) => ({ node, cause, atMs: toMs })),
       };
     },
   });
   readings.watcher = service.engine.watcher;
+  readings.excursions = service.engine.excursions;
   fleet.state.settings.onChange(() => service.engine.watcher.reindex());
   return service;
 }
@@ -77,13 +93,13 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
 /** An unreadable file is ignored, since the KV store has the original. */
 function alertFile(path: string, log: Logger): AlertServiceOptions['disk'] {
   return {
-    save: (text) => writeProtectedFile(path, text),
+    save: (text) => writeMirrored(path, text),
     load: async () => {
       try {
-        const saved = JSON.parse((await readProtectedFile(path)).toString());
-        return saved.version === 1 && Array.isArray(saved.records) ? saved : undefined;
+        const saved = await loadMirrored(path, (content) => JSON.parse(content.toString()));
+        return saved?.version === 1 && Array.isArray(saved.records) ? saved : undefined;
       } catch (error) {
-        if (errnoOf(error) !== 'ENOENT') log.warn({ path, reason: messageOf(error) }, 'ignoring an unreadable file');
+        log.warn({ path, reason: messageOf(error) }, 'ignoring an unreadable file');
         return undefined;
       }
     },

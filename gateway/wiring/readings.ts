@@ -108,6 +108,7 @@ export class Readings {
   readonly alerts: Alerts;
   /** Evaluates alert rules; undefined without consensus. */
   watcher: AlertService['engine']['watcher'] | undefined;
+  excursions: AlertService['engine']['excursions'] | undefined;
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
   readonly #decoded: DecodedPublisher;
@@ -258,6 +259,7 @@ export class Readings {
         onBuffered: (batch, from, to) => {
           devices.gatherer?.noteBatch(batch, from, to);
           forEachOutOfRange(batch, from, to, (...value) => devices.state?.noteOutOfRange(...value));
+          this.excursions?.note(batch, from, to);
           if (this.watcher?.hasAnomalyRules) this.watcher.noteAnomalies(batch, from, to, this.alerts);
           else this.alerts.noteBatch(batch, from, to);
         },

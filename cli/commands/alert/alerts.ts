@@ -7,7 +7,7 @@ import { printJson } from '../../clients/site.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
 import { historyText, listText, ruleText, silenceText, testText } from './text.ts';
 
-interface Options {
+export interface Options {
   data: string;
   json: boolean;
 }
@@ -105,7 +105,7 @@ function ofRule({ name }: { name: string }): { params: { name: string } } {
   return { params: { name } };
 }
 
-function print<T>({ json }: Options, value: T, textOf: (value: T) => string): number {
+export function print<T>({ json }: Options, value: T, textOf: (value: T) => string): number {
   if (json) printJson(value);
   else process.stdout.write(`${textOf(value)}\n`);
   return EXIT.ok;

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { meshOptions, run, whole } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { destinationOptions } from './destination-options.ts';
+import { addHeartbeatCommands } from './heartbeat-command.ts';
 
 const load = () => import('./alerts.ts');
 
@@ -126,4 +127,5 @@ Examples:
     .option('--limit <n>', 'number of events', whole(1, 1_000), 50)
     .addHelpText('after', '\nExamples:\n  $ lattice alert history\n  $ lattice alert history freezer --limit 10 --json')
     .action(run(async (options, name) => (await load()).showHistory({ ...options, name })));
+  addHeartbeatCommands(alert, durationOf);
 }

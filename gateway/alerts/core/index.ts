@@ -29,5 +29,5 @@ export { isOld, nodeLevels, type Report, reportSchema, type SiteView, siteLevels
 export { keyOf, subjectOf } from './subject.ts';
 export { type Names, notificationOf } from './summary.ts';
 export { type Input, parseThreshold, type Threshold } from './threshold.ts';
-export { type Latest, type Sample, samplesIn, verdictOf } from './verdict.ts';
-export { causeText } from './wording.ts';
+export { type Latest, type Sample, samplesIn, type Verdict, verdictOf } from './verdict.ts';
+export { amount, causeText, metricLabel, unitOf } from './wording.ts';

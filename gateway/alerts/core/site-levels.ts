@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { heartbeatCallsSchema } from '../../../core/protocol/heartbeat.ts';
 import { type Level, levelOf } from './comparison.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
@@ -22,8 +23,7 @@ export const reportSchema = z.object({
   /** This field and the following ones are absent in reports from 0.2.0. */
   role: z.enum(['leader', 'follower', 'alone']).optional(),
   isDiskFull: z.boolean().optional(),
-  /** The gateway stores readings, and its last call of the heartbeat URL did not fail. */
-  canCall: z.boolean().optional(),
+  heartbeat: heartbeatCallsSchema.optional(),
   upMs: z.number().optional(),
   /** The last time at which the gateway is known to have run before its start. */
   lastRanMs: z.number().optional(),

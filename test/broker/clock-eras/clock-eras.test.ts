@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ClockEras } from '../../../broker/clock-eras/index.ts';
-import { chronySyncMs } from '../../../broker/clock-eras/ntp-status.ts';
+import { chronySyncMs } from '../../../core/process/ntp-status.ts';
 import type { ClockEra } from '../../../core/protocol/index.ts';
 import { type StepCause, StepLog, type TimeDoubt, VirtualClock } from '../../../core/time/index.ts';
 

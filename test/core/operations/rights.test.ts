@@ -58,6 +58,10 @@ DELETE /alerts/rules/:name operator console alert.remove
 POST /alerts/rules/:name/silence operator console alert.silence
 DELETE /alerts/rules/:name/silence operator console alert.unsilence
 POST /alerts/rules/:name/test operator console alert.test
+GET /alerts/heartbeat reader console
+POST /alerts/heartbeat operator console alert.heartbeat.set
+DELETE /alerts/heartbeat operator console alert.heartbeat.remove
+POST /alerts/heartbeat/test operator console alert.heartbeat.test
 GET /alerts/history reader console
 GET /artifacts reader console
 GET /artifacts/releases/:name/:version device

@@ -140,6 +140,7 @@ export class Site {
     if (unavailable.length > 0) batch.shapes[0] = table.rowOf('home', device).shapeOf(metrics, undefined, unavailable);
     batch.receivedMs[0] = receivedMs;
     service.engine.watcher.note(batch, 0);
+    service.engine.excursions.note(batch, 0, 1);
     service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
   }
 
@@ -220,6 +221,8 @@ export class Site {
       gateway: name,
       keys,
       author: selfEnrolling({ group: coordinator, clock: this.clock }, keys, this.#author),
+      timeZone: 'UTC',
+      storage: () => ({ stored: 0, fault: undefined }),
       seenLagMs: 1_000,
       clock: this.clock,
       random: seededRandom(`${name}-${++this.#boots}`),

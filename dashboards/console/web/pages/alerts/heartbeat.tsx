@@ -1,0 +1,99 @@
+import { useState } from 'preact/hooks';
+import type { AlertTestResult } from '../../../../../core/protocol/alert-rules.ts';
+import type { HeartbeatView } from '../../../../../core/protocol/heartbeat.ts';
+import { gateway } from '../../api.ts';
+import { Ago, Badge, Card, ErrorMessage, FormDialog, TextField } from '../../components/index.ts';
+import { exactDuration } from '../../format.ts';
+import { useAction, useApi } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+import { durationMsOf } from './duration.ts';
+
+const PATH = '/alerts/heartbeat';
+const REFRESH_MS = 4_000;
+
+export function Heartbeat() {
+  const { data, reload } = useApi<{ heartbeat?: HeartbeatView }>(`/api/gateway${PATH}`, REFRESH_MS);
+  const [isSetting, setSetting] = useState(false);
+  const [tested, setTested] = useState<string>();
+  const action = useAction();
+  const heartbeat = data?.heartbeat;
+  const test = async (): Promise<void> => {
+    const [result] = (await gateway<AlertTestResult>(`${PATH}/test`, { method: 'POST' })).results;
+    setTested(result?.ok ? 'The test call succeeded.' : `The test call failed: ${result?.reason}`);
+  };
+  const button = (label: string, onClick: () => void) => (
+    <button type="button" class="quiet" aria-label={`${label} heartbeat`} onClick={onClick}>
+      {label}
+    </button>
+  );
+  const actions = useIsOperator() && (
+    <>
+      {heartbeat && button('Test', () => action.run(test))}
+      {button('Set', () => setSetting(true))}
+      {heartbeat && button('Remove', () => action.run(() => gateway(PATH, { method: 'DELETE' }).then(reload)))}
+    </>
+  );
+  return (
+    <Card title="Heartbeat" actions={actions}>
+      <div class="card-body" aria-live="polite">
+        <ErrorMessage error={action.error} />
+        {heartbeat ? (
+          <State {...heartbeat} />
+        ) : (
+          data && (
+            <p class="hint">
+              Not set. A dead site cannot notify you, but healthchecks.io or Uptime Kuma can, when its calls stop.
+            </p>
+          )
+        )}
+        {heartbeat && tested && <p class="hint">{tested}</p>}
+      </div>
+      {isSetting && <SetDialog onSaved={reload} onClose={() => setSetting(false)} />}
+    </Card>
+  );
+}
+
+function State({ host, intervalMs, lastCallMs, failure, paused }: HeartbeatView) {
+  return (
+    <p>
+      <Badge tone={failure ? 'bad' : paused ? 'warn' : 'ok'}>{failure ? 'Failing' : paused ? 'Paused' : 'OK'}</Badge>{' '}
+      {host}, every {exactDuration(intervalMs)}
+      {(failure ?? paused) && `: ${failure ?? paused}`}.{' '}
+      {lastCallMs && (
+        <span aria-live="off">
+          Last call <Ago atMs={lastCallMs} />.
+        </span>
+      )}
+    </p>
+  );
+}
+
+function SetDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
+  const [url, setUrl] = useState('');
+  const [every, setEvery] = useState('1m');
+  const [idle, setIdle] = useState('15m');
+  const save = async (): Promise<void> => {
+    const body = {
+      url: url.trim(),
+      intervalMs: durationMsOf('Every', every),
+      idleMs: durationMsOf('Idle limit', idle),
+    };
+    await gateway(PATH, { body });
+    onSaved();
+  };
+  return (
+    <FormDialog title="Heartbeat" submitLabel="Save" onSubmit={save} onClose={onClose}>
+      <TextField label="URL" placeholder="https://hc-ping.com/UUID" required value={url} onInput={setUrl} />
+      <div class="field-row">
+        <TextField label="Every" hint="Less than the monitor's period." required value={every} onInput={setEvery} />
+        <TextField
+          label="Idle limit"
+          hint="Calls stop after this long without a reading."
+          required
+          value={idle}
+          onInput={setIdle}
+        />
+      </div>
+    </FormDialog>
+  );
+}

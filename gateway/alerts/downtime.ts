@@ -1,0 +1,125 @@
+import type { SiteKeyRing } from '../../core/auth/index.ts';
+import { duration } from '../../core/command/output.ts';
+import type { AlertNotification } from '../../core/protocol/index.ts';
+import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../core/time/index.ts';
+import { decryptDestinations } from './channels/index.ts';
+import { isSilenced, type Report, type Rule, writtenWhen } from './core/index.ts';
+import { eventId, type NewEvent } from './evaluator.ts';
+import type { Target } from './records.ts';
+
+/** How long after its start a gateway waits for the other gateways, and for its clock to be confirmed. */
+const WAIT_MS = { peers: 60_000, clock: 300_000 };
+/** A peer's uptime is as old as its last report. */
+const START_SLACK_MS = 2_000;
+/** A rule about readings has its destinations told of an outage this long, since nothing was watched meanwhile. */
+const UNWATCHED_MS = 300_000;
+const HISTORY_MS_MIN = 10_000;
+
+export interface Restart {
+  gateway: string;
+  nowMs: number;
+  upMs: number;
+  /** The last time at which the previous run is known to have run; exactly its end if `isExact`. */
+  lastRanMs: number;
+  isExact: boolean;
+  doubt: TimeDoubt | undefined;
+  /** The machine has not rebooted since the previous run, or a time server has confirmed its clock. */
+  isClockConfirmed: boolean;
+  peers: readonly Report[];
+  unreachable: readonly string[];
+  timeZone: string | undefined;
+}
+
+export interface Downtime {
+  fromMs: number;
+  toMs: number;
+  /** Undefined if the clock is wrong. */
+  downMs: number | undefined;
+  summary: string;
+}
+
+/** The site's outage that ended with this gateway's start. `none` if another gateway ran meanwhile, or started first and reports it. */
+export function downtimeOf(restart: Restart): Downtime | 'wait' | 'none' {
+  const { gateway, nowMs, upMs, doubt, isClockConfirmed, peers, unreachable, timeZone } = restart;
+  if (peers.some((peer) => (peer.upMs ?? Number.POSITIVE_INFINITY) > upMs + START_SLACK_MS)) return 'none';
+  if (unreachable.length > 0 && upMs < WAIT_MS.peers) return 'wait';
+  // A gateway without a leader has no mesh time, and uses its system clock.
+  const isDoubted = !(
+    doubt === undefined ||
+    doubt === 'stepped' ||
+    (doubt === 'unsynchronized' && upMs >= WAIT_MS.peers)
+  );
+  if ((isDoubted || !isClockConfirmed) && upMs < WAIT_MS.clock) return 'wait';
+  const fromMs = Math.floor(Math.max(restart.lastRanMs, ...peers.map(({ lastRanMs = 0 }) => lastRanMs)));
+  const toMs = Math.floor(nowMs - upMs);
+  if (fromMs >= toMs && fromMs > restart.lastRanMs) return 'none';
+  const subject = unreachable.length === 0 ? 'The site' : gateway;
+  const others =
+    unreachable.length === 0 ? '' : `. It cannot reach ${unreachable.join(', ')}, so the whole site may have been down`;
+  if (isDoubted || fromMs > toMs || fromMs < PLAUSIBLE_SINCE_MS) {
+    const summary = `${subject} was down for an unknown time, because its clock is or was wrong${others}`;
+    return { fromMs: Math.min(fromMs, toMs), toMs, downMs: undefined, summary };
+  }
+  const span = `${duration(toMs - fromMs)}, from ${localTime(fromMs, timeZone)} to ${localTime(toMs, timeZone)}`;
+  const length = isClockConfirmed
+    ? `for ${restart.isExact && fromMs === Math.floor(restart.lastRanMs) ? '' : 'up to '}${span}`
+    : `after ${localTime(fromMs, timeZone)}, for an unknown time: its clock says ${duration(toMs - fromMs)}, but no time server has confirmed it`;
+  return {
+    fromMs,
+    toMs,
+    downMs: isClockConfirmed ? toMs - fromMs : undefined,
+    summary: `${subject} was down ${length}${others}`,
+  };
+}
+
+/** One entry for the history, and one notification for each distinct destination of the rules that the outage outlasted. */
+export function downtimeEvents(
+  { fromMs, toMs, downMs = Number.POSITIVE_INFINITY, summary }: Downtime,
+  { site, rules, keys }: { site: string; rules: Iterable<Rule>; keys: SiteKeyRing },
+): NewEvent[] {
+  const notificationOf = ({ id, name, when }: Pick<Rule, 'id' | 'name' | 'when'>): AlertNotification => ({
+    id: eventId(id, fromMs),
+    site,
+    rule: name,
+    when: writtenWhen(when),
+    state: 'resolved',
+    isPast: true,
+    device: 'site',
+    devices: [],
+    count: 1,
+    sinceMs: fromMs,
+    atMs: toMs,
+    summary,
+  });
+  const events: NewEvent[] = [];
+  const told = new Set<string>();
+  const isNodeDown = ({ condition }: Rule): number => Number(condition.kind === 'node down');
+  for (const rule of [...rules].sort((a, b) => isNodeDown(b) - isNodeDown(a))) {
+    const limitMs = isNodeDown(rule) || rule.condition.kind === 'silent' ? rule.forMs : UNWATCHED_MS;
+    if (downMs < limitMs || isSilenced(rule, 'site', toMs)) continue;
+    const targets: Target[] = isNodeDown(rule) ? ['mqtt'] : [];
+    for (const [at, destination] of destinationsOf(rule, keys).entries()) {
+      if (told.size < told.add(JSON.stringify(destination)).size) targets.push(`to/${at}`);
+    }
+    // Marks it as a reminder, which the history omits.
+    if (targets.length > 0)
+      events.push({ notification: notificationOf(rule), isSilenced: false, isReminder: true, targets });
+  }
+  if (events.length === 0 && downMs < HISTORY_MS_MIN) return [];
+  const notification = notificationOf({ id: 'downtime', name: 'site', when: 'site down' });
+  return [{ notification, isSilenced: false, isReminder: false, targets: [] }, ...events];
+}
+
+function destinationsOf({ secret, destinations }: Rule, keys: SiteKeyRing): unknown[] {
+  try {
+    return decryptDestinations(secret, keys);
+  } catch {
+    // The delivery will report the unknown key.
+    return destinations;
+  }
+}
+
+/** Such as `2026-03-29 14:30:05`. */
+export function localTime(atMs: number, timeZone: string | undefined): string {
+  return new Date(atMs).toLocaleString('sv', { timeZone });
+}

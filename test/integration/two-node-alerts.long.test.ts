@@ -1,0 +1,77 @@
+import type { MqttClient } from 'mqtt';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { gatewayRequest } from '../../core/gateway-client/index.ts';
+import { connect, json, kill } from '../server/served-node.ts';
+import { eventually } from '../support/eventually.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
+import { WebhookReceiver } from '../support/webhook.ts';
+
+const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 90_000, 250);
+
+/* The steps share the nodes, and run in order. */
+describe('two nodes whose leader dies', () => {
+  const nodes: TestMesh[] = [];
+  let [leader, survivor] = [] as unknown as [TestMesh, TestMesh];
+  let [webhook, monitor] = [] as unknown as [WebhookReceiver, WebhookReceiver];
+  let freezer: MqttClient;
+  let temperature = -20;
+  let reporting: NodeJS.Timeout;
+
+  async function cli(node: TestMesh, ...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await lattice(...args, '--data', node.dataDir);
+    expect(code, stderr).toBe(0);
+    return stdout;
+  }
+
+  /** Polls use HTTP, since starting the CLI is slow. */
+  async function get({ endpoints }: TestMesh, gateway: string, path: string): Promise<string> {
+    const http = endpoints.gateways.find(({ id }) => id === gateway)?.http;
+    return (await gatewayRequest(`${http}${path}`, { account: endpoints })).text();
+  }
+
+  /** The notified states of a rule. A notification may be repeated, under the same id. */
+  function states(rule: string): string[] {
+    const distinct = new Map(webhook.notifications.map((each) => [each.id, each]));
+    return [...distinct.values()].filter((each) => each.rule === rule && !each.isPast).map(({ state }) => state);
+  }
+
+  beforeAll(async () => {
+    [webhook, monitor] = await Promise.all([WebhookReceiver.start(), WebhookReceiver.start()]);
+    for (const _ of [1, 2]) nodes.push(Object.assign(await TestMesh.prepare(), { command: 'serve' }));
+    [leader, survivor] = nodes as [TestMesh, TestMesh];
+    await leader.up();
+    const login = await json(leader, 'device add freezer');
+    await cli(leader, 'alert', 'add', 'thaw', '--when', 'temperature > -15', '--webhook', webhook.url);
+    await cli(leader, 'alert', 'heartbeat', 'set', monitor.url, '--every', '1s');
+    await survivor.up('--join', JSON.parse(await cli(leader, 'token', 'create', '--json')).token);
+    freezer = await soon(() => connect(survivor, login, { reconnectPeriod: 250 }));
+    reporting = setInterval(() => freezer.publish('mesh/v1/home/freezer/state', JSON.stringify({ temperature })), 500);
+    await soon(async () => expect(await get(survivor, 'gateway-2', '/alerts')).toContain('thaw'));
+    await soon(() => expect(monitor.requests).not.toEqual([]));
+  });
+
+  afterAll(async () => {
+    clearInterval(reporting);
+    await freezer?.endAsync(true);
+    await Promise.all([...nodes.map((node) => node.destroy()), webhook?.stop(), monitor?.stop()]);
+  });
+
+  it('notify a thawing freezer, and keep up the heartbeat', async () => {
+    await kill(leader);
+    temperature = -3;
+    await soon(() => expect(states('thaw')).toEqual(['firing']));
+    expect(await cli(survivor, 'alert', 'list')).toMatch(/1 FIRING.*lost their quorum/s);
+    const calls = monitor.requests.length;
+    await soon(() => expect(monitor.requests.length).toBeGreaterThan(calls));
+  });
+
+  it('send the recovery and have one history when the leader is back', async () => {
+    await leader.up();
+    await soon(async () => expect(await get(leader, 'gateway-1', '/alerts/history?rule=thaw')).toContain('firing'));
+    temperature = -20;
+    await soon(() => expect(states('thaw').at(-1)).toBe('resolved'));
+    const history = (): Promise<string> => get(survivor, 'gateway-2', '/alerts/history');
+    await soon(async () => expect(await history()).toMatch(/resolved.*firing/));
+    expect(await history()).not.toContain('The site was down');
+  });
+});
