@@ -3,7 +3,7 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
 
-type FieldNotes = Pick<DeviceEntry, 'units' | 'roles'>;
+type FieldNotes = Pick<DeviceEntry, 'units' | 'roles' | 'settings'>;
 
 interface Quantity {
   name: MetricName;
@@ -21,7 +21,7 @@ const SPELLINGS: Partial<Record<MetricName, string>> = {
   humidity: 'humidity|humid|hum|rh',
   co2: 'e?co2|carbon_dioxide',
   illuminance: 'illuminance|lux',
-  dew_point: 'dew_?point',
+  dew_point: 'dew(?:_?point)?',
   pm25: 'pm2_?5',
   signal_strength: 'signal_strength|rssi',
 };
@@ -49,13 +49,14 @@ export function isQuantity(name: string): name is MetricName {
 /** What a numeric field measures. */
 export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | undefined {
   const [unit, role] = [own(notes.units, field), own(notes.roles, field)];
-  const key = `${role}"${unit}"${field}`;
+  const isComputed = own(notes.settings, field)?.formula !== undefined;
+  const key = `${isComputed}${role}"${unit}"${field}`;
   if (cache.size >= CACHE_MAX) cache.clear();
-  if (!cache.has(key)) cache.set(key, classify(field, unit, role));
+  if (!cache.has(key)) cache.set(key, classify(field, unit, role, isComputed));
   return cache.get(key);
 }
 
-function classify(field: string, stated: string | undefined, role: string | undefined): Quantity | undefined {
+function classify(field: string, stated: string | undefined, role: string | undefined, isComputed: boolean): Quantity | undefined {
   const words = field.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
   const named = NAMES.filter(([, pattern]) => pattern.test(words)).map(([quantity]) => quantity);
   // The last part of a path decides: `temperature_sensor.humidity` is a humidity.
@@ -64,7 +65,8 @@ function classify(field: string, stated: string | undefined, role: string | unde
     leaf === field || /^(?:value|state|[cf]|celsius|fahrenheit)$/i.test(leaf) ? named : [quantityOf(leaf)?.name];
   const name =
     named.find((each) => each === 'dew_point') ??
-    UNITS.find(([each, pattern]) => pattern.test(stated ?? '') && !named[0]?.endsWith(`_${each}`))?.[0] ??
+    // A formula in °C may be a difference, so only its name counts.
+UNITS.find(([each, pattern]) => !isComputed && pattern.test(stated ?? '') && !named[0]?.endsWith(`_${each}`))?.[0] ??
     byLeaf[0];
   if (name === undefined || NOT_MEASURED.test(words)) return undefined;
   // `any battery < 20` is about a diagnostic by definition.

@@ -5,7 +5,7 @@ import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../..
 import { count } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
-import { NewRuleDialog } from './new-rule.tsx';
+import { RuleDialog } from './rule-form.tsx';
 import { Rules } from './rules.tsx';
 import { SilenceDialog } from './silence.tsx';
 
@@ -37,7 +37,7 @@ export function AlertsPage() {
           </>
         )}
       </Loaded>
-      {isAdding && <NewRuleDialog onSaved={alerts.reload} onClose={() => setAdding(false)} />}
+      {isAdding && <RuleDialog onSaved={alerts.reload} onClose={() => setAdding(false)} />}
     </Page>
   );
 }
@@ -50,26 +50,27 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
       <Table
         label="Active alerts"
         rows={view.active}
-        rowKey={({ rule, device }) => `${rule} ${device}`}
+        rowKey={({ rule, device, metric, isMissing }) => `${rule} ${device} ${metric} ${isMissing}`}
         pageSize={PAGE_SIZE}
         empty={<Empty title="No alert is firing or pending." />}
         columns={[
           { label: 'Rule', cell: ({ rule }) => <b>{rule}</b> },
           {
             label: 'State',
-            cell: ({ state, isSilenced }) => (
+            cell: ({ state, isSilenced, isFlapping }) => (
               <>
                 {state === 'firing' ? <Badge tone="bad">Firing</Badge> : <Badge tone="warn">Pending</Badge>}{' '}
+{isFlapping && <Badge tone="warn">Flapping</Badge>}{' '}
                 {isSilenced && <Badge>Silenced</Badge>}
               </>
             ),
           },
-          { label: 'Device or component', cell: ({ device }) => device },
+          { label: 'Device or component', cell: ({ device, metric }) => (metric ? `${device}: ${metric}` : device) },
           { label: 'Condition', cell: ({ rule }) => <code>{conditions.get(rule)}</code> },
           {
             label: 'Value',
             class: 'num',
-            cell: ({ value }) => value?.toLocaleString('en', { maximumSignificantDigits: 6 }),
+            cell: ({ value, isMissing }) => isMissing ? 'missing' : value?.toLocaleString('en', { maximumSignificantDigits: 6 }),
           },
           { label: 'Began', class: 'num', cell: ({ sinceMs }) => <Ago atMs={sinceMs} /> },
           useIsOperator() && {
@@ -102,7 +103,7 @@ function History() {
           <Table
             label="Alert history"
             rows={events}
-            rowKey={({ rule, device, state, atMs }) => `${rule} ${device} ${state} ${atMs}`}
+            rowKey={({ rule, device, metric, state, atMs }) => `${rule} ${device} ${metric} ${state} ${atMs}`}
             pageSize={PAGE_SIZE}
             empty={<Empty title="No alert has fired yet." />}
             columns={[

@@ -1,10 +1,12 @@
 import { useState } from 'preact/hooks';
 import type { AlertRule, AlertsView, AlertTestResult } from '../../../../../core/protocol/alert-rules.ts';
+import { selectionText } from '../../../../../core/protocol/alert-selection.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Dialog, Empty, ErrorMessage, FormDialog, Loaded, Table, Time } from '../../components/index.ts';
 import { count, exactDuration } from '../../format.ts';
 import { useAction, useResource } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
+import { RuleDialog } from './rule-form.tsx';
 import { SilenceDialog } from './silence.tsx';
 
 const PAGE_SIZE = 20;
@@ -12,11 +14,12 @@ const PAGE_SIZE = 20;
 export function Rules({ view, onChange }: { view: AlertsView; onChange: () => void }) {
   const isOperator = useIsOperator();
   const [query, setQuery] = useState('');
-  const [open, setOpen] = useState<{ dialog: 'Test' | 'Silence' | 'Remove'; rule: string }>();
+  const [open, setOpen] = useState<{ dialog: 'Edit' | 'Test' | 'Silence' | 'Remove'; rule: string }>();
   const action = useAction();
   const close = (): void => setOpen(undefined);
   const remove = (path: string): Promise<void> => gateway(`/alerts/rules/${path}`, { method: 'DELETE' }).then(onChange);
   const active = Map.groupBy(view.active, ({ rule }) => rule);
+  const edited = open?.dialog === 'Edit' && view.rules.find(({ name }) => name === open.rule);
   const button = (label: string, name: string, onClick: () => void) => (
     <button type="button" class="quiet" aria-label={`${label} ${name}`} onClick={onClick}>
       {label}
@@ -24,6 +27,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
   );
   const actions = ({ name, silences }: AlertRule) => (
     <>
+      {button('Edit', name, () => setOpen({ dialog: 'Edit', rule: name }))}
       {button('Test', name, () => setOpen({ dialog: 'Test', rule: name }))}
       {silences.length > 0
         ? button('Unsilence', name, () => action.run(() => remove(`${name}/silence`)))
@@ -45,8 +49,8 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
       <ErrorMessage error={action.error} />
       <Table
         label="Rules"
-        rows={view.rules.filter(({ name, when, device }) =>
-          `${name} ${when} ${device}`.toLowerCase().includes(query.toLowerCase()),
+        rows={view.rules.filter((rule) =>
+          `${rule.name} ${rule.when} ${selectionText(rule)}`.toLowerCase().includes(query.toLowerCase()),
         )}
         rowKey={({ name }) => name}
         pageSize={PAGE_SIZE}
@@ -66,7 +70,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
           { label: 'Name', cell: ({ name }) => <b>{name}</b> },
           { label: 'Condition', class: 'wide', cell: (rule) => <Condition rule={rule} /> },
           { label: 'State', cell: ({ name }) => <State alerts={active.get(name) ?? []} /> },
-          { label: 'Devices', cell: ({ device }) => (device === '*' ? 'all' : device) },
+          { label: 'Devices', cell: (rule) => selectionText(rule).replace(/^\*(?= |$)/, 'all') },
           {
             label: 'Notifies',
             cell: ({ destinations }) => [...destinations.map(({ label }) => label), 'MQTT'].join(', '),
@@ -74,6 +78,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
           isOperator && { label: 'Actions', class: 'row-actions', cell: actions },
         ]}
       />
+      {edited && <RuleDialog rule={edited} onSaved={onChange} onClose={close} />}
       {open?.dialog === 'Test' && <TestDialog rule={open.rule} onClose={close} />}
       {open?.dialog === 'Silence' && <SilenceDialog rule={open.rule} onSaved={onChange} onClose={close} />}
       {open?.dialog === 'Remove' && (
