@@ -80,6 +80,58 @@ describe('alerts in a mesh', () => {
     expect(webhook.states).toEqual(['firing', 'resolved']);
   });
 
+  it('notifies of frost whatever the firmware calls the temperature', async () => {
+    const publish = (topic: string, payload: object): Promise<unknown> =>
+      client.publishAsync(topic, JSON.stringify(payload), { qos: 1 });
+    const probes = (first: number, second: number): object => ({
+      'DS18B20-1': { Id: '01144A0CB2AA', Temperature: first },
+      'DS18B20-2': { Id: '01144A0CB2BB', Temperature: second },
+      ESP32: { Temperature: -5 },
+      TempUnit: 'C',
+    });
+    const send = (value: number): Promise<unknown> =>
+      Promise.all([
+        publish(meshTopic('home', 'cold', 'state'), { air: { temperature: value } }),
+        publish('tele/barn/SENSOR', probes(8, value)),
+        publish('zigbee2mqtt/porch', { temperature: value, device_temperature: -5, linkquality: 90 }),
+      ]);
+    const summaries = (): string[] =>
+      webhook.notifications.flatMap(({ rule, summary }) => (rule === 'frost' ? summary : [])).sort();
+    await send(8);
+    expect(
+      (
+        await cli(
+          'alert',
+          'add',
+          'frost',
+          '--when',
+          'temperature < 2',
+          '--exclude',
+          'freezer',
+          '--webhook',
+          webhook.url,
+        )
+      ).code,
+    ).toBe(0);
+    await expect
+      .poll(async () => (await cli('alert', 'list')).stdout)
+      .toContain(
+        'frost: The rule does not watch barn (DS18B20-1.temperature, DS18B20-2.temperature), cold (air.temperature).',
+      );
+    expect((await cli('device', 'set', 'cold', '--label', 'Cold room', '--location', 'Barn')).code).toBe(0);
+    expect((await cli('alert', 'edit', 'frost', '--when', 'any temperature < 2')).stdout).not.toContain('Warning');
+    // Repeats the readings, since their owners may learn of the change after the gateway that made it.
+    await expect
+      .poll(() => send(-3).then(summaries))
+      .toEqual([
+        'Cold room (Barn): Air temperature is -3 °C, below 2 °C',
+        'barn: DS18B20-2 temperature is -3 °C, below 2 °C',
+        'porch: Temperature is -3 °C, below 2 °C',
+      ]);
+    await send(8);
+    await expect.poll(() => summaries().filter((summary) => summary.endsWith('is back at 8 °C'))).toHaveLength(3);
+  });
+
   it('lets a reader see rules, but not their secrets, and change nothing', async () => {
     const account = { username: 'ada', password: 'a-long-enough-password' };
     expect((await cli('user', 'add', 'ada', '--role', 'reader', '--password', account.password)).code).toBe(0);
@@ -91,7 +143,7 @@ describe('alerts in a mesh', () => {
       expect(text).toContain('temperature > -15');
       expect(text).not.toContain('s3cr3t');
     }
-    for (const path of ['', '/freezer/silence', '/freezer/test'])
+    for (const path of ['', '/freezer', '/freezer/silence', '/freezer/test'])
       expect((await ask(`/alerts/rules${path}`, 'POST')).status).toBe(403);
     expect((await ask('/alerts/rules/freezer', 'DELETE')).status).toBe(403);
   });

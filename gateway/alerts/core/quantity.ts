@@ -56,7 +56,12 @@ export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | un
   return cache.get(key);
 }
 
-function classify(field: string, stated: string | undefined, role: string | undefined, isComputed: boolean): Quantity | undefined {
+function classify(
+  field: string,
+  stated: string | undefined,
+  role: string | undefined,
+  isComputed: boolean,
+): Quantity | undefined {
   const words = field.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
   const named = NAMES.filter(([, pattern]) => pattern.test(words)).map(([quantity]) => quantity);
   // The last part of a path decides: `temperature_sensor.humidity` is a humidity.
@@ -66,7 +71,9 @@ function classify(field: string, stated: string | undefined, role: string | unde
   const name =
     named.find((each) => each === 'dew_point') ??
     // A formula in °C may be a difference, so only its name counts.
-UNITS.find(([each, pattern]) => !isComputed && pattern.test(stated ?? '') && !named[0]?.endsWith(`_${each}`))?.[0] ??
+    UNITS.find(
+      ([each, pattern]) => !isComputed && pattern.test(stated ?? '') && !named[0]?.endsWith(`_${each}`),
+    )?.[0] ??
     byLeaf[0];
   if (name === undefined || NOT_MEASURED.test(words)) return undefined;
   // `any battery < 20` is about a diagnostic by definition.

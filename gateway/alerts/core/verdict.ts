@@ -62,7 +62,10 @@ function joined(join: 'and' | 'or', parts: Verdict[]): Verdict {
 }
 
 /** The values of an input in a device's live state. */
-export function samplesIn(entry: Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings'> | undefined, input: Input): Sample[] {
+export function samplesIn(
+  entry: Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings'> | undefined,
+  input: Input,
+): Sample[] {
   if (!input.isQuantity) {
     const value = own(entry?.metrics, input.metric) ?? undefined;
     return value === undefined ? [] : [{ metric: input.metric, value }];

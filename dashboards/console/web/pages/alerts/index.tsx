@@ -60,8 +60,7 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
             cell: ({ state, isSilenced, isFlapping }) => (
               <>
                 {state === 'firing' ? <Badge tone="bad">Firing</Badge> : <Badge tone="warn">Pending</Badge>}{' '}
-{isFlapping && <Badge tone="warn">Flapping</Badge>}{' '}
-                {isSilenced && <Badge>Silenced</Badge>}
+                {isFlapping && <Badge tone="warn">Flapping</Badge>} {isSilenced && <Badge>Silenced</Badge>}
               </>
             ),
           },
@@ -70,7 +69,8 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
           {
             label: 'Value',
             class: 'num',
-            cell: ({ value, isMissing }) => isMissing ? 'missing' : value?.toLocaleString('en', { maximumSignificantDigits: 6 }),
+            cell: ({ value, isMissing }) =>
+              isMissing ? 'missing' : value?.toLocaleString('en', { maximumSignificantDigits: 6 }),
           },
           { label: 'Began', class: 'num', cell: ({ sinceMs }) => <Ago atMs={sinceMs} /> },
           useIsOperator() && {

@@ -1,13 +1,18 @@
 import { useState } from 'preact/hooks';
-import type { ALERT_CONDITIONS, AlertRule, AlertRuleChange, AlertRuleRequest } from '../../../../../core/protocol/alert-rules.ts';
+import type {
+  ALERT_CONDITIONS,
+  AlertRule,
+  AlertRuleChange,
+  AlertRuleRequest,
+} from '../../../../../core/protocol/alert-rules.ts';
 import type { DeviceList } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
-import { AddPicker, Checklist, ComparisonPicker } from './pickers.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
 import { durationMsOf } from './duration.ts';
+import { AddPicker, Checklist, ComparisonPicker } from './pickers.tsx';
 
 type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
@@ -22,7 +27,7 @@ const KINDS: Record<Example, [label: string, hint: string]> = {
   'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],
 };
 const THRESHOLD: Example = 'any temperature < 2';
-const DEVICES_PATH = '/api/devices?sort=name&limit=200';
+const DEVICES_PATH = '/api/devices?sort=name&limit=500';
 const REFRESH_MS = 30_000;
 
 type Form = ReturnType<typeof formOf>;
@@ -46,11 +51,20 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
     setForm({ ...form, when: example === THRESHOLD ? '' : example, for: '', hysteresis: '' });
   };
   const save = async (): Promise<void> => {
-    const settings = { ...settingsOf(form), locations: isAboutDevices ? locations : [], destinations: destinationsOf(destinations) };
+    const settings = {
+      ...settingsOf(form),
+      locations: isAboutDevices ? locations : [],
+      destinations: destinationsOf(destinations),
+    };
     if (rule === undefined) await gateway('/alerts/rules', { body: { name: form.name.trim(), ...settings } });
     else {
       const removeDestinations = labels.filter((label) => !kept.includes(label));
-      const change = { ...settings, forMs: settings.forMs ?? null, hysteresis: settings.hysteresis ?? null, removeDestinations };
+      const change = {
+        ...settings,
+        forMs: settings.forMs ?? null,
+        hysteresis: settings.hysteresis ?? null,
+        removeDestinations,
+      };
       await gateway(`/alerts/rules/${rule.name}`, { body: change satisfies AlertRuleChange });
     }
     onSaved();
@@ -58,7 +72,12 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const chosen = listOf(form.devices);
   const places = new Set([...(rule?.locations ?? []), ...rows.flatMap(({ location }) => location ?? [])]);
   return (
-    <FormDialog title={rule ? `Edit ${rule.name}` : 'New rule'} submitLabel={rule ? 'Save rule' : 'Create rule'} onSubmit={save} onClose={onClose}>
+    <FormDialog
+      title={rule ? `Edit ${rule.name}` : 'New rule'}
+      submitLabel={rule ? 'Save rule' : 'Create rule'}
+      onSubmit={save}
+      onClose={onClose}
+    >
       <div class="field-row">
         {!rule && <TextField label="Name" placeholder="frost" required maxLength={64} {...bind('name')} />}
         <SelectField
@@ -73,28 +92,49 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       <div class="field-row">
         <TextField label="Duration" placeholder="default" hint="How long it must hold, such as 5m." {...bind('for')} />
         {(kind === THRESHOLD || kind === 'disk filling') && (
-          <TextField label="Hysteresis" placeholder="default" hint="How far back past the threshold the value must go to recover." {...bind('hysteresis')} />
+          <TextField
+            label="Hysteresis"
+            placeholder="default"
+            hint="How far back past the threshold the value must go to recover."
+            {...bind('hysteresis')}
+          />
         )}
       </div>
       <div class="field-row">
-        <TextField label="Devices" placeholder="all" hint="Names, separated by commas; * matches anything." {...bind('devices')} />
+        <TextField
+          label="Devices"
+          placeholder="all"
+          hint="Names, separated by commas; * matches anything."
+          {...bind('devices')}
+        />
         {isAboutDevices && (
           <AddPicker
             label="Add a device"
-            options={rows.filter(({ id }) => !chosen.includes(id)).map(({ id, name }) => [id, name === id ? id : `${name} (${id})`])}
+            options={rows
+              .filter(({ id }) => !chosen.includes(id))
+              .map(({ id, name }) => [id, name === id ? id : `${name} (${id})`])}
             onAdd={(id) => bind('devices').onInput([...chosen, id].join(', '))}
           />
         )}
       </div>
       <TextField label="Except" placeholder="none" {...bind('exclude')} />
-      {isAboutDevices && <Checklist label="Only in these locations" all={[...places].sort()} checked={locations} onChange={setLocations} />}
+      {isAboutDevices && (
+        <Checklist
+          label="Only in these locations"
+          all={[...places].sort()}
+          checked={locations}
+          onChange={setLocations}
+        />
+      )}
       <Checklist label="Keep notifying" all={labels} checked={kept} onChange={setKept} />
       <DestinationFields form={destinations} onChange={setDestinations} />
     </FormDialog>
   );
 }
 
-function formOf(rule: AlertRule | undefined): Record<'name' | 'when' | 'for' | 'devices' | 'exclude' | 'hysteresis', string> {
+function formOf(
+  rule: AlertRule | undefined,
+): Record<'name' | 'when' | 'for' | 'devices' | 'exclude' | 'hysteresis', string> {
   const { name = '', when = '', device = '*', devices = [device], exclude = [] } = rule ?? {};
   const hasOwnHysteresis = rule !== undefined && !rule.hasDefaultHysteresis && /[<>]|^disk/.test(when);
   return {

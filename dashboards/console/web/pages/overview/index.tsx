@@ -52,11 +52,12 @@ function Attention({ overview }: { overview: Overview }) {
   return (
     <Card title="Needs attention" id="attention">
       <ul class="attention">
-        {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, sinceMs, firedAtMs, isSilenced }) => (
-          <li key={`${rule} ${device}`}>
+        {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, metric, isMissing, sinceMs, firedAtMs, isSilenced }) => (
+          <li key={`${rule} ${device} ${metric} ${isMissing}`}>
             <Badge tone={isSilenced ? 'idle' : 'bad'}>{isSilenced ? 'Silenced' : 'Firing'}</Badge>
             <a href="/alerts">
               {rule} on {device}
+              {metric && `: ${metric}${isMissing ? ' is missing' : ''}`}
             </a>
             <span class="hint">
               {alerts.data?.rules.find(({ name }) => name === rule)?.when} · <Ago atMs={firedAtMs ?? sinceMs} />
