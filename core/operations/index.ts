@@ -1,5 +1,6 @@
 import type { Operation } from '../gateway-client/index.ts';
 import { ALERTS } from './alerts.ts';
+import { BACKUPS } from './backups.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
@@ -23,6 +24,7 @@ const AREAS = [
   ALERTS,
   ARTIFACTS,
   ROLLOUTS,
+  BACKUPS,
   SITE,
 ];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));

@@ -10,8 +10,10 @@ import { auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { Artifacts } from '../devices/artifacts/index.ts';
+import type { ScheduledBackups } from '../jobs/backups/index.ts';
 import { adminAccess } from './admin-access.ts';
 import { type AuditParts, auditLogOf } from './audit.ts';
+import { backupRoutes } from './backups.ts';
 import { router } from './router.ts';
 
 export interface AdminApi extends AuditParts {
@@ -19,6 +21,7 @@ export interface AdminApi extends AuditParts {
   authenticator: Authenticator;
   shared: SharedState | undefined;
   artifacts?: Artifacts | undefined;
+  backups?: ScheduledBackups | undefined;
 }
 
 export function adminRoutes(app: FastifyInstance, api: AdminApi): void {
@@ -37,6 +40,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi): void {
     return admin.summarizeKeys(changed, clock.wallMs());
   };
 
+  backupRoutes(route, api);
   route(SITE.describe, async () =>
     describe(agreement === undefined || (await agreement.status()).leader !== undefined),
   );

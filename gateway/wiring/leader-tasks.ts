@@ -1,3 +1,4 @@
+import { hostname } from 'node:os';
 import type { Registry } from 'prom-client';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
@@ -5,6 +6,7 @@ import { type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
 import { type AuditAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import { backupCommand, ScheduledBackups } from '../jobs/backups/index.ts';
 import { StoreMaintenance, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
 import {
   auditVerifyJob,
@@ -28,6 +30,7 @@ import {
 } from '../outputs/index.ts';
 import { MapReconciler, type Suspicions } from '../pipeline/shards/index.ts';
 import type { GatewayDeps } from './deps.ts';
+import { decodeOptionsOf } from './device-notes.ts';
 
 const ENROL_AGAIN_MS = 1_000;
 
@@ -46,8 +49,10 @@ export interface LeaderTasksOptions extends GatewayDeps {
   timeTrust: Pick<TimeTrust, 'doubt'>;
 }
 
-/** The site-wide tasks that a gateway runs as leader: jobs, repairs and the shard map. */
+/** The site-wide tasks that a gateway runs as leader: jobs, repairs and the shard map. Backups run on one chosen gateway. */
 export class LeaderTasks {
+  /** Undefined for a hand-written configuration. */
+  readonly backups: ScheduledBackups | undefined;
   readonly #options: LeaderTasksOptions;
   readonly #runner: JobRunner;
   /** Undefined unless at least two stores can be compared. */
@@ -94,6 +99,12 @@ export class LeaderTasks {
     this.#reporter = this.#rollsUp
       ? new TouchReporter({ touched, coordinator, gateway: config.id, clock: meshClock, log })
       : undefined;
+    const meshDir = config.admin?.meshDir;
+    if (meshDir !== undefined) {
+      const { site, timeZone } = decodeOptionsOf(config);
+      const node = { site, timeZone, gateway: config.id, host: hostname(), meshDir, write: backupCommand(meshDir) };
+      this.backups = new ScheduledBackups({ ...node, group: coordinator, clock, random: random.fork('backups'), log });
+    }
     this.#shards = new MapReconciler({
       ...shared,
       group: coordinator,
@@ -106,6 +117,7 @@ export class LeaderTasks {
   start(): void {
     this.#enrolling = this.#enrol();
     this.#runner.start();
+    void this.backups?.start();
     this.#reporter?.start();
     this.#stopListening = this.#options.agreement.onMembers((names) => this.#shards.setMembers(names));
   }
@@ -114,7 +126,13 @@ export class LeaderTasks {
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#stopListening();
-    await Promise.all([this.#runner.stop(), this.#reporter?.stop(), this.#shards.stop(), this.#enrolling]);
+    await Promise.all([
+      this.#runner.stop(),
+      this.#reporter?.stop(),
+      this.#shards.stop(),
+      this.backups?.stop(),
+      this.#enrolling,
+    ]);
     await Promise.all(this.#clients.map((client) => client.close()));
   }
 
@@ -123,7 +141,7 @@ export class LeaderTasks {
   }
 
   get problems(): NonNullable<GatewayStatus['problems']> {
-    return this.#runner.problems;
+    return [...this.#runner.problems, ...(this.backups?.problems ?? [])];
   }
 
   fillMetrics(registry: Registry): void {

@@ -77,6 +77,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   // The repair job fails if its schedule comes up while node-1 is down.
   ['jobs list', /rollups/, [0, 1]],
   ['jobs run ledger-verify', /ledger-verify/],
+  ['backups --schedule off --keep 3', /Schedule +off.*keeping 3/],
   ['time show', /gateway-2/, 1],
   ['time set --to wall --yes', /has set mesh time/],
   ['time serve --port 0', /serving mesh time/, 'stream'],

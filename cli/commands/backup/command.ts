@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { meshOptions, run } from '../../../core/command/options.ts';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
 
 export function addBackupCommands(program: Command): void {
   meshOptions(program.command('backup <file>'))
@@ -23,9 +23,32 @@ but lacks something; a warning says what.
 
 Examples:
   $ lattice backup site.backup
-  $ lattice backup site.backup --encryption-key-file backup.key`,
+  $ lattice backup site.backup --encryption-key-file backup.key
+
+To back up on a schedule, see \`lattice backups --help\`.`,
     )
     .action(run(async (options, file) => (await import('./backup.ts')).backup(file, options)));
+  meshOptions(program.command('backups'))
+    .description('show or change scheduled backups')
+    .option(
+      '--schedule <when>',
+      "hourly, daily (03:00), weekly, HH:MM, a cron expression or off, in the site's time zone",
+    )
+    .option('--folder <dir>', 'where to write them (default: backups in the data folder)')
+    .option('--keep <n>', 'how many to keep (default: 7)', whole(1, 1_000))
+    .option('--node <name>', 'the node that has the folder (default: this one, or the first that responds)')
+    .addHelpText(
+      'after',
+      `
+Omitted options keep their value. The first backup in a folder starts at once, and a missed one is made up. Without
+options, the exit code is 1 if backups are failing or overdue, as it is for \`lattice status\`.
+
+Examples:
+  $ lattice backups --schedule daily --folder /mnt/usb/lattice --keep 14
+  $ lattice backups
+  $ lattice backups --schedule off`,
+    )
+    .action(run(async (options) => (await import('./schedule.ts')).backups(options)));
   meshOptions(program.command('restore <file>'))
     .description('restore a backup into an empty data folder')
     .option('--dry-run', 'only verify the backup and list its contents', false)

@@ -3,7 +3,7 @@ export { jobsConfigSchema } from './config.ts';
 export { fillJobMetrics } from './metrics.ts';
 export { type JobRecord, readJobRecords } from './record.ts';
 export { JobRunner } from './runner.ts';
-export { cronSchedule } from './schedule.ts';
+export { cronSchedule, isCronExpression, type Schedule } from './schedule.ts';
 export { StoreRepairs } from './store-repair.ts';
 export { storeUsageJob } from './store-usage.ts';
 export type { Job, JobContext } from './types.ts';

@@ -26,15 +26,13 @@ const SILENT = { info() {}, warn() {}, error() {}, debug() {} };
 const POLL_MS_MAX = 30_000;
 
 /**
- * A cron expression with five fields, or six with seconds first. It uses UTC, so that daylight saving time repeats no hour and
+ * A cron expression with five fields, or six with seconds first. It uses UTC by default, so that daylight saving time repeats no hour and
  * all gateways agree.
  */
-export function cronSchedule(expression: string): Schedule {
+export function cronSchedule(expression: string, timezone = 'UTC'): Schedule {
   // Use node-cron only to compute times. Its scheduler would step through every time skipped by a forward clock step, and keep
   // waiting after a backward one.
-  const tasks = alternativesOf(expression).map((each) =>
-    createTask(each, () => {}, { timezone: 'UTC', logger: SILENT }),
-  );
+  const tasks = alternativesOf(expression).map((each) => createTask(each, () => {}, { timezone, logger: SILENT }));
   const nextMs = (): number => Math.min(...tasks.map((task) => task.getNextRuns(1)[0]!.getTime()));
   let timer: Timer | undefined;
   return {

@@ -75,6 +75,8 @@ GET /rollouts reader console
 POST /rollouts operator rollout.start
 POST /rollouts/:id/halt operator console rollout.halt
 POST /rollouts/:id/resume operator console rollout.resume
+GET /backups reader console
+POST /backups admin console backups.set
 GET /v1/admin/site reader console
 GET /v1/coordination/status reader console
 GET /v1/coordination/range reader console

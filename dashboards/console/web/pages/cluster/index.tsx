@@ -4,6 +4,7 @@ import { Empty, Page } from '../../components/index.ts';
 import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { AuditLog } from './audit-log.tsx';
+import { Backups } from './backups.tsx';
 import { Clocks } from './clocks.tsx';
 import { DeadLetters } from './dead-letters.tsx';
 import { Losses } from './losses.tsx';
@@ -15,6 +16,7 @@ const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: 
   { path: '/cluster', label: 'Components', parts: [Nodes, Clocks, Shards] },
   { path: '/cluster/rollouts', label: 'Rollouts', parts: [Rollouts] },
   { path: '/cluster/dead-letters', label: 'Dead letters', parts: [Losses, DeadLetters] },
+  { path: '/cluster/backups', label: 'Backups', parts: [Backups] },
   { path: '/cluster/audit-log', label: 'Audit log', parts: [AuditLog] },
 ];
 

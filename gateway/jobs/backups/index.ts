@@ -1,0 +1,2 @@
+export { backupCommand } from './files.ts';
+export { ScheduledBackups } from './scheduled-backups.ts';
