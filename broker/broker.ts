@@ -174,7 +174,7 @@ class RunningBroker implements Broker {
       permissionsOf: (user) => permissionsOf({ ...config, directory }, user),
     });
     this.#watch = new DeviceWatch({ config, directory, clock, isConnected, routeOf: inputs.routeOf });
-    this.#feed = this.#createFeed(inputs, shares);
+    this.#feed = this.#createFeed(port, inputs, shares);
     const { ingress, hotPath } = this.#createPublishPaths(port, inputs, shares);
     this.#ingress = ingress;
     const { claimTimeoutMs, transferTimeoutMs } = config.sessions;
@@ -229,7 +229,7 @@ class RunningBroker implements Broker {
     });
   }
 
-  #createFeed(inputs: InputRules, shares: ShareRouter<Session>): Feed {
+  #createFeed(port: BrokerFederationPort, inputs: InputRules, shares: ShareRouter<Session>): Feed {
     const config = this.#config;
     const deps = this.#deps;
     const store = this.#store;
@@ -242,6 +242,7 @@ class RunningBroker implements Broker {
       inputs,
       isAnnouncer: announcerTest({ ...config, directory }, discoveryFilters(config.inputs)),
       federation: this.#federation,
+      filters: port,
       isSubscribed: (topic) =>
         messageRouter.clean.match(topic).length + store.state.index.match(topic).length > 0 || shares.isShared(topic),
       onRefused: (error, messages) => {

@@ -47,6 +47,8 @@ export interface FederationOptions {
 export interface LinkFederation extends Federation {
   /** Undefined when the broker is unreachable. Without this method, feeds are not relayed. */
   hopTo?(node: string): Hop | undefined;
+  /** Like `isWanted`, for any topic of the readings stream. */
+  wantsStream?(): boolean;
   /** Replaces `config.peers` after the start. Messages that wait for a `removed` broker are discarded. */
   setPeers?(peers: readonly LinkPeer[], removed: readonly string[]): void;
   /** The bound address; undefined if not listening. */
@@ -196,6 +198,10 @@ class LinkedFederation implements LinkFederation {
 
   isWanted(topic: string): boolean {
     return this.#node.isWanted(topic);
+  }
+
+  wantsStream(): boolean {
+    return this.#node.wantsStream();
   }
 
   get #isLeaf(): boolean {

@@ -1,4 +1,4 @@
-import { filterMatches } from '../../core/protocol/index.ts';
+import { filterMatches, isStreamTopic, streamSources } from '../../core/protocol/index.ts';
 
 const CACHED_TOPICS_MAX = 10_000;
 
@@ -74,6 +74,7 @@ export class TopicGate {
     let allowed = this.#known.get(topic);
     if (allowed === undefined) {
       allowed = this.filters.some((filter) => filterMatches(filter, topic));
+      if (isStreamTopic(topic)) allowed ||= Object.values(streamSources(topic)).every((each) => this.allows(each));
       if (this.#known.size >= CACHED_TOPICS_MAX) this.#known.clear();
       this.#known.set(topic, allowed);
     }

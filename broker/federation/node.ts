@@ -292,6 +292,10 @@ export class FederationNode {
     return nodes.size > 0 || shares.size > 0;
   }
 
+  wantsStream(): boolean {
+    return this.#interest.hasStreamFilters || this.#streams.outflow.hasUnknownPeers;
+  }
+
   attach(neighbour: Neighbour): void {
     this.#neighbours.set(neighbour.peer, neighbour);
     neighbour.start();

@@ -24,6 +24,8 @@ export interface FeedRelayOptions {
   /** The first request id. Random, so that a response meant for the previous process matches no request. */
   firstToken: number;
   compresses: boolean;
+  /** Whether a client of any broker subscribes to the readings stream. */
+  isStreamed: () => boolean;
 }
 
 const REQUEST = 'feed-request';
@@ -85,14 +87,31 @@ export class FeedRelay {
     authorize(identity, 'state');
     const request = decodeFeedRequest(payload);
     authorize(identity, request.type);
-    const answer = (result: FeedResult): void => respond(encodeFeedResponse({ ...result, id: request.id }));
+    const answer = (result: FeedResult): void =>
+      respond(encodeFeedResponse({ ...this.#marked(result), id: request.id }));
+    const relayed = (bytes: Buffer): void => {
+      if (this.#options.isStreamed()) answer(decodeFeedResponse(bytes));
+      else respond(bytes);
+    };
     if (request.type === 'origins') answer(this.#origins());
     else if (request.origin === this.#options.federation.brokerId) void this.#answer(identity, request).then(answer);
-    else this.#relay(identity, request, respond);
+    else this.#relay(identity, request, relayed);
   }
 
   /** Like request(), for an in-process client. Local results skip encoding. */
   async call(identity: Identity, request: FeedRequest): Promise<FeedResult> {
+    return this.#marked(await this.#call(identity, request));
+  }
+
+  /**
+   * Tells the gateway whether to publish the readings stream. A SUBACK waits until every broker knows the filter, so any batch with
+   * a later reading is marked.
+   */
+  #marked(result: FeedResult): FeedResult {
+    return this.#options.isStreamed() ? { ...result, isStreamed: true } : result;
+  }
+
+  async #call(identity: Identity, request: FeedRequest): Promise<FeedResult> {
     authorize(identity, request.type);
     if (request.type === 'origins') return this.#origins();
     // Validate the cursors, because the journal must be able to decode them.

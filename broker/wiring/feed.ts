@@ -2,11 +2,13 @@ import { uptime } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { LocalFeed } from '../../core/net/mqtt/index.ts';
+import { isStreamFilter } from '../../core/protocol/index.ts';
 import { randomDigits } from '../../core/random/index.ts';
 import { ClockEras, eraFile, lastNtpSyncMs } from '../clock-eras/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { LinkFederation } from '../federation/index.ts';
+import type { FederationPort } from '../federation/port.ts';
 import {
   FairIntake,
   FeedBacklog,
@@ -28,6 +30,8 @@ export interface FeedDeps extends BrokerDataDeps {
   onRefused: (error: unknown, messages: number) => void;
   /** Whether a session or a share group has a subscription that matches the topic, outside the gateways' `$shard` space. */
   isSubscribed: (topic: string) => boolean;
+  /** The filters of this broker's clients and sessions. */
+  filters: Pick<FederationPort, 'localFilters' | 'onLocalFilter'>;
   inspect: ConstructorParameters<typeof FeedOrigin>[0]['inspect'];
 }
 
@@ -86,7 +90,12 @@ export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig,
     commitDelayMs: delaysMs.commit,
     inspect,
   });
+  const streamFilters = new Set([...deps.filters.localFilters()].filter(isStreamFilter));
+  deps.filters.onLocalFilter((filter, isWanted) => {
+    if (isStreamFilter(filter)) streamFilters[isWanted ? 'add' : 'delete'](filter);
+  });
   const relay = new FeedRelay({
+    isStreamed: () => streamFilters.size > 0 || federation.wantsStream?.() === true,
     site,
     origin,
     federation,

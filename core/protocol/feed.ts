@@ -99,7 +99,8 @@ export interface FeedAdvance {
   filtered: number;
 }
 
-export type FeedResult =
+/** `isStreamed`: set by the consumer's own broker while any client subscribes to the readings stream. */
+export type FeedResult = { isStreamed?: true } & (
   | { type: 'origins'; origins: { id: string; isReachable: boolean }[] }
   | {
       type: 'state';
@@ -125,7 +126,8 @@ export type FeedResult =
   /** Refuses an `inspect` request, because only a broker's own site may inspect it. */
   | { type: 'otherSite' }
   /** `epoch`: request the state again. `unreachable` and `failed`: retry later. */
-  | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string };
+  | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string }
+);
 export type FeedResponse = FeedResult & { id: number };
 
 const FLAG_CLOCK_SYNCED = 1;

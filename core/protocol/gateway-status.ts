@@ -142,6 +142,8 @@ export const gatewayStatusSchema = z.object({
     .optional(),
   /** The number of unhandled dead letters from stores. */
   deadLetters: count.optional(),
+  /** Messages of the readings stream since startup. Absent until it has had a subscriber. */
+  stream: z.object({ published: count, queued: count, dropped: count }).optional(),
   /** From device timestamp to stored, over the last one to two minutes. */
   latencyMs: z.object({ p50: count, p99: count }),
   /** The consensus cluster. This and the next two are absent if the gateway does not participate. */

@@ -251,6 +251,15 @@ export {
 } from './shards.ts';
 export { parseShareFilter } from './share-filter.ts';
 export { type StateStatus, stateStatusSchema } from './state-status.ts';
+export {
+  isStreamFilter,
+  isStreamTopic,
+  isVia,
+  STREAM_ROOT,
+  type StreamVia,
+  streamSources,
+  streamTopic,
+} from './stream.ts';
 export { type TimeReferenceStatus, timeReferenceSchema } from './time-reference.ts';
 export { type TimeTarget, timeTargetSchema } from './time-target.ts';
 export {

@@ -44,6 +44,7 @@ import {
   RewriteProbes,
 } from '../pipeline/replication/index.ts';
 import type { Amendment, Retimer } from '../pipeline/retime/index.ts';
+import { ReadingStream } from '../pipeline/stream.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
 import { SeriesTable } from '../series/index.ts';
 import { BufferMaintenance } from './buffer-maintenance.ts';
@@ -104,6 +105,7 @@ export class Readings {
   readonly feed: FeedConsumer;
   readonly replicator: Replicator;
   readonly retimer: Retimer;
+  readonly stream: ReadingStream;
   readonly latency = new RecentLatency();
   readonly alerts: Alerts;
   /** Evaluates alert rules; undefined without consensus. */
@@ -172,6 +174,14 @@ export class Readings {
       deviceOf: (site, device) => devices.state?.devices.get(site, device),
       // Ignores a failed publish, since a live view catches up with the device's next reading.
       publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
+    });
+    const { feedClient, isInUse } = options;
+    this.stream = new ReadingStream({
+      clock,
+      isSubscribed: () => feedClient.isStreamed,
+      // A linked site stores the same readings, so each site publishes only its own.
+      isWanted: (site, topic) => (site === config.site || !feedClient.sites.has(site)) && isInUse?.(topic) !== false,
+      publish: (topic, payload) => publish(topic, payload, false),
     });
     this.intake = this.#createIntake();
     const owners = group && placedOwners(new Placement(group), asked, stores.length);
@@ -258,6 +268,7 @@ export class Readings {
         onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
         onBuffered: (batch, from, to) => {
           devices.gatherer?.noteBatch(batch, from, to);
+          this.stream.note(batch, from, to, this.intake.takenPosition - 1);
           forEachOutOfRange(batch, from, to, (...value) => devices.state?.noteOutOfRange(...value));
           this.excursions?.note(batch, from, to);
           if (this.watcher?.hasAnomalyRules) this.watcher.noteAnomalies(batch, from, to, this.alerts);
@@ -372,6 +383,7 @@ export class Readings {
           this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
           buffer.log.durablePosition,
           this.retimer.syncedPosition,
+          this.stream.position,
           options.declarations?.replicatedPosition ?? Number.POSITIVE_INFINITY,
         ),
       save: () => this.#progress.save(),
@@ -405,6 +417,7 @@ export class Readings {
     for (const timer of this.#timers) timer.cancel();
     this.discovery.stop();
     this.#decoded.stop();
+    await this.stream.stop();
     await this.retimer.stop();
     await this.#maintenance.stop();
     await this.#rewrites.stop();
@@ -494,7 +507,9 @@ export class Readings {
   }
 
   /** Replays dead letters. `amend` corrects their timestamps first. Rejects with STORE_UNREACHABLE. */
-  replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
+  async replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
+    // The feed's responses say whether the stream has gained a subscriber.
+    if (amend === undefined) await this.feed.refresh();
     const { letters, stores, recovered } = this.#options;
     const onStored = (record: Readable): void => {
       if (!isCounted(record)) return;
@@ -547,7 +562,7 @@ export class Readings {
       written: { ...tally.written },
       unnumbered: { ...tally.unnumbered },
       touched: touched.snapshot(),
-      delivery: delivery.snapshot(),
+      delivery: delivery.snapshot(this.stream.position),
     };
   }
 

@@ -1,4 +1,4 @@
-import { parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
+import { isStreamFilter, parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 
 export interface TopicRoute {
@@ -20,10 +20,13 @@ export class InterestRoutes {
   readonly #shared = new FilterTree<Map<string, Set<string>>>();
   readonly #cache = new Map<string, TopicRoute>();
   #filters = 0;
+  /** How many of the filters are for the readings stream. */
+  streamFilters = 0;
 
   /** The node must not have the filter already. */
   add(filter: string, node: string): void {
     this.#filters += 1;
+    if (isStreamFilter(filter)) this.streamFilters += 1;
     this.#cache.clear();
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined) {
@@ -39,6 +42,7 @@ export class InterestRoutes {
   /** The node must have the filter. */
   remove(filter: string, node: string): void {
     this.#filters -= 1;
+    if (isStreamFilter(filter)) this.streamFilters -= 1;
     this.#cache.clear();
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined) {

@@ -103,6 +103,10 @@ export class InterestTable {
     return this.#interests.get(node)?.filters ?? new Set();
   }
 
+  get hasStreamFilters(): boolean {
+    return this.#routes.streamFilters > 0;
+  }
+
   /** Returns the same object until a filter changes or the cache evicts it. */
   routeOf(topic: string): TopicRoute {
     return this.#routes.of(topic);

@@ -1,5 +1,6 @@
 import { encodedBytes } from '../../properties/index.ts';
 import type { FederatedMessage, FederationPort } from '../port.ts';
+import { isForwardable } from '../private-topics.ts';
 import { type DataMessage, SHARES_MAX } from '../wire/index.ts';
 import type { OutflowOptions } from './outflow-options.ts';
 
@@ -64,7 +65,7 @@ export function address(
 export function messagesAt(port: FederationPort, position: number, record: Uint8Array): FederatedMessage[] {
   const messages = port.messagesOf(record);
   for (const [index, message] of messages.entries()) message.sequence = position * BATCH_MESSAGES_MAX + index;
-  return messages.filter(({ topic }) => !topic.startsWith('$'));
+  return messages.filter(({ topic }) => isForwardable(topic));
 }
 
 export function bytesOf(messages: readonly DataMessage[]): number {

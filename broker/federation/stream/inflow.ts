@@ -1,6 +1,7 @@
 import type { LinkCounters } from '../limits.ts';
 import type { LinkFilters } from '../link-filters.ts';
 import type { FederatedMessage, FederationPort } from '../port.ts';
+import { isForwardable } from '../private-topics.ts';
 import type { DataFrame, DataMessage } from '../wire/index.ts';
 import { isPositionQuery } from './frame.ts';
 
@@ -48,7 +49,7 @@ export class Inflow {
       return undefined;
     }
     const all = messagesFor(frame, index, port.brokerId);
-    const messages = all.filter(({ topic }) => !topic.startsWith('$') && filters.allowsImport(topic));
+    const messages = all.filter(({ topic }) => isForwardable(topic) && filters.allowsImport(topic));
     counters.dropped.filtered += all.length - messages.length;
     if (frame.isVolatile) {
       counters.received += messages.length;

@@ -7,8 +7,10 @@ import {
   FEED_RESPONSE_TOPIC,
   filterMatches,
   HOME_ASSISTANT_STATUS_TOPIC,
+  isStreamTopic,
   KEY_OFFER_TOPIC,
   MESH_ROOT,
+  STREAM_ROOT,
   TOPIC_KINDS,
   type TopicKind,
 } from '../../../core/protocol/index.ts';
@@ -147,7 +149,7 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
     }
     case 'gateway':
       return {
-        publish: [...MESH_FILTERS, `${ALERT_TOPIC_PREFIX}${site}/+`].map(exact),
+        publish: [...MESH_FILTERS, `${ALERT_TOPIC_PREFIX}${site}/+`, `${STREAM_ROOT}/+/+`].map(exact),
         subscribe: [...MESH_FILTERS, BROKERS_TOPIC, FEED_RESPONSE_TOPIC].map(exact),
       };
     case 'console':
@@ -228,6 +230,7 @@ function exclusionOf(access: Access, reachesControl: boolean, reachesAlerts: boo
       isReserved(topic) ||
       (!reachesAlerts && topic.startsWith(ALERT_TOPIC_PREFIX)) ||
       (!reachesControl && CONTROL_TOPIC.test(topic)) ||
+      (access === 'publish' && isStreamTopic(topic)) ||
       (access === 'publish' && topic.startsWith('$SYS') && !filterMatches('$SYS/broker/connection/+/state', topic)),
   );
 }

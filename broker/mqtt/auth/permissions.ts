@@ -6,7 +6,7 @@ import {
   ROLES,
   viewerOf,
 } from '../../../core/auth/index.ts';
-import { filterCovers, parseShareFilter } from '../../../core/protocol/index.ts';
+import { filterCovers, isStreamTopic, isVia, parseShareFilter, streamSources } from '../../../core/protocol/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
 import { isOfflineFilter } from '../shared-subscriptions/index.ts';
@@ -72,9 +72,11 @@ export class Permissions {
     return !this.#acl().publish.deny.some((entry) => entry.matches(topic));
   }
 
-  /** Whether a message may be delivered, whichever subscription matched it. */
-  mayRead(topic: string): boolean {
-    return allows(this.#acl().subscribe, topic) && (this.#viewer?.mayRead(topic) ?? true);
+  /** Whether a message may be delivered, whichever subscription matched it. Without `payload`: whether some on the topic may. */
+  mayRead(topic: string, payload?: Buffer | string): boolean {
+    const { subscribe } = this.#acl();
+    const isAllowed = isStreamTopic(topic) ? allowsStream(subscribe, topic, payload) : allows(subscribe, topic);
+    return isAllowed && (this.#viewer?.mayRead(topic, payload) ?? true);
   }
 
   /** A filter is granted if it can match a readable topic. */
@@ -86,6 +88,8 @@ export class Permissions {
     if (!/[+#]/.test(filter)) return this.mayRead(filter);
     const { allow, deny } = this.#acl().subscribe;
     if (deny.some((entry) => filterCovers(entry.filter, filter))) return false;
+    if (isStreamTopic(filter) && Object.values(streamSources(filter)).some((each) => this.maySubscribe(each)))
+      return true;
     return allow.some(
       (entry) => filtersOverlap(entry.filter, filter) && (isReserved(entry.filter) || !isReserved(filter)),
     );
@@ -101,10 +105,15 @@ export class Permissions {
   /** The whole filter must be readable: the group would lose each message assigned to a member that may not read it. */
   #mayShare(filter: string): boolean {
     const inner = parseShareFilter(filter)?.filter;
-    if (inner === undefined || inner.startsWith('$') || isReserved(inner) || isOfflineFilter(filter)) return false;
+    if (inner === undefined || isReserved(inner) || isOfflineFilter(filter)) return false;
     const { share, subscribe } = this.#acl();
-    if (subscribe.deny.some((entry) => filtersOverlap(entry.filter, inner))) return false;
-    return share.some((entry) => filterCovers(entry.filter, inner) && entry.matches(inner));
+    const isDenied = (each: string): boolean => subscribe.deny.some((entry) => filtersOverlap(entry.filter, each));
+    const isCovered = (each: string): boolean =>
+      share.some((entry) => filterCovers(entry.filter, each) && entry.matches(each));
+    if (!isStreamTopic(inner)) return !inner.startsWith('$') && !isDenied(inner) && isCovered(inner);
+    const sources = Object.values(streamSources(inner));
+    if ([inner, ...sources].some(isDenied)) return false;
+    return isCovered(inner) || sources.every(isCovered) || isUnrestricted({ allow: share, deny: subscribe.deny });
   }
 
   #acl(): Acl {
@@ -123,6 +132,27 @@ function allows({ allow, deny }: AccessList, topic: string): boolean {
   for (const entry of deny) if (entry.matches(topic)) return false;
   for (const entry of allow) if (entry.matches(topic)) return true;
   return false;
+}
+
+/**
+ * The readings stream shows a client only what it can read elsewhere: a device's `state` topic or, for a reading of third-party
+ * firmware, its `decoded` topic. The stream can also be granted and denied by its own name.
+ */
+function allowsStream(list: AccessList, topic: string, payload?: Buffer | string): boolean {
+  const { state, decoded } = streamSources(topic);
+  if (list.deny.some((entry) => entry.matches(topic) || entry.matches(state))) return false;
+  if (isUnrestricted(list)) return true;
+  const sources = payload === undefined ? [state, decoded] : [isVia(payload, 'decoder') ? decoded : state];
+  return sources.some(
+    (source) =>
+      !list.deny.some((entry) => entry.matches(source)) &&
+      list.allow.some((entry) => entry.matches(source) || entry.matches(topic)),
+  );
+}
+
+/** A grant of `#` excludes `decoded` as a control topic, but without a deny it covers the firmware's own messages. */
+function isUnrestricted({ allow, deny }: AccessList): boolean {
+  return deny.length === 0 && allow.some(({ filter }) => filter === '#');
 }
 
 /** The permissions of a user on whose behalf a gateway makes a request. */

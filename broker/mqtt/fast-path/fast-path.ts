@@ -148,7 +148,7 @@ export class FastPath {
     if (route.shard !== NO_SHARD)
       this.recorder.recordPacket(buffer, start, end, route.shard, handler.receiptContext(route.shard));
     for (const receiver of route.clean) {
-      if (!receiver.sharded && receiver.sender.sendPacket(buffer, start, end, 0)) continue;
+      if (receiver.takesCopy && receiver.sender.sendPacket(buffer, start, end, 0)) continue;
       message ??= messageAt(-1, 0, route.topic, contentOf(buffer, start, topicEnd, end, handler.receivedMs), 0);
       this.#offer(receiver, message);
     }
@@ -245,10 +245,10 @@ export class FastPath {
   }
 
   #deliver(receiver: CleanReceiver, batch: PacketBatch, index: number, position: number): void {
-    const { sender, qos, sharded } = receiver;
+    const { sender, qos, takesCopy } = receiver;
     const start = batch.starts[index] as number;
     const idAt = batch.idsAt[index] as number;
-    const isSent = qos > 0 && !sharded && sender.sendPacket(batch.bytes, start, batch.endOf(index), idAt);
+    const isSent = qos > 0 && takesCopy && sender.sendPacket(batch.bytes, start, batch.endOf(index), idAt);
     if (isSent) return;
     const { topic } = batch.routes[index] as Route;
     this.#offer(receiver, messageAt(position, index, topic, batch.contentOf(index), 1));

@@ -1,4 +1,4 @@
-import { filterMatches } from '../../../core/protocol/index.ts';
+import { filterMatches, isStreamTopic } from '../../../core/protocol/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   type Applied,
@@ -45,6 +45,8 @@ export interface CleanReceiver {
   /** The delivery topic, with a shard prefix if `sharded`. */
   topic: string;
   sharded: boolean;
+  /** Whether a packet may be copied as it is. On the readings stream, the ACL also depends on the payload. */
+  takesCopy: boolean;
 }
 
 export interface Recipients {
@@ -191,7 +193,7 @@ export class MessageRouter {
   }
 
   offer(sender: SessionConsumer, message: Message, topic: string, qos: Qos, sharded: boolean): void {
-    if (!sender.session.mayRead(message.topic)) return;
+    if (!sender.session.mayRead(message.topic, message.payload)) return;
     this.#countDrops(sender, sender.offer(message, topic, qos, sharded));
   }
 
@@ -235,7 +237,9 @@ export class MessageRouter {
     return receivers.flatMap(({ subscriber, qos }) => {
       // Bridges have persistent sessions, so a clean session's consumer is a SessionSender.
       const sender = this.#senders.get(subscriber) as SessionSender | undefined;
-      return sender === undefined ? [] : [{ sender, qos, topic, sharded }];
+      return sender === undefined
+        ? []
+        : [{ sender, qos, topic, sharded, takesCopy: !sharded && !isStreamTopic(topic) }];
     });
   }
 

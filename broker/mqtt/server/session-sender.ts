@@ -267,7 +267,8 @@ export class SessionSender {
 
   #send(delivery: Delivery, packetId: number | undefined, dup: boolean): void {
     // Check the ACL again, because it may have changed since the message was queued.
-    const isSent = this.session.mayRead(delivery.message.topic) && this.#write(delivery, packetId, dup);
+    const { topic, payload } = delivery.message;
+    const isSent = this.session.mayRead(topic, payload) && this.#write(delivery, packetId, dup);
     // Discard an unsendable message, so that it does not block the rest.
     if (!isSent && packetId !== undefined) this.#complete(packetId);
   }

@@ -70,7 +70,7 @@ export class Distribution {
     applied: Applied,
     share?: string,
   ): void {
-    if (!session.mayRead(message.topic)) return;
+    if (!session.mayRead(message.topic, message.payload)) return;
     const delivery = createDelivery(id, message, topic, qos);
     delivery.share = share;
     if (session.move !== undefined && !isNewToMove(session.move, delivery)) return;

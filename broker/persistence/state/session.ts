@@ -41,7 +41,11 @@ export class Session {
   move: SessionMove | undefined;
   /** The owner's ACL, which is not stored. Always set while a client is connected. */
   permissions:
-    | { isConsole?: boolean; mayRead(topic: string): boolean; maySubscribe(filter: string): boolean }
+    | {
+        isConsole?: boolean;
+        mayRead(topic: string, payload?: Buffer | string): boolean;
+        maySubscribe(filter: string): boolean;
+      }
     | undefined;
   #nextMessageId = 1;
   #incoming: Map<number, Message> | undefined;
@@ -64,8 +68,8 @@ export class Session {
     return this.#pendingIncoming;
   }
 
-  mayRead(topic: string): boolean {
-    return this.permissions?.mayRead(topic) ?? true;
+  mayRead(topic: string, payload?: Buffer | string): boolean {
+    return this.permissions?.mayRead(topic, payload) ?? true;
   }
 
   /**

@@ -4,9 +4,11 @@ import {
   type DecodeOptions,
   decodeMessage,
   deviceId,
+  isStreamTopic,
   isTimeZone,
   type MetricValue,
   parseTimestamp,
+  streamSources,
   timeOf,
 } from '../../../core/protocol/index.ts';
 import { csvHistory, type HistoryOptions } from '../../clients/csv-history.ts';
@@ -33,7 +35,7 @@ export async function* recordedReadings(
   monitored: readonly string[],
 ): AsyncGenerator<RecordedReading> {
   const isMessage = (line: string): boolean =>
-    /^\s*(\[?\{|mesh\/v1\/|[a-z][\w-]*\/[^,;\t]+ (\{|-?[\d.]+\s*$))/i.test(line);
+    /^\s*(\[?\{|mesh\/v1\/|\$readings\/|[a-z][\w-]*\/[^,;\t]+ (\{|-?[\d.]+\s*$))/i.test(line);
   const head = await headOf(file, SAMPLE_LINES, isMessage);
   const decoding = siteDecoding(options.data);
   if (head.some(isMessage) || head.filter((line) => line.trim() !== '').length < 2) {
@@ -97,8 +99,15 @@ function* readingsOf(
   if (typeof topic !== 'string') return report.skip('a line without a topic', line, text);
   if (isNestedDeeper(message)) return report.skip('a message that is nested too deeply', line);
   const recordedMs = parseTimestamp(timeOf(message), decoding.timeZone);
-  const bytes = Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));
-  const updates = decodeMessage({ topic, payload: bytes, receivedMs: recordedMs ?? Date.now(), account: '' }, decoding);
+  const json = typeof payload === 'string' ? payload : JSON.stringify(payload);
+  // Apart from `_via`, a message of the readings stream is a `state` message.
+  const [source, body] = isStreamTopic(topic)
+    ? [streamSources(topic).state, json.replace(/,"_via":"\w+"/, '')]
+    : [topic, json];
+  const updates = decodeMessage(
+    { topic: source, payload: Buffer.from(body), receivedMs: recordedMs ?? Date.now(), account: '' },
+    decoding,
+  );
   for (const { site, device, reading, error } of updates) {
     if (error !== undefined) report.skip('an invalid reading', line, error.message);
     if (reading === undefined) continue;

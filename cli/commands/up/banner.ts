@@ -32,7 +32,7 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
 
   Add device:  ${command('device add NAME')}${nodes ? `\n  Add node:    ${command('token create')}` : ''}
   Subscribe:   ${command('sub')}
-               mosquitto_sub -h ${host} -p ${brokers[0]?.port}${isTls ? ' --cafile ca.pem' : ''} -u ${username} -P ${password} -t 'mesh/v1/${site}/+/state'
+               mosquitto_sub -h ${host} -p ${brokers[0]?.port}${isTls ? ' --cafile ca.pem' : ''} -u ${username} -P ${password} -t '$readings/${site}/+' -v
   Check:       ${command('status')}     ${command('doctor')}
   Stop:        Ctrl-C
 `;

@@ -165,8 +165,8 @@ export class Delivery {
     return { ...this.#lists(), origins: this.journals.all.map((journal) => originOf(journal, owns)) };
   }
 
-  snapshot(): DeliverySnapshot {
-    return { ...this.#lists(), journals: this.journals.snapshot(), storeRejected: this.#storeRejected };
+  snapshot(until?: number): DeliverySnapshot {
+    return { ...this.#lists(), journals: this.journals.snapshot(until), storeRejected: this.#storeRejected };
   }
 
   #lists(): Omit<DeliveryStatus, 'origins'> {

@@ -94,13 +94,13 @@ export class Journals {
     }
   }
 
-  snapshot(): JournalsSnapshot {
+  snapshot(until?: number): JournalsSnapshot {
     return this.all.map(({ broker, epoch, state, caughtUpMs, partitions }) => ({
       broker,
       epoch,
       caughtUpMs,
       isLost: state === 'lost',
-      partitions: partitions.filter((each) => each.received + each.replayEnd > 0).map((each) => each.snapshot()),
+      partitions: partitions.filter((each) => each.received + each.replayEnd > 0).map((each) => each.snapshot(until)),
     }));
   }
 }

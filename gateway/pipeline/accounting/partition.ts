@@ -200,10 +200,11 @@ export class Partition {
     return { counts, lost, unread, plain: all.plain, plainQueued: waiting.plain, numbered };
   }
 
-  snapshot(): PartitionSnapshot {
+  /** A restart reads the batches that end beyond the buffer position `until` again. */
+  snapshot(until = Number.POSITIVE_INFINITY): PartitionSnapshot {
     const { cursor, pending } = this.#best();
     const { shard, received, replayEnd } = this;
-    const durable = pending.filter(({ to }) => Number.isFinite(to));
+    const durable = pending.filter(({ to }) => Number.isFinite(to) && to <= until);
     return {
       shard,
       received,

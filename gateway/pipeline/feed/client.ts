@@ -16,6 +16,10 @@ export class FeedClient {
   onResponse: ((origin: string, result: FeedResult) => void) | undefined;
   /** Called when the broker in this process reports a change in the list of brokers to read from, or in its record of clock steps. */
   onChange: () => void = () => {};
+  /** Whether any client subscribes to the readings stream. Undefined until the broker has responded on this connection. */
+  isStreamed: boolean | undefined;
+  /** The sites of the brokers that have responded. */
+  readonly sites = new Set<string>();
   readonly #clock: Clock;
   readonly #publish: (payload: Buffer) => Promise<void>;
   readonly #local: () => LocalFeed | undefined;
@@ -62,10 +66,11 @@ export class FeedClient {
   /** Passes a feed response to the request that awaits it. Throws PACKET_MALFORMED if it cannot be decoded. */
   deliver(payload: Uint8Array): void {
     const response = decodeFeedResponse(payload);
-    this.#waiting.get(response.id)?.(response);
+    this.#take(response.id, response);
   }
 
   disconnected(): void {
+    this.isStreamed = undefined;
     for (const resolve of this.#waiting.values()) resolve(unreachable('The broker connection closed.'));
   }
 
@@ -73,8 +78,13 @@ export class FeedClient {
     const local = this.#local();
     if (local === undefined) return this.#publish(encodeFeedRequest(request));
     local.onChange = this.onChange;
-    const result = await local.request(request);
-    this.#waiting.get(request.id)?.(result);
+    this.#take(request.id, await local.request(request));
+  }
+
+  #take(id: number, result: FeedResult): void {
+    this.isStreamed = result.isStreamed === true;
+    if (result.type === 'state') this.sites.add(result.site);
+    this.#waiting.get(id)?.(result);
   }
 }
 

@@ -31,6 +31,7 @@ import type { Appendable } from './appender.ts';
 import { Classifier, isTracked, type Verdict } from './classifier.ts';
 import type { Fetched, ShardProgress } from './fetched.ts';
 import { Plans, Scanner } from './plans/index.ts';
+import { sourceFlags } from './source-flags.ts';
 
 type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
@@ -354,7 +355,7 @@ export class Decoder {
       (arrival.shard === undefined ? 0 : FLAGS.fed) |
       (arrival.isInherited ? FLAGS.inherited : 0) |
       (parsed.tsMs === undefined || parsed.isTimeRelative ? FLAGS.receiveTimed : 0) |
-      (!parsed.isCanonical || update.input ? FLAGS.decoded : 0) |
+      sourceFlags(arrival.topic, update, parsed) |
       (isRemoved ? FLAGS.removed : 0);
     const { batch } = this.#decoded;
     const index = batch.append(shape, reading, arrival.receivedMs, flags);

@@ -139,6 +139,10 @@ const OTHERS: Record<string, Topic> = {
   '$SYS/broker/connection/{client}/state': ['bridge', 'Status and will of a Mosquitto bridge: `1` or `0`. Retained.'],
   '$SYS/{id}/new/clients': ['broker', 'The id of a client that connected.'],
   '$SYS/{id}/disconnect/clients': ['broker', 'The id of a client that disconnected.'],
+  '$readings/{site}/{device}': [
+    'gateway',
+    'Every stored reading, [decoded and corrected](../mqtt.md#the-readings-stream). QoS 1.',
+  ],
   '$share/{group}/{filter}': ['', 'Shared subscription: each message goes to one member of the group in the mesh.'],
   '$shard/{n}/{filter}': ['', `Subscribes to the devices of one shard, 0 to ${SHARD_COUNT - 1}, or \`+\` for all.`],
   'lattice/alerts/{site}/{rule}': [
@@ -181,6 +185,7 @@ export function mqttPage(kinds: readonly TopicKind[] = TOPIC_KINDS): string {
     topic
       .replace('{filter}', meshTopic('s', 'd', 'state'))
       .replace('{site}', 's')
+      .replace('{device}', 'd')
       .replace('{n}', '0');
   return page(
     'MQTT reference',

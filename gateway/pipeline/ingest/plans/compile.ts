@@ -10,7 +10,8 @@ import {
   storedMetrics,
   TIME_QUALITIES,
 } from '../../../../core/protocol/index.ts';
-import { FLAGS, NONE } from '../../../series/index.ts';
+import { NONE } from '../../../series/index.ts';
+import { sourceFlags } from '../source-flags.ts';
 import { type Slot, slotsOf } from './slots.ts';
 import { type FieldSource, SLOTS, type Template } from './template.ts';
 
@@ -77,7 +78,7 @@ export function compile(
       fields.push({ slot, convert: undefined, constant: typeof first === 'string' ? first : Number(first), min, max });
   }
   const timeQuality = TIME_QUALITIES.indexOf(reading.timeQuality);
-  const flags = !reading.isCanonical || update.input ? FLAGS.decoded : 0;
+  const flags = sourceFlags(message.topic, update, reading);
   const kinds = slots.map(({ kind }) => kind);
   const sources = [Object.keys(results[0] ?? {}), fields, reading.convertedFrom];
   let end = 0;

@@ -38,6 +38,7 @@ export class TestOrigin {
   cursor: FeedCursor = { shard: SHARD, offset: 0, counts: {} };
   losesCommits = false;
   hasLeft = false;
+  isStreamed = false;
   eras: ClockEras | undefined;
 
   publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state', device = 'd1' } = {}): void {
@@ -112,6 +113,7 @@ export interface GatewayOptions {
   fs?: LogFs;
   dataDir?: string;
   buffer?: object;
+  publish?: (topic: string, payload: string) => Promise<void>;
   prepare?: (readings: Readings) => unknown;
 }
 
@@ -135,7 +137,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
   const buffer = await openLog({ directory: join(dataDir, 'buffer'), ...logOptionsOf(config.buffer) }, { clock, fs });
   const feedClient: FeedClient = new FeedClient(clock, async (payload) => {
     const request = decodeFeedRequest(payload);
-    const result = origin.answer(request);
+    const result: FeedResult = { ...origin.answer(request), ...(origin.isStreamed && { isStreamed: true }) };
     feedClient.deliver(
       encodeFeedResponse({ ...(origin.eras ? await origin.eras.addTo(result) : result), id: request.id }),
     );
@@ -150,7 +152,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     meshClock: options.meshClock ?? clock,
     owns: () => true,
     beforeCommit: ignore,
-    publish: async () => {},
+    publish: options.publish ?? (async () => {}),
     recovered: await recover(join(dataDir, 'progress.json'), buffer, deps.log),
     letters: await DeadLetterStore.open({ directory: join(dataDir, 'dead-letters'), clock }),
     devices: { noteAvailability: ignore, remove: ignore, noteMeta: ignore, gatherer: undefined },

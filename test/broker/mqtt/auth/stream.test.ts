@@ -1,0 +1,57 @@
+import { expect, it } from 'vitest';
+import { TopicGate } from '../../../../broker/federation/index.ts';
+import { Permissions } from '../../../../broker/mqtt/auth/index.ts';
+import type { AccountRecord, Grants, Role } from '../../../../core/auth/index.ts';
+
+const OWN = Buffer.from(JSON.stringify({ ts: 1, note: '"_via":"decoder"' }));
+const FOREIGN = Buffer.from('{"ts":1,"_via":"decoder"}');
+
+function permissionsOf(role: Role, grants: Partial<Grants> = {}): Permissions {
+  const record = { acl: { publish: [], subscribe: [], deny: [], ...grants } } as unknown as AccountRecord;
+  const directory = { records: new Map([['a', record]]), version: 0 };
+  return new Permissions({ site: 'home', acl: [], directory }, { username: 'a', role }, 'c');
+}
+
+/** Reads: the Lattice device a, the Lattice device b, and b as a device of other firmware. Then whether it may share all devices. */
+it.each<[Role, Partial<Grants>, string, boolean]>([
+  ['operator', {}, 'yyy', true],
+  ['reader', {}, 'yyy', false],
+  ['reader', { subscribe: ['$readings/#'] }, 'yyy', true],
+  ['reader', { deny: ['mesh/v1/home/b/#'] }, 'ynn', false],
+  ['reader', { deny: ['$readings/home/b'] }, 'ynn', false],
+  ['reader', { deny: ['mesh/v1/+/+/decoded'] }, 'yyn', false],
+  ['device', {}, 'ynn', false],
+  ['client', {}, 'nnn', false],
+  ['client', { subscribe: ['tele/#'] }, 'nnn', false],
+  ['client', { subscribe: ['mesh/v1/home/+/state'] }, 'yyn', false],
+  ['client', { subscribe: ['mesh/v1/home/b/#'] }, 'nyy', false],
+  ['client', { subscribe: ['mesh/v1/#'] }, 'yyy', true],
+  ['client', { subscribe: ['#'] }, 'yyy', true],
+  ['client', { subscribe: ['#'], deny: ['tele/b/#'] }, 'yyn', false],
+  ['client', { subscribe: ['$readings/home/b'] }, 'nyy', false],
+  ['client', { subscribe: ['$readings/#'], deny: ['mesh/v1/home/b/state'] }, 'ynn', false],
+])('a %s with %j reads %s of the stream, and may share it: %s', (role, grants, reads, mayShare) => {
+  const permissions = permissionsOf(role, grants);
+  const messages = [
+    ['a', OWN],
+    ['b', OWN],
+    ['b', FOREIGN],
+  ] as const;
+  const read = messages.map(([device, payload]) => permissions.mayRead(`$readings/home/${device}`, payload));
+  expect(read.map((may) => (may ? 'y' : 'n')).join('')).toBe(reads);
+  for (const filter of ['$readings/#', '$readings/+/+', '$readings/home/#'])
+    expect(permissions.maySubscribe(filter), filter).toBe(reads !== 'nnn');
+  expect(permissions.maySubscribe('$share/g/$readings/home/+')).toBe(mayShare);
+});
+
+it('lets only gateways publish the stream, whatever is granted', () => {
+  const roles: Role[] = ['gateway', 'operator', 'reader', 'device', 'client', 'console', 'store'];
+  const grants = { publish: ['#', '$readings/#', '$readings/home/a'] };
+  expect(roles.filter((role) => permissionsOf(role, grants).mayPublish('$readings/home/a'))).toEqual(['gateway']);
+});
+
+it("passes a link filter by name, or with all of the device's readings", () => {
+  const filters = ['$readings/#', 'mesh/v1/home/a/#', '#', 'mesh/v1/home/b/#', 'mesh/v1/+/+/state'];
+  const passed = filters.filter((filter) => new TopicGate([filter]).allows('$readings/home/a'));
+  expect(passed).toEqual(filters.slice(0, 3));
+});

@@ -1,0 +1,78 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../core/time/index.ts';
+import { ReadingStream } from '../../../gateway/pipeline/stream.ts';
+import { DeviceRow, ReadingBatch } from '../../../gateway/series/index.ts';
+import { eventually } from '../../support/eventually.ts';
+import { testSite } from './feed/support.ts';
+
+const TS = Date.now() - 60_000;
+
+function recorder() {
+  const seen: unknown[] = [];
+  const publish = async (topic: string, payload: string): Promise<void> => {
+    if (topic === '$readings/home/d1') seen.push(JSON.parse(payload));
+  };
+  return { seen, publish };
+}
+
+it('publishes each stored reading once, and only while the broker reports a subscriber', async () => {
+  const { origin, points, start } = testSite();
+  const { seen, publish } = recorder();
+  origin.publish([{ temperature: 0 }]);
+  const { readings } = await start({ publish });
+  await eventually(() => expect(points()).toHaveLength(1));
+  expect(readings.stream.status()).toBeUndefined();
+
+  origin.isStreamed = true;
+  const numbered = { ts: TS, boot: 'b', seq: 1, temperature: 1 };
+  const timed = { ts: TS + 1, temperature: 2 };
+  const mixed = { ts: TS + 2, temperature: '3.5', humidity: null, door: 'open', on: true };
+  origin.publish([numbered, numbered, timed, timed, { temperature: 'warm' }, mixed]);
+  origin.publish([[{ bt: TS / 1_000 - 1, n: 'temperature', v: 4 }]], { kind: 'backfill' });
+  for (const value of [5, 6, 7]) origin.publish([value], { kind: 'co2', receivedMs: TS + value });
+  await eventually(() => expect(readings.stream.status()).toEqual({ published: 7, queued: 0, dropped: 0 }));
+  expect(seen).toEqual([
+    { ...numbered, tq: 'est' },
+    { ...timed, tq: 'est' },
+    { ...mixed, temperature: 3.5, tq: 'est' },
+    { ts: TS - 1_000, tq: 'est', temperature: 4, _via: 'backfill' },
+    ...[5, 6, 7].map((co2) => ({ ts: TS + co2, tq: 'none', co2, _via: 'metric' })),
+  ]);
+});
+
+it('stores readings that the broker has not taken, and publishes them after a restart', async () => {
+  const { origin, points, start } = testSite();
+  origin.isStreamed = true;
+  origin.publish([{ ts: TS, temperature: 1 }]);
+  const first = await start({ publish: () => Promise.reject(new Error('down')) });
+  await eventually(() => expect(points()).toHaveLength(1));
+  // Stops the feed first and saves a checkpoint, as the gateway would just before a crash.
+  await first.readings.feed.stop();
+  first.readings.stream.stop = async () => {};
+  await first.stop();
+  expect(origin.cursor.offset).toBe(0);
+
+  const { seen, publish } = recorder();
+  const second = await start({ publish, dataDir: first.dataDir });
+  await eventually(() => expect(seen).toEqual([{ ts: TS, tq: 'est', temperature: 1 }]));
+  await eventually(async () => expect((await second.status()).counts).toMatchObject({ received: 1, stored: 1 }));
+  expect(points()).toHaveLength(1);
+});
+
+it('counts what it drops at its limit, and after three attempts', async () => {
+  const clock = new VirtualClock();
+  const publish = () => Promise.reject(new Error('disk full'));
+  const stream = new ReadingStream({ clock, publish, isSubscribed: () => true, isWanted: () => true });
+  const metrics = { note: 'x'.repeat(4_000_000) };
+  const [batch, shape] = [new ReadingBatch(), new DeviceRow('home', 'd1').shapeOf(metrics)];
+  for (let n = 0; n < 5; n++)
+    batch.append(shape, { site: 'home', device: 'd1', tsMs: TS, boot: 'b', seq: n + 1, timeQuality: 'est', metrics });
+  stream.note(batch, 0, 5, 9);
+  expect([stream.status(), stream.position]).toEqual([{ published: 0, queued: 4, dropped: 1 }, 9]);
+  for (let attempt = 0; attempt < 3; attempt++) {
+    await setImmediate();
+    clock.advance(250);
+  }
+  expect([stream.status(), stream.position]).toEqual([{ published: 0, queued: 0, dropped: 5 }, Infinity]);
+});
