@@ -8,6 +8,7 @@ import { type RunSimOptions, scenarioOf } from './run/options.ts';
  * never worked.
  */
 export async function runSim(options: RunSimOptions = {}): Promise<number> {
-  const scenario = scenarioOf(options);
+  const given = scenarioOf(options);
+  const scenario = (await options.prepare?.(given)) ?? given;
   return options.dryRun ? runDry(scenario, options) : runLive(scenario, options);
 }

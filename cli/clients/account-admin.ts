@@ -64,13 +64,18 @@ export class AccountAdmin extends AccountEditor {
     options: AccountOptions,
     command: (admin: AccountAdmin) => Promise<{ json: unknown; text: string }>,
   ): Promise<number> {
-    const admin = new AccountAdmin(resolve(options.data));
+    const { json, text } = await AccountAdmin.use(options.data, command);
+    process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
+    return EXIT.ok;
+  }
+
+  /** Like `run`, without the output. */
+  static async use<T>(data: string, action: (admin: AccountAdmin) => Promise<T>): Promise<T> {
+    const admin = new AccountAdmin(resolve(data));
     try {
       await admin.#connect();
       await admin.#load();
-      const { json, text } = await command(admin);
-      process.stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
-      return EXIT.ok;
+      return await action(admin);
     } finally {
       for (const client of admin.clients) client.end();
     }

@@ -58,15 +58,20 @@ async function issueCredentials<C extends Certificate>(
 
 /** Revokes the device's access, and clears its retained messages and live state. */
 export async function removeDevice(editor: AccountEditor, device: string): Promise<void> {
-  const { site } = editor;
   const issue = nextIssue(editor, device);
   await editor.write(device, { role: 'device', isRemoved: true, certificate: undefined, issue, issuedSince: issue });
+  await forgetDevice(editor, device);
+  await untilIssue(editor.clock, issue);
+}
+
+/** Clears the device's retained messages and live state. */
+export async function forgetDevice(editor: AccountEditor, device: string): Promise<void> {
+  const { site } = editor;
   const retained = await editor.retained([`${MESH_ROOT}/${site}/${device}/#`, ...discoveryFilters(site, device)]);
   const topics = new Set(retained.flatMap((messages) => [...messages.keys()]));
   await Promise.all([...topics].map((topic) => editor.publish(topic, '', true)));
   // Publish the removal at each broker, so that it queues behind the device's last readings on every path to a gateway.
   await editor.publish(meshTopic(site, device, 'removed'), '{}', false);
-  await untilIssue(editor.clock, issue);
 }
 
 function nowS(clock: Clock): number {

@@ -1,5 +1,5 @@
 export { ACCOUNTS_FILE, AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
-export { type Audit, addDevice, type IssueOptions, removeDevice, rotateDevice } from './devices.ts';
+export { type Audit, addDevice, forgetDevice, type IssueOptions, removeDevice, rotateDevice } from './devices.ts';
 export { AccountEditor, assertName, isReservedName } from './editor.ts';
 export { followAccounts } from './follower.ts';
 export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';

@@ -12,3 +12,6 @@ export const deviceMetaSchema = z.object({
 });
 
 export type DeviceMeta = z.infer<typeof deviceMetaSchema>;
+
+/** The manufacturer of the devices of `lattice sim`, which marks them as simulated. */
+export const SIMULATOR = 'lattice-sim';

@@ -32,6 +32,8 @@ export interface RunSimOptions {
   metricsPort?: number | undefined;
   /** Processes that share the devices. Default 1. */
   processes?: number | undefined;
+  /** May change the scenario before it runs. */
+  prepare?: ((scenario: Scenario) => Promise<Scenario>) | undefined;
   json?: boolean | undefined;
   caFile?: string | undefined;
   /** The CA as PEM text; `caFile` takes precedence. */

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import sparkplug from '../core/inputs/sparkplug.json' with { type: 'json' };
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { statusOf } from '../support/mesh-faults.ts';
@@ -102,6 +102,44 @@ test('stores the dialects of the simulator, which verifies their delivery', asyn
   const { stdout } = await command('sim', file, '--readings', '20', '--json');
   expect(JSON.parse(stdout)).toMatchObject({ sent: 20, received: { readings: 20, lost: 0, duplicated: 0 } });
   for (const dialect of dialects) await expectStored(`${dialect}-001`, 'temperature', expect.any(Number));
+});
+
+test('marks and removes simulated devices, but not a real one with such a name', async () => {
+  const names = async (): Promise<[string, true?][]> =>
+    JSON.parse((await command('device', 'list', '--json')).stdout)
+      .filter(({ device }: { device: string }) => device.endsWith('-001'))
+      .map(({ device, simulated }: { device: string; simulated?: true }) => (simulated ? [device, true] : [device]));
+  await publish({ 'mesh/v1/home/sim-001/state': '{"temperature":4}' });
+  await expectStored('sim-001', 'temperature', 4);
+  const sim = ['sim', '--devices', '1', '--interval-ms', '50', '--readings', '2'];
+  expect((await command(...sim)).stderr).toMatch(/uses sim-sim-N.*device remove --simulated/s);
+  const simulated = ['sim-sim-001', 'tasmota-001', 'zigbee2mqtt-001'];
+  await settled(async () => expect(await names()).toEqual([['sim-001'], ...simulated.map((name) => [name, true])]));
+  expect((await command('device', 'remove', '--simulated')).code).toBe(4);
+  await settled(async () => {
+    const { stdout } = await command('device', 'remove', '--simulated', '--yes', '--json');
+    expect(JSON.parse(stdout).devices).toEqual(simulated);
+  });
+  await settled(async () => expect(await names()).toEqual([['sim-001']]));
+  expect((await command(...sim)).code).toBe(0);
+});
+
+test('streams decoded readings to a subscriber, as far as its ACL allows', async () => {
+  const added = await command('user', 'add', 'states', '--subscribe', 'mesh/v1/home/+/state', '--json');
+  const { host, port } = mesh.broker(0);
+  const subscribers = await Promise.all(
+    [mesh.endpoints, JSON.parse(added.stdout)].map(async ({ username, password }) => {
+      const client = await connectAsync({ host, port, username, password, reconnectPeriod: 0 });
+      onTestFinished(() => client.endAsync());
+      const seen: unknown[] = [];
+      client.on('message', (topic, payload) => seen.push([topic, JSON.parse(payload.toString()).temperature]));
+      await client.subscribeAsync(['$readings/home/lamp', '$readings/home/shed'], { qos: 1 });
+      return seen;
+    }),
+  );
+  await publish({ 'zigbee2mqtt/lamp': '{"temperature":1}', 'mesh/v1/home/shed/state': '{"temperature":2}' });
+  const [lamp, shed] = [['$readings/home/lamp', 1], ['$readings/home/shed', 2]];
+  await settled(async () => expect(subscribers).toEqual([[lamp, shed], [shed]]));
 });
 
 test('remembers aliases and units across a restart', async () => {

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { run, whole } from '../../../core/command/options.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { CONVENTIONS } from '../../../core/inputs/index.ts';
 import { define, defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Audited } from './lock-out.ts';
@@ -77,14 +78,22 @@ Examples:
   ).action(run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, audited)));
   define(
     device,
-    'remove <name>',
+    'remove [name]',
     "revoke a device's access and clear its live state",
     `Closes its connections and deletes its sessions, retained messages and Home Assistant discovery.
 Its history, shadow, label and location are kept.
 
-Example:
-  $ lattice device remove kitchen --yes`,
+Examples:
+  $ lattice device remove kitchen --yes
+  $ lattice device remove --simulated`,
   )
+    .option('--simulated', 'instead of a name: all devices that `lattice sim` left behind', false)
     .addOption(yesOption())
-    .action(run(async (options, name) => (await import('./accounts.ts')).deviceRemove(name, options, audited)));
+    .action(
+      run(async (options, name) => {
+        if (options.simulated === (name !== undefined)) throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
+        if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options, audited);
+        return (await import('./accounts.ts')).deviceRemove(name, options, audited);
+      }),
+    );
 }

@@ -1,6 +1,6 @@
 import { duration, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type DeviceLabel, isProbe, meshTopic, metricOf } from '../../../core/protocol/index.ts';
+import { type DeviceLabel, isProbe, meshTopic, metricOf, SIMULATOR } from '../../../core/protocol/index.ts';
 import { createReader, importedDevices, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
@@ -16,6 +16,8 @@ interface Device extends LiveDevice, DeviceLabel {
   /** `derived`: flashed or simulated, with a password derived from the site key and no record. `none`: published by another account. */
   account: 'none' | 'registered' | 'derived' | 'locked-out';
   topic: string;
+  /** Last used by `lattice sim`, and not added as a device. */
+  simulated?: true;
   /** The time of the last imported reading, for a device with no live readings. */
   importedUntilMs?: number;
 }
@@ -142,7 +144,8 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise
     const isLockedOut = (directory.lockOuts.get(device) ?? -1) > Math.max(record?.issue ?? 0, seenMs / 1_000);
     const unregistered = live.get(device)?.input === undefined ? 'derived' : 'none';
     const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : unregistered;
-    return [{ site, device, account, topic: meshTopic(site, device, 'state'), metrics: {}, ...live.get(device) }];
+    const mark = !isRegistered && live.get(device)?.meta?.['manufacturer'] === SIMULATOR && ({ simulated: true } as const);
+    return [{ site, device, account, topic: meshTopic(site, device, 'state'), metrics: {}, ...live.get(device), ...mark }];
   });
 }
 
@@ -171,9 +174,10 @@ async function withImported(admin: AccountAdmin): Promise<Device[]> {
   return [...devices.values()].sort((a, b) => (a.device < b.device ? -1 : 1));
 }
 
-function rowOf({ device, account, availability = '-', lastSeenMs, importedUntilMs }: Device): string[] {
+function rowOf({ device, account, availability = '-', lastSeenMs, importedUntilMs, simulated }: Device): string[] {
   if (importedUntilMs !== undefined) return [device, account, availability, `${ago(importedUntilMs)} (imported)`];
-  return [device, account, availability, lastSeenMs === undefined ? '-' : ago(lastSeenMs)];
+  const seen = lastSeenMs === undefined ? '-' : ago(lastSeenMs);
+  return [device, account, availability, simulated ? `${seen} (simulated)` : seen];
 }
 
 function ago(wallMs: number): string {

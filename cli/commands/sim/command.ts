@@ -60,6 +60,8 @@ export function addSimCommand(program: Command): void {
 Stops on Ctrl-C or a limit, then reports latency and sent, acknowledged, received, lost, duplicate and reordered readings.
 Exit code 1 when readings are lost, or a budget of the scenario is exceeded.
 
+The devices stay on the site, marked as simulated; \`lattice device remove --simulated\` removes them.
+
 Annotated scenarios:
   device-sim/scenarios/demo.yaml           rooms, and recorded readings of real sensors
   device-sim/scenarios/thousand.yaml       load, generators and budgets
@@ -81,10 +83,15 @@ Examples:
       run(async (options, scenario) => {
         const { fleetTarget } = await import('./fleet-target.ts');
         const { runSim } = await import('../../../device-sim/index.ts');
-        const target = options.dryRun ? {} : await fleetTarget(options);
+        const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);
         const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
+        const site = target.isOwnSite && !options.demo ? await import('./site-devices.ts') : undefined;
+        // With --username, the names may be that account's own.
+        const prepare = options.username === undefined ? site?.fitToSite.bind(null, options.data) : undefined;
         // The demo skips the final check, since its summary is not shown.
-        return runSim({ ...options, ...target, scenarioFile, check: options.check && !options.demo });
+        const code = await runSim({ ...options, ...target, scenarioFile, prepare, check: options.check && !options.demo });
+        site?.printRemovalHint(options.data);
+        return code;
       }),
     );
 

@@ -19,6 +19,8 @@ export interface FleetTarget {
   releaseKey?: string | undefined;
   /** The site CA, given only for the mesh's own brokers. */
   ca?: string | undefined;
+  /** The brokers are those of the data folder's site. */
+  isOwnSite?: boolean;
 }
 
 interface TargetOptions extends TlsFiles {
@@ -37,7 +39,7 @@ export async function fleetTarget(options: TargetOptions): Promise<FleetTarget> 
   const mesh = others.every(Boolean) ? first : undefined;
   const isAutomatic = mesh?.ca !== undefined && (mesh.tlsRequired || isContext(data));
   const isTls = tls || isAutomatic || (caFile ?? certFile) !== undefined;
-  return { ...target, brokers: isTls ? target.brokers.map(tlsUrl) : target.brokers, ca: mesh?.ca };
+  return { ...target, brokers: isTls ? target.brokers.map(tlsUrl) : target.brokers, ca: mesh?.ca, isOwnSite: mesh !== undefined };
 }
 
 async function brokersAndLogin(options: TargetOptions): Promise<FleetTarget> {

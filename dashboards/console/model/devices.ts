@@ -4,6 +4,7 @@ import {
   type MetricValue,
   PAYLOAD_LIMITS,
   type Reading,
+  SIMULATOR,
   valuesOf,
 } from '../../../core/protocol/index.ts';
 import type { Bucket, ImportedDevice } from '../../../core/store-client/index.ts';
@@ -405,6 +406,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     ...(device.details.location && { location: device.details.location }),
     model: device.meta?.model ?? null,
     source: device.meta?.source ?? 'unknown',
+    ...(device.meta?.manufacturer === SIMULATOR && { isSimulated: true }),
     state: stateOf(device, now),
     lastSeenMs: device.seen?.wallMs ?? null,
     tsMs: device.tsMs ?? null,

@@ -172,6 +172,8 @@ export interface DeviceRow {
   location?: string;
   model: string | null;
   source: 'simulated' | 'replay' | 'sensor' | 'unknown';
+  /** A device of `lattice sim`. */
+  isSimulated?: true;
   state: DeviceState;
   lastSeenMs: number | null;
   tsMs: number | null;

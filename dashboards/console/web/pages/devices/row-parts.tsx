@@ -3,10 +3,15 @@ import { Badge, Value } from '../../components/index.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
 
-export function StateBadge({ row: { state, lastSeenMs, importedUntilMs } }: { row: DeviceRow }) {
+export function StateBadge({ row: { state, lastSeenMs, importedUntilMs, isSimulated } }: { row: DeviceRow }) {
   const idle = importedUntilMs === undefined ? 'No reading yet' : 'Imported';
   const [tone, text] = state === 'silent' && lastSeenMs === null ? (['idle', idle] as const) : STATES[state];
-  return <Badge tone={tone}>{text}</Badge>;
+  return (
+    <>
+      <Badge tone={tone}>{text}</Badge>
+      {isSimulated && <span class="hint"> simulated</span>}
+    </>
+  );
 }
 
 export function Values({

@@ -1,0 +1,37 @@
+import { resolve } from 'node:path';
+import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { messageOf } from '../../../core/errors/index.ts';
+import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
+import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
+import { AccountAdmin } from '../../clients/account-admin.ts';
+import { devicesOf } from '../device/list.ts';
+
+/** Keeps a scenario off the names of the site's real devices, and marks its devices that publish no `meta` of their own. */
+export function fitToSite(data: string, scenario: Scenario): Promise<Scenario> {
+  return AccountAdmin.use(data, async (admin) => {
+    if (scenario.site !== admin.site) return scenario;
+    const real = new Set((await devicesOf(admin)).flatMap(({ device, simulated }) => (simulated ? [] : device)));
+    const fleets = scenario.fleets.map((given) => {
+      const fleet = { ...given };
+      while (deviceIds(fleet).some((id) => real.has(id))) fleet.prefix += '-sim';
+      if (fleet.prefix !== given.prefix)
+        process.stderr.write(`A real device is named like ${given.prefix}-N, so the simulator uses ${fleet.prefix}-N.\n`);
+      return fleet;
+    });
+    for (const fleet of fleets.filter(({ dialect }) => dialect !== 'lattice')) {
+      const meta = { manufacturer: SIMULATOR, model: `simulated ${fleet.dialect}`, source: 'simulated' };
+      const mark = (name: string) =>
+        admin.publish(meshTopic(admin.site, name, 'meta'), JSON.stringify({ name, ...meta }), true);
+      await Promise.all(deviceIds(fleet).map(mark));
+    }
+    return { ...scenario, fleets };
+  }).catch((error: unknown) => {
+    process.stderr.write(`The names were not compared with the site's devices: ${messageOf(error)}\n`);
+    return scenario;
+  });
+}
+
+export function printRemovalHint(data: string): void {
+  const command = pasteableCommand(resolve(data))('device remove --simulated');
+  process.stderr.write(`The devices stay on the site, marked as simulated, and fire \`silent\` rules. To remove them: ${command}\n`);
+}
