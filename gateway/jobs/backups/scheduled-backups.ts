@@ -94,7 +94,7 @@ export class ScheduledBackups {
       const folder =
         change.folder === undefined && old ? undefined : normalize(change.folder ?? join(meshDir, 'backups'));
       const place = folder && { folder, gateway, host, timeZone, ...(await checkFolder(folder, meshDir)) };
-      const next = { id: randomDigits(random, 6, 36), ...old, ...place, schedule, keep, failures: 0 } as Backups;
+      const next = { id: randomDigits(random, 1, 36), ...old, ...place, schedule, keep, failures: 0 } as Backups;
       const laterMs = schedule === 'off' ? 0 : this.#nextMs(next);
       const isCovered = !place && old?.last && !old.error && old.dueMs > clock.wallMs();
       return { ...next, dueMs: isCovered ? laterMs : Math.floor(clock.wallMs()) };
