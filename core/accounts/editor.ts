@@ -72,7 +72,9 @@ export abstract class AccountEditor {
   /** The matching retained messages of each online broker. */
   retained(filters: readonly string[]): Promise<Map<string, Buffer>[]> {
     // Unsubscribes, so that a command for many devices stays within the broker's limit on filters.
-    return this.atEach((client) => readRetained(client, filters).finally(() => client.unsubscribe([...filters], () => {})));
+    return this.atEach((client) =>
+      readRetained(client, filters).finally(() => client.unsubscribe([...filters], () => {})),
+    );
   }
 
   protected atEach<T>(request: (client: MqttClient) => Promise<T>): Promise<T[]> {

@@ -138,7 +138,10 @@ test('streams decoded readings to a subscriber, as far as its ACL allows', async
     }),
   );
   await publish({ 'zigbee2mqtt/lamp': '{"temperature":1}', 'mesh/v1/home/shed/state': '{"temperature":2}' });
-  const [lamp, shed] = [['$readings/home/lamp', 1], ['$readings/home/shed', 2]];
+  const [lamp, shed] = [
+    ['$readings/home/lamp', 1],
+    ['$readings/home/shed', 2],
+  ];
   await settled(async () => expect(subscribers).toEqual([[lamp, shed], [shed]]));
 });
 

@@ -91,7 +91,8 @@ Examples:
     .addOption(yesOption())
     .action(
       run(async (options, name) => {
-        if (options.simulated === (name !== undefined)) throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
+        if (options.simulated === (name !== undefined))
+          throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
         if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options, audited);
         return (await import('./accounts.ts')).deviceRemove(name, options, audited);
       }),

@@ -144,8 +144,11 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise
     const isLockedOut = (directory.lockOuts.get(device) ?? -1) > Math.max(record?.issue ?? 0, seenMs / 1_000);
     const unregistered = live.get(device)?.input === undefined ? 'derived' : 'none';
     const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : unregistered;
-    const mark = !isRegistered && live.get(device)?.meta?.['manufacturer'] === SIMULATOR && ({ simulated: true } as const);
-    return [{ site, device, account, topic: meshTopic(site, device, 'state'), metrics: {}, ...live.get(device), ...mark }];
+    const mark =
+      !isRegistered && live.get(device)?.meta?.['manufacturer'] === SIMULATOR && ({ simulated: true } as const);
+    return [
+      { site, device, account, topic: meshTopic(site, device, 'state'), metrics: {}, ...live.get(device), ...mark },
+    ];
   });
 }
 

@@ -16,17 +16,28 @@ export function removeSimulated(options: AccountOptions & { yes: boolean }, audi
     const devices = found.map(({ device }) => device);
     if (devices.length === 0) return { json: { site, devices }, text: 'There are no simulated devices.' };
     // A running device would come back with its next reading, but without its mark.
-    if (found.some(({ availability, lastSeenMs = 0 }) => availability === 'online' && Date.now() - lastSeenMs < RUNNING_MS))
+    if (
+      found.some(
+        ({ availability, lastSeenMs = 0 }) => availability === 'online' && Date.now() - lastSeenMs < RUNNING_MS,
+      )
+    )
       throw new LatticeError('REFUSED_FOR_SAFETY', 'Simulated devices are online; stop the simulator first.');
     if (!options.yes) process.stderr.write(`Simulated devices: ${devices.join(', ')}\n`);
     await confirmRemoval(`The simulated fleet (${devices.length})`, options.yes);
-    await audited(options.data, { act: DEVICES.remove.audit, details: { site, simulated: devices.length } }, async () => {
-      for (const { device, input } of found) {
-        const will = DIALECTS[input as keyof typeof DIALECTS]?.topics(device).availability;
-        if (will !== undefined) await admin.publish(will, '', true);
-        await forgetDevice(admin, device);
-      }
-    });
-    return { json: { site, devices }, text: `Removed ${devices.length} simulated devices. Their history stays in the store.` };
+    await audited(
+      options.data,
+      { act: DEVICES.remove.audit, details: { site, simulated: devices.length } },
+      async () => {
+        for (const { device, input } of found) {
+          const will = DIALECTS[input as keyof typeof DIALECTS]?.topics(device).availability;
+          if (will !== undefined) await admin.publish(will, '', true);
+          await forgetDevice(admin, device);
+        }
+      },
+    );
+    return {
+      json: { site, devices },
+      text: `Removed ${devices.length} simulated devices. Their history stays in the store.`,
+    };
   });
 }

@@ -89,7 +89,13 @@ Examples:
         // With --username, the names may be that account's own.
         const prepare = options.username === undefined ? site?.fitToSite.bind(null, options.data) : undefined;
         // The demo skips the final check, since its summary is not shown.
-        const code = await runSim({ ...options, ...target, scenarioFile, prepare, check: options.check && !options.demo });
+        const code = await runSim({
+          ...options,
+          ...target,
+          scenarioFile,
+          prepare,
+          check: options.check && !options.demo,
+        });
         site?.printRemovalHint(options.data);
         return code;
       }),

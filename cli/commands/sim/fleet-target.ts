@@ -39,7 +39,12 @@ export async function fleetTarget(options: TargetOptions): Promise<FleetTarget> 
   const mesh = others.every(Boolean) ? first : undefined;
   const isAutomatic = mesh?.ca !== undefined && (mesh.tlsRequired || isContext(data));
   const isTls = tls || isAutomatic || (caFile ?? certFile) !== undefined;
-  return { ...target, brokers: isTls ? target.brokers.map(tlsUrl) : target.brokers, ca: mesh?.ca, isOwnSite: mesh !== undefined };
+  return {
+    ...target,
+    brokers: isTls ? target.brokers.map(tlsUrl) : target.brokers,
+    ca: mesh?.ca,
+    isOwnSite: mesh !== undefined,
+  };
 }
 
 async function brokersAndLogin(options: TargetOptions): Promise<FleetTarget> {

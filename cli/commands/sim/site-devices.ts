@@ -15,7 +15,9 @@ export function fitToSite(data: string, scenario: Scenario): Promise<Scenario> {
       const fleet = { ...given };
       while (deviceIds(fleet).some((id) => real.has(id))) fleet.prefix += '-sim';
       if (fleet.prefix !== given.prefix)
-        process.stderr.write(`A real device is named like ${given.prefix}-N, so the simulator uses ${fleet.prefix}-N.\n`);
+        process.stderr.write(
+          `A real device is named like ${given.prefix}-N, so the simulator uses ${fleet.prefix}-N.\n`,
+        );
       return fleet;
     });
     for (const fleet of fleets.filter(({ dialect }) => dialect !== 'lattice')) {
@@ -33,5 +35,7 @@ export function fitToSite(data: string, scenario: Scenario): Promise<Scenario> {
 
 export function printRemovalHint(data: string): void {
   const command = pasteableCommand(resolve(data))('device remove --simulated');
-  process.stderr.write(`The devices stay on the site, marked as simulated, and fire \`silent\` rules. To remove them: ${command}\n`);
+  process.stderr.write(
+    `The devices stay on the site, marked as simulated, and fire \`silent\` rules. To remove them: ${command}\n`,
+  );
 }

@@ -35,6 +35,7 @@ import { linksTable } from '../../views/links-table.ts';
 import { retainedLines } from '../../views/retained-lines.ts';
 import { stateLines } from '../../views/state-lines.ts';
 import { repairLines, storesTable } from '../../views/stores-table.ts';
+import { streamLines } from '../../views/stream-lines.ts';
 import { clockLines } from '../../views/time-table.ts';
 import { type Unread, unreadLines } from '../../views/unread-topics.ts';
 import { findingsOf } from './findings.ts';
@@ -302,6 +303,7 @@ export function statusText(mesh: MeshStatus): string {
     `Readings ${deliveryLine(mesh.delivery)}`,
     ...(mesh.delivery === undefined ? [] : lossLines(mesh.delivery)),
     ...sequenceLines(mesh.account),
+    ...streamLines(mesh.gateways),
     ...storeLines(mesh),
     ...(mesh.queriesRefused
       ? [`Store    refused ${count(mesh.queriesRefused)} queries at a memory, row or time limit`]
