@@ -279,6 +279,7 @@ class Gateway {
     const stops = [
       () => this.#inspector?.stop(),
       () => this.#readings.feed.stop(),
+      () => this.#readings.stream.stop(),
       () => this.#client.stop(),
       () => this.#alerts?.engine.stop(),
       () => this.#accounts.stop(),
@@ -372,6 +373,7 @@ class Gateway {
       agreement,
       author,
       artifacts,
+      backups: this.#site.leaderTasks?.backups,
       shared: this.#fleet.shared,
       clock: this.#deps.clock,
     };
@@ -532,6 +534,7 @@ class Gateway {
         givenUp: this.#readings.givenUp,
         ...(refusal === undefined ? {} : { refuses: refusal }),
       },
+      stream: this.#readings.stream.status(),
       latencyMs: latency.percentiles(),
       ...(membership === undefined ? {} : { membership: membership.status() }),
       ...(time === undefined ? {} : { time: time.status() }),

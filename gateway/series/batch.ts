@@ -24,6 +24,10 @@ export const FLAGS = {
   unheard: 512,
   /** Its device has or had metric settings, so live views must take its values from a gateway. */
   adjusted: 1_024,
+  /** Decoded from a third-party firmware's topic. */
+  foreign: 2_048,
+  /** Its message was not on a `state` topic. */
+  offState: 4_096,
 } as const;
 
 /** An absent value in an integer column. */
