@@ -90,7 +90,8 @@ export const alertRuleChangeSchema = alertRuleRequestSchema
   .omit({ name: true, device: true, replace: true })
   .partial({ when: true })
   .extend({
-    /** Null restores the default. */
+    /** Null restores the default, as it does for `hysteresis`. */
+    forMs: alertRuleRequestSchema.shape.forMs.nullable(),
     hysteresis: z.number().min(0).nullable().optional(),
     /** By label. */
     removeDestinations: z.array(z.string()).max(8).default([]),

@@ -1,6 +1,6 @@
 import type { DeviceLabel } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { LABELS_PREFIX, labelIn, readLabels } from '../admin/device-labels.ts';
+import { LABELS_PREFIX, labelIn, readLabels } from '../admin/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 

@@ -97,7 +97,7 @@ export class RuleBook {
         old.hasDefaultHysteresis ?? (old.hysteresis === defaults.hysteresis && storedWhen(old.when) === old.when);
       const {
         when = old.when,
-        forMs = old.forMs === defaults.forMs ? undefined : old.forMs,
+        forMs = old.forMs === defaults.forMs ? null : old.forMs,
         hysteresis = isDefault ? null : old.hysteresis,
         devices = old.selector.devices,
         exclude = old.selector.exclude,
@@ -106,14 +106,17 @@ export class RuleBook {
       const request = {
         name,
         when,
-        forMs,
+        forMs: forMs ?? undefined,
         hysteresis: hysteresis ?? undefined,
         devices,
         exclude,
         locations,
         destinations,
       };
-      return this.#record(request, known, by);
+      const record = this.#record(request, known, by);
+      // The alerts of the devices that are still covered continue; the leader ends the others.
+      const isContinued = record.when === known?.when && isAboutDevices(old.condition);
+      return isContinued ? { ...record, id: old.id, createdAtMs: old.createdAtMs } : record;
     });
   }
 

@@ -316,7 +316,13 @@ export class Watcher {
 
   #check(rule: Rule, watched: Watched, key: string, latest: Latest, moment: Moment): void {
     const condition = rule.condition as Threshold;
-    const { level, causes } = verdictOf(condition, hysteresisOf(rule), latest);
+    // A metric that the device lacks must not keep `a or b` from recovering.
+    const { level, causes } = verdictOf(
+      condition,
+      hysteresisOf(rule),
+      latest,
+      condition.isSimple ? undefined : 'clear',
+    );
     if (level === undefined || !this.#isNews(rule, key, level)) return;
     const value = causes[0]?.samples[0]?.value;
     const entryOf = (device = watched.device): DeviceEntry | undefined => this.#entryOf(device);

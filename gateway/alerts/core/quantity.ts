@@ -17,7 +17,7 @@ const cache = new Map<string, Quantity | undefined>();
 /** Longest first, so that `power_factor` is not taken for a power. */
 const QUANTITIES = (Object.keys(METRICS) as MetricName[]).sort((a, b) => b.length - a.length);
 const SPELLINGS: Partial<Record<MetricName, string>> = {
-  temperature: '[a-z]*temperature|temperatur|temp[cf]?|(?:air|soil|water|room|flow)temp',
+  temperature: '[a-z]*temperatures?|temperatur|temp[cfs]?|(?:air|soil|water|room|flow)temp',
   humidity: 'humidity|humid|hum|rh',
   co2: 'e?co2|carbon_dioxide',
   illuminance: 'illuminance|lux',
@@ -25,8 +25,8 @@ const SPELLINGS: Partial<Record<MetricName, string>> = {
   pm25: 'pm2_?5',
   signal_strength: 'signal_strength|rssi',
 };
-const word = (pattern: string): RegExp => new RegExp(`(?:^|_)(?:${pattern})\\d*(?:_|$)`);
-const NAMES = QUANTITIES.map((quantity) => [quantity, word(SPELLINGS[quantity] ?? quantity)] as const);
+const word = (pattern: string): RegExp => new RegExp(`(?:^|_)(?:${pattern})(?:_|$)`);
+const NAMES = QUANTITIES.map((quantity) => [quantity, word(`(?:${SPELLINGS[quantity] ?? quantity})\\d*`)] as const);
 /** Units that identify a quantity, whatever the field's name. */
 const UNITS: [MetricName, RegExp][] = [
   ['temperature', /^(?:Cel|[°º][CF]|[℃℉]|\[?deg[CF]\]?|celsius|fahrenheit)$/i],
@@ -38,7 +38,8 @@ const UNITS: [MetricName, RegExp][] = [
 const NOT_MEASURED = word(
   'set|setpoint|target|desired|preset|comfort|eco|away|holiday|protection|threshold|limit|alarm|min|max|minimum|maximum|' +
     'offset|calibration|correction|hysteresis|sensitivity|precision|delta|diff|difference|trend|raw|age|error|colou?r|' +
-    'absolute|heat_?index|feels|feelslike|wind_?chill|wet_?bulb|apparent(?!_power)|mcu|soc|pcb|(?:cpu|chip|board)temp',
+    'absolute|heat_?index|feels|feelslike|wind_?chill|wet_?bulb|apparent(?!_power)|mcu|soc|pcb|(?:cpu|chip|board|color|set|target)temp[a-z]*|' +
+    '(?:id|status|count|time|timestamp|ts|interval|resolution|address|pin|channel|seq|ok|quality)$',
 );
 const FAHRENHEIT = /(?:temp_?f|_f|fahrenheit)\d*$|temp_?f_/;
 
@@ -62,19 +63,22 @@ function classify(
   role: string | undefined,
   isComputed: boolean,
 ): Quantity | undefined {
-  const words = field.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
-  const named = NAMES.filter(([, pattern]) => pattern.test(words)).map(([quantity]) => quantity);
-  // The last part of a path decides: `temperature_sensor.humidity` is a humidity.
-  const leaf = /\.\D/.test(field) ? field.slice(field.search(/\.\D[^.]*(?:\.\d+)*$/) + 1) : field;
-  const byLeaf =
-    leaf === field || /^(?:value|state|[cf]|celsius|fahrenheit)$/i.test(leaf) ? named : [quantityOf(leaf)?.name];
+  const words = wordsOf(field);
+  const namedIn = (text: string): MetricName[] =>
+    NAMES.flatMap(([quantity, pattern]) => (pattern.test(text) ? quantity : []));
+  // The last part of a path comes first: `temperature_sensor.humidity` is a humidity, and `temperature.inside` a temperature.
+  const named = field
+    .split('.')
+    .toReversed()
+    .flatMap((part) => namedIn(wordsOf(part)))
+    .concat(namedIn(words));
   const name =
     named.find((each) => each === 'dew_point') ??
     // A formula in °C may be a difference, so only its name counts.
     UNITS.find(
       ([each, pattern]) => !isComputed && pattern.test(stated ?? '') && !named[0]?.endsWith(`_${each}`),
     )?.[0] ??
-    byLeaf[0];
+    named[0];
   if (name === undefined || NOT_MEASURED.test(words)) return undefined;
   // `any battery < 20` is about a diagnostic by definition.
   const isDiagnostic = (each: string): boolean => own(rolesOf({ [each]: 0 }), each) === 'diagnostic';
@@ -82,6 +86,10 @@ function classify(
   const unit = stated ?? (name === 'temperature' && FAHRENHEIT.test(words) ? '°F' : METRICS[name].unit);
   const convert = converterOf(name, unit);
   return convert && { name, convert };
+}
+
+function wordsOf(name: string): string {
+  return name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
 }
 
 export function own<T>(record: Record<string, T> | undefined, key: string): T | undefined {

@@ -9,7 +9,7 @@ import type { Check, Input, Test, Threshold } from './threshold.ts';
 export interface Sample {
   metric: string;
   value: MetricValue;
-  /** The value may be outdated: it cannot cause a breach, but one that it shows prevents a recovery. */
+  /** The value may be outdated: it cannot cause a breach, but unless it is clear, it prevents a recovery. */
   isStale?: boolean;
 }
 
@@ -27,19 +27,23 @@ const UNKNOWN: Verdict = { level: undefined, causes: [] };
 /** The first of these levels that a part has is the level of the whole. */
 const PRIORITY = { or: ['breach', undefined, 'band', 'clear'], and: ['clear', 'band', undefined, 'breach'] } as const;
 
-/** A condition's level. `hysteresis` applies to each comparison; without it, each has its own default. */
-export function verdictOf({ test, references }: Threshold, hysteresis: number | undefined, latest: Latest): Verdict {
+/**
+ * A condition's level. `hysteresis` applies to each comparison; without it, each has its own default. `ifAbsent` is the level of
+ * a comparison for which the device has no value.
+ */
+export function verdictOf(
+  { test, references }: Threshold,
+  hysteresis: number | undefined,
+  latest: Latest,
+  ifAbsent?: Level,
+): Verdict {
   const compare = (check: Check, samples: Sample[]): Verdict => {
     const inputOf = (index: number): number | string | undefined =>
       comparable((samples[check.inputs.indexOf(references[index] as Input)] as Sample).value);
     const [value, limit] = [evaluate(check.left, inputOf), evaluate(check.right, inputOf)];
     if (value === undefined || limit === undefined) return UNKNOWN;
     const level = levelOf({ operator: check.operator, limit }, hysteresis ?? check.hysteresis, value);
-    const isStale = samples.some((sample) => sample.isStale);
-    if (isStale)
-      return level === 'breach' || !check.inputs.some((input) => input.isQuantity)
-        ? UNKNOWN
-        : { level: 'clear', causes: [] };
+    if (level !== 'clear' && samples.some(({ isStale }) => isStale)) return UNKNOWN;
     return { level, causes: [{ check, samples }] };
   };
   const visit = (node: Test): Verdict => {
@@ -48,10 +52,11 @@ export function verdictOf({ test, references }: Threshold, hysteresis: number | 
       (before, input) => latest(input).flatMap((sample) => before.map((row) => [...row, sample])),
       [[]],
     );
-    const verdicts = rows.map((samples) => compare(node, samples));
-    return verdicts.every(({ causes }) => causes.length === 0)
-      ? UNKNOWN
-      : joined(node.isForAll ? 'and' : 'or', verdicts);
+    if (rows.length === 0) return node.inputs.some(({ device }) => device) ? UNKNOWN : { level: ifAbsent, causes: [] };
+    return joined(
+      node.isForAll ? 'and' : 'or',
+      rows.map((samples) => compare(node, samples)),
+    );
   };
   return visit(test);
 }

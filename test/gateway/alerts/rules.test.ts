@@ -114,6 +114,13 @@ describe('a combined condition', () => {
     ]);
   });
 
+  it.each([{}, { humidity: null }])('recovers although the other side of `or` is %j', async (other) => {
+    await site.add({ when: 'temperature > 30 or any humidity > 80' });
+    await report({ temperature: 20, ...('humidity' in other && { humidity: 50 }) });
+    for (const temperature of [31, 20]) await report({ temperature, ...other });
+    expect(site.states).toEqual(['firing', 'resolved']);
+  });
+
   it("reacts to another device's metric, also after its rename", async () => {
     await site.add({ when: 'temperature > temperature@outside + 5', device: 'barn' });
     await report({ temperature: 20 });
@@ -197,6 +204,14 @@ describe('a selection', () => {
     expect(site.summaries[2]).toBe('resolved: a-1 (House) is no longer watched');
   });
 
+  it('keeps the alerts of the devices that an edit leaves covered', async () => {
+    await site.add({ when: FROST });
+    for (const device of ['a', 'b']) await report({ temperature: 0 }, S, device);
+    await edit({ exclude: ['b'] });
+    await site.pass(5 * S);
+    expect(site.summaries.slice(2)).toEqual(['resolved: b is no longer watched']);
+  });
+
   it('covers a renamed device, and keeps the other alerts', async () => {
     await site.add({ when: FROST, device: 'b*' });
     await report({ temperature: 0 });
@@ -256,6 +271,6 @@ it('edits a rule, keeping the other settings and the destinations', async () => 
   ]);
   await edit({ hysteresis: 5 });
   expect(await edit({ when: FROST, exclude: [] })).toMatchObject({ hysteresis: 5, device: '*' });
-  expect(await edit({ hysteresis: null })).toMatchObject({ hysteresis: 0.5 });
+  expect(await edit({ hysteresis: null, forMs: null })).toMatchObject({ hysteresis: 0.5, forMs: 0 });
   await expect(edit({ removeDestinations: ['x'] })).rejects.toThrow('It has: json b.example; json c.example');
 });

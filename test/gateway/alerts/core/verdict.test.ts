@@ -19,7 +19,7 @@ describe('quantityOf', () => {
   it.each([
     [
       'temperature',
-      'temperature air.temperature DS18B20-1.temperature temperature_2 temperature.0 temp air_temp TempC_DS ProbeTemperature Temperature1 local_temperature temperature.value',
+      'temperature air.temperature DS18B20-1.temperature temperature_2 temperature.0 temp air_temp TempC_DS ProbeTemperature Temperature1 local_temperature temperature.value temperature.inside temperatures.1 MAX31865.temperature Id-0C.temperature',
     ],
     ['humidity', 'humidity AM2301.humidity temperature_sensor.humidity rh'],
     ['co2', 'co2 scd41.co2 CarbonDioxide'],
@@ -31,7 +31,7 @@ describe('quantityOf', () => {
   });
 
   it.each(
-    'cpu_temperature cpu.temperature device_temperature chip_temp ESP32.cpu_temperature target_temperature TempTargetSet current_heating_setpoint temperature_calibration local_temperature_calibration color_temp temperature~raw temperature_delta temperature.age dew_point heat_index template attempts'.split(
+    'cpu_temperature cpu.temperature device_temperature chip_temp ESP32.cpu_temperature target_temperature TempTargetSet current_heating_setpoint temperature_calibration local_temperature_calibration color_temp temperature~raw temperature_delta temperature.age temp_sensor.id max_temperature dew_point heat_index template attempts'.split(
       ' ',
     ),
   )('does not take %s for a temperature', (field) => {
@@ -42,6 +42,7 @@ describe('quantityOf', () => {
   });
 
   it('goes by the unit and the role', () => {
+    expect(quantityOf('gap', { units: { gap: '°C' }, settings: { gap: { formula: 'a - b' } } })).toBeUndefined();
     expect(quantityOf('probe', { units: { probe: '°F' } })?.convert(32)).toBe(0);
     expect(quantityOf('tempf')?.convert(212)).toBe(100);
     expect(quantityOf('temp', { units: { temp: 'V' } })).toBeUndefined();
