@@ -7,6 +7,7 @@ import {
   isCorrecting,
   issuesWithRanges,
   type NormalReading,
+  SIMULATOR,
   valuesOf,
 } from '../../core/protocol/index.ts';
 import type { Gatherer } from '../analytics/statistics/index.ts';
@@ -79,6 +80,10 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       const described = (meta ?? availability) && registry.find(site, device);
       if (described !== undefined) decoded.note(described);
       if (reading === undefined) return;
+      // A real device may take over a simulated one's name. The simulator sends a boot id, or else the firmware that its model names.
+      const known = reading.boot === undefined ? devices.state?.devices.meta(site, device) : undefined;
+      if (known?.manufacturer === SIMULATOR && known.model !== `simulated ${input}`)
+        sink.noteMeta(site, device, deviceMetaSchema.parse({ name: label ?? device, ...meta }));
       // First restores the device's saved state, so that after a restart an old reading cannot replace newer values.
       if (reading.timing !== undefined) registry.find(site, device)?.resume(devices.state?.devices.get(site, device));
       if (!registry.knowsNames(site, device, reading)) {
