@@ -55,6 +55,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['rollout resume shim-2', /shim-2/],
   ['rollout status', /shim-2/],
   ['alert add quiet --when silent --for 1d', /Added the rule quiet/],
+  ['alert edit quiet --for 2d', /Changed the rule quiet: silent for 2d/],
   ['alert test quiet', /MQTT +delivered/],
   ['alert silence quiet', /silenced until/],
   ['alert list', /quiet +silent/],
