@@ -43,7 +43,9 @@ const added = (name: string, bytes: number): OwnFigure =>
   figureOf(name, megabytes(bytes), 'MB', `under ${GOAL_MB}`, megabytes(bytes) < GOAL_MB);
 
 await runIn(tmpdir(), 'bench-export', async (folder) => {
-  const node = await startLattice('serve', { folder });
+  // Rolling up the loaded history would take more time and memory than the export.
+  const settings = { gateway: { jobs: { rollups: 'off', retention: 'off' } } };
+  const node = await startLattice('serve', { folder, settings });
   const { store, username, password, dataDir } = node.endpoints;
   await load(store.url, store.db, basicAuthHeader(username, password));
   // The heap that the writes left behind would hide what an export needs.

@@ -1,4 +1,5 @@
 import { extname, resolve } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, errnoOf, LatticeError } from '../../../core/errors/index.ts';
@@ -50,6 +51,8 @@ export async function exportData(options: ExportOptions): Promise<number> {
   const output = options.output === '-' ? undefined : options.output;
   const format = formatOf({ ...options, output });
   if (counter !== undefined && every === undefined) throw new LatticeError('USAGE', '--counter needs --every.');
+  // By default, V8 would answer this stream of short-lived rows by growing its heap severalfold.
+  for (const flag of ['--semi-space-growth-factor=1', '--heap-growing-percent=30']) setFlagsFromString(flag);
   const endpoints = loadEndpoints(resolve(options.data));
   // Find a gateway that responds, because the export itself has no time limit.
   await callGateways(endpoints, GATEWAY.status, { timeoutMs: PROBE_TIMEOUT_MS });

@@ -163,6 +163,18 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     expect(text).toContain(',temperature,-12.5,');
   });
 
+  it("shows a counter's consumption on its device's page", async () => {
+    for (const [hoursAgo, energy] of [[72, 81_212], [60, 0], [24, 81_260], [0, 81_284]] as const)
+      await publish('meter', 'state', JSON.stringify({ ts: Date.now() - hoursAgo * 3_600_000, energy }));
+    const table = page.getByRole('table', { name: 'Consumption' });
+    const days = async (): Promise<string> => {
+      await visit('/devices/meter');
+      return table.innerText({ timeout: 5_000 });
+    };
+    await eventually(async () => expect(await days()).toMatch(/\b2[345] kWh\s+outage/));
+    await audit('consumption');
+  });
+
   it('shows a reader no control that changes anything', async () => {
     const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
     const cookies = await browser.context.cookies();
