@@ -33,6 +33,7 @@ import {
   createApi,
   decodeRoutes,
   deviceRoutes,
+  exportRoutes,
   inputRoutes,
   metricRoutes,
   storeRoutes,
@@ -380,6 +381,13 @@ class Gateway {
     const { site, inputs } = this.#config;
     adminRoutes(api, admin);
     storeRoutes(api, this.#config, this.#deps.clock);
+    exportRoutes(api, {
+      site,
+      store: this.#config.store,
+      timeZone: decodeOptionsOf(this.#config).timeZone,
+      device: (name) => this.#fleet.device(site, name, registry.get(site, name)),
+      clock: this.#site.meshClock,
+    });
     deviceRoutes(api, admin, (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined);
     inputRoutes(api, this.#siteInputs(this.#inspector), admin);
     const metrics = createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector);

@@ -12,7 +12,7 @@ export interface Scan extends TimeRange {
 }
 
 /** A page has about this many values, which bounds an export's memory and how long it blocks the event loop. */
-export const PAGE_VALUES = 5_000;
+export const PAGE_VALUES = 2_000;
 export const READING = MEASUREMENTS.reading;
 
 /** One site's stored readings. Methods reject as those of EngineReader do. */

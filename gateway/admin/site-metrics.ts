@@ -42,10 +42,6 @@ export class SiteMetrics {
     return entries.flatMap((entry) => metricsOf(entry).map((metric) => this.#view(entry, metric)));
   }
 
-  find(device: string): DeviceEntry | undefined {
-    return this.#options.device(device);
-  }
-
   /** Throws ACCOUNT_NOT_FOUND, with the near names. */
   entry(device: string): DeviceEntry {
     const entry = this.#options.device(device);

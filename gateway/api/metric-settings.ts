@@ -3,16 +3,14 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { METRIC_SETTINGS } from '../../core/operations/metrics.ts';
 import type { SiteFormulas, SiteMetrics } from '../admin/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
-import type { AdminApi } from './admin.ts';
-import { auditedRequest } from './audit.ts';
-import { exportRoutes } from './export.ts';
+import { type AuditParts, auditedRequest } from './audit.ts';
 import { router } from './router.ts';
 
 export function metricRoutes(
   app: FastifyInstance,
   site: string,
   { metrics, formulas }: { metrics: SiteMetrics; formulas: SiteFormulas },
-  parts: AdminApi,
+  parts: AuditParts,
 ): void {
   const route = router(app, {
     invalid: ({ issues }) =>
@@ -25,8 +23,6 @@ export function metricRoutes(
     if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
     return params.device;
   };
-  const { store, timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone } = parts.config;
-  exportRoutes(app, { site, store, timeZone, clock: parts.clock, device: (name) => metrics.find(name) });
   route(METRIC_SETTINGS.list, ({ query }) => metrics.list(query.device).map((view) => formulas.explain(view)));
   route(METRIC_SETTINGS.set, ({ params, body }, request) =>
     metrics.set(deviceOf(params), body, (change) =>

@@ -164,7 +164,12 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   });
 
   it("shows a counter's consumption on its device's page", async () => {
-    for (const [hoursAgo, energy] of [[72, 81_212], [60, 0], [24, 81_260], [0, 81_284]] as const)
+    for (const [hoursAgo, energy] of [
+      [72, 81_212],
+      [60, 0],
+      [24, 81_260],
+      [0, 81_284],
+    ] as const)
       await publish('meter', 'state', JSON.stringify({ ts: Date.now() - hoursAgo * 3_600_000, energy }));
     const table = page.getByRole('table', { name: 'Consumption' });
     const days = async (): Promise<string> => {

@@ -54,7 +54,7 @@ export function DownloadCard({ view, known }: { view: View; known: ReadonlyMap<s
   };
   return (
     <Card title="Download">
-      <div class="card-body stack">
+      <div class="card-body">
         <SelectField label="Rows" value={every} options={ROWS} onChange={setEvery} />
         <div class="actions">
           <button type="button" class="quiet" aria-disabled={action.isBusy} onClick={() => action.run(download)}>
