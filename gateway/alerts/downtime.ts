@@ -60,10 +60,10 @@ export function downtimeOf(restart: Restart): Downtime | 'wait' | 'none' {
     const summary = `${subject} was down for an unknown time, because its clock is or was wrong${others}`;
     return { fromMs: Math.min(fromMs, toMs), toMs, downMs: undefined, summary };
   }
-  const span = `${duration(toMs - fromMs)}, from ${localTime(fromMs, timeZone)} to ${localTime(toMs, timeZone)}`;
-  const length = isClockConfirmed
-    ? `for ${restart.isExact && fromMs === Math.floor(restart.lastRanMs) ? '' : 'up to '}${span}`
-    : `after ${localTime(fromMs, timeZone)}, for an unknown time: its clock says ${duration(toMs - fromMs)}, but no time server has confirmed it`;
+  const [span, from, to] = [duration(toMs - fromMs), localTime(fromMs, timeZone), localTime(toMs, timeZone)];
+  const isExact = restart.isExact && fromMs === Math.floor(restart.lastRanMs);
+  const known = isExact ? `for ${span}, from ${from} to ${to}` : `for up to ${span}, between ${from} and ${to}`;
+  const length = isClockConfirmed ? known : `after ${from}, for an unknown time: its clock says ${span}, but no time server has confirmed it`;
   return {
     fromMs,
     toMs,

@@ -86,13 +86,14 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     const call = { signal, timeoutMs: PROBE_TIMEOUT_MS };
     try {
       await group.get(HEAD_KEY, call);
-      if (this.#hasWriteFailed || this.#base !== undefined) await group.put(probeKey(gateway), '0', call);
+      if (this.#hasWriteFailed) await group.put(probeKey(gateway), '0', call);
       this.#hasWriteFailed = false;
       if (this.#base !== undefined) await this.#rejoin(this.#base, signal);
       this.failure = undefined;
     } catch (error) {
       if (signal.aborted) return;
       this.failure = { sinceMs: this.failure?.sinceMs ?? startedMs, reason: codeOf(error) };
+      this.#hasWriteFailed ||= this.mode === 'merging';
       if (this.mode === 'merging') this.#switchTo('alone');
       if (this.mode === 'shared' && clock.monotonicMs() - this.failure.sinceMs >= ALONE_AFTER_MS) this.#detach();
     }

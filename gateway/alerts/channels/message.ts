@@ -15,8 +15,8 @@ export class DeliveryError extends Error {
 }
 
 /** The notification's title. It is safe in an HTTP or mail header, since it has only validated names and no device values. */
-export function titleOf({ state, rule, device, count }: AlertNotification): string {
-  return `[${state.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;
+export function titleOf({ state, isPast, rule, device, count }: AlertNotification): string {
+  return `[${isPast ? 'PAST' : state.toUpperCase()}] ${rule}: ${count > 1 ? `${count} alerts` : device}`;
 }
 
 /** The user and password of a URL. An invalid `%` escape is kept literally. */

@@ -64,6 +64,12 @@ describe('a webhook', () => {
     });
   });
 
+  it('marks a past event, and does not style it as a recovery', async () => {
+    const past = { ...NOTIFICATION, state: 'resolved', isPast: true } as const;
+    await sendTo({ channel: 'webhook', url: webhook.url, format: 'ntfy' }, past, signal);
+    expect(webhook.requests.at(-1)?.headers).toMatchObject({ title: '[PAST] mode: freezer', priority: 'high' });
+  });
+
   const sent = async (more: object, summary = NOTIFICATION.summary) => {
     await sendTo({ channel: 'webhook', url: webhook.url, ...more }, { ...NOTIFICATION, summary }, signal);
     const { path, body, headers } = webhook.requests.at(-1) ?? expect.unreachable();
