@@ -63,7 +63,9 @@ export function downtimeOf(restart: Restart): Downtime | 'wait' | 'none' {
   const [span, from, to] = [duration(toMs - fromMs), localTime(fromMs, timeZone), localTime(toMs, timeZone)];
   const isExact = restart.isExact && fromMs === Math.floor(restart.lastRanMs);
   const known = isExact ? `for ${span}, from ${from} to ${to}` : `for up to ${span}, between ${from} and ${to}`;
-  const length = isClockConfirmed ? known : `after ${from}, for an unknown time: its clock says ${span}, but no time server has confirmed it`;
+  const length = isClockConfirmed
+    ? known
+    : `after ${from}, for an unknown time: its clock says ${span}, but no time server has confirmed it`;
   return {
     fromMs,
     toMs,

@@ -12,7 +12,9 @@ import type { SiteParts } from './site.ts';
 
 const CHECK_MS = 2_000;
 const PLAIN = { isPlain: true };
-const lastRunSchema = z.object({ atMs: z.number(), isStopped: z.boolean(), boot: z.string() });
+const lastRunSchema = z.object({ atMs: z.number(), isStopped: z.boolean(), boot: z.string(), process: z.string() });
+/** A gateway restarts within its process when the site's nodes or keys change, which is no outage. */
+const PROCESS = `${process.pid}-${performance.timeOrigin}`;
 
 /**
  * Reports the outage that preceded this start. It adds two writes to each run, at the start and at a clean stop. After a crash,
@@ -54,7 +56,7 @@ export class DowntimeWatch {
     const previous = await this.#previous;
     const boot = await machineBoot();
     await this.#save(boot, false);
-    for (let isDone = previous === undefined; !isDone; ) {
+    for (let isDone = previous === undefined || previous.process === PROCESS; !isDone; ) {
       await delay(this.#deps.clock, CHECK_MS, engine.signal);
       isDone =
         engine.signal.aborted ||
@@ -94,7 +96,7 @@ export class DowntimeWatch {
   }
 
   async #save(boot: string, isStopped: boolean): Promise<void> {
-    const text = JSON.stringify({ atMs: Math.floor(this.#site.meshClock.wallMs()), isStopped, boot });
+    const text = JSON.stringify({ atMs: Math.floor(this.#site.meshClock.wallMs()), isStopped, boot, process: PROCESS });
     await writeMirrored(this.#path, text, PLAIN).catch((error: unknown) =>
       this.#deps.log.debug({ reason: messageOf(error) }, 'failed to record the run'),
     );

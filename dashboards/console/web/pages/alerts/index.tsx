@@ -5,6 +5,7 @@ import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../..
 import { count } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
+import { Heartbeat } from './heartbeat.tsx';
 import { RuleDialog } from './rule-form.tsx';
 import { Rules } from './rules.tsx';
 import { SilenceDialog } from './silence.tsx';
@@ -33,6 +34,7 @@ export function AlertsPage() {
             {view.rules.length > 0 && <Active view={view} onChange={alerts.reload} />}
             <Rules view={view} onChange={alerts.reload} />
             <History />
+            <Heartbeat />
             {view.rules.some(({ destinations }) => destinations.length > 0) && <Notifications {...view.deliveries} />}
           </>
         )}
