@@ -33,6 +33,7 @@ import {
   createApi,
   decodeRoutes,
   deviceRoutes,
+  editRoutes,
   exportRoutes,
   inputRoutes,
   metricRoutes,
@@ -58,11 +59,13 @@ import {
   createFormulas,
   createInputParts,
   createSiteMetrics,
+  EditParts,
   FleetParts,
   type GatewayDeps,
   type InputParts,
   progressFileOf,
   Readings,
+  renamedShadows,
   ShardParts,
   SiteParts,
 } from './wiring/index.ts';
@@ -126,6 +129,7 @@ class Gateway {
   #shards: ShardParts | undefined;
   #inspector: SiteInspector | undefined;
   #alerts: AlertService | undefined;
+  #edits: EditParts | undefined;
   #formulaTasks: { stop(): void } | undefined;
   #health: Timer | undefined;
   #stopping: Promise<void> | undefined;
@@ -233,7 +237,7 @@ class Gateway {
     await this.#readings.retimer.open();
     const { recovered, replicator } = this.#readings;
     const missed = (): number => replicator.status().reduce((sum, store) => sum + store.missed, 0);
-    await this.#site.open(this.#store, this.#topics, { touched: recovered.touched, missed });
+    await this.#site.open(this.#store, this.#topics, { touched: recovered.touched, missed, edits: this.#fleet.edits });
     await this.#fleet.open();
     if (this.#fleet.shared !== undefined) this.#declarations.open(this.#fleet.shared);
     this.#fleet.followClockSteps(this.#readings.registry);
@@ -279,6 +283,7 @@ class Gateway {
     this.#formulaTasks?.stop();
     const stops = [
       () => this.#inspector?.stop(),
+      () => this.#edits?.stop(),
       () => this.#readings.feed.stop(),
       () => this.#readings.stream.stop(),
       () => this.#client.stop(),
@@ -357,7 +362,7 @@ class Gateway {
         fillAlertMetrics(metrics, this.#alerts?.engine.status());
       },
       fleet: this.#site.sites,
-      shadows: this.#fleet.shadows,
+      shadows: this.#fleet.shadows && renamedShadows(this.#fleet.shadows, this.#config.site, this.#fleet.names),
       time: this.#site.timeService(),
       shards: this.#shards?.service,
       delivery: this.#readings,
@@ -388,7 +393,23 @@ class Gateway {
       device: (name) => this.#fleet.device(site, name, registry.get(site, name)),
       clock: this.#site.meshClock,
     });
-    deviceRoutes(api, admin, (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined);
+    deviceRoutes(
+      api,
+      admin,
+      (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined,
+      this.#fleet.names,
+    );
+    this.#edits = new EditParts({
+      config: this.#config,
+      deps: this.#deps,
+      site: this.#site,
+      fleet: this.#fleet,
+      readings: this.#readings,
+      moveHooks: [({ from, to, by, kind }) => this.#alerts?.moveDevice(from, to, by, kind === 'merge')],
+      publish: (topic, payload) => this.#topics.publish(topic, payload),
+      owns: (shard) => this.#owns(shard),
+    });
+    editRoutes(api, { service: this.#edits.service, log: this.#fleet.edits, names: this.#fleet.names }, admin);
     inputRoutes(api, this.#siteInputs(this.#inspector), admin);
     const metrics = createSiteMetrics(site, this.#fleet, this.#readings, this.#inspector);
     const { formulas, tasks } = createFormulas(

@@ -8,6 +8,9 @@ export function define(parent: Command, usage: string, description: string, help
 
 export const yesOption = (): Option => new Option('--yes', 'do not ask for confirmation').default(false);
 
+export const withPreview = (command: Command): Command =>
+  command.option('--dry-run', 'only show what would change', false).addOption(yesOption());
+
 const collect = (filter: string, earlier: string[] = []): string[] => [...earlier, filter];
 
 export function withGrants(command: Command): Command {

@@ -4,6 +4,7 @@ import { BACKUPS } from './backups.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
+import { EDITS } from './edits.ts';
 import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
 import { INPUTS } from './inputs.ts';
@@ -25,6 +26,7 @@ const AREAS = [
   ARTIFACTS,
   ROLLOUTS,
   BACKUPS,
+  EDITS,
   SITE,
 ];
 export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));

@@ -16,5 +16,9 @@ export const deviceLabelsSchema = z.object({
     .array(z.tuple([z.string(), deviceLabelSchema]))
     .optional()
     .describe('By device; absent if `revision` is the one asked with.'),
+  renamed: z
+    .array(z.tuple([z.string(), z.string()]))
+    .optional()
+    .describe('Own names, with the present ones.'),
 });
 export type DeviceLabels = z.infer<typeof deviceLabelsSchema>;

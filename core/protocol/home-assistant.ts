@@ -30,6 +30,8 @@ export interface DiscoveredDevice {
   settings?: Record<string, MetricSetting> | undefined;
   /** Whether the device publishes `availability`. Announcing an unused topic would show the device as unavailable forever. */
   hasAvailability: boolean;
+  /** The name in the device's own topics, if it was renamed. */
+  ownName?: string | undefined;
   softwareVersion: string;
 }
 
@@ -38,7 +40,7 @@ export function discoveryMessages(
   input: DiscoveredDevice,
   form: DiscoveryForm,
 ): { topic: string; payload: Record<string, unknown> }[] {
-  const { site, device, hasAvailability } = input;
+  const { site, device, hasAvailability, ownName = device } = input;
   const id = objectId(site, device);
   // Component ids have no dash, so `kitchen` + `air_humidity` cannot collide with `kitchen_air` + `humidity`.
   const idOf = (name: string): string => `${id}${device.includes('_') ? '-' : '_'}${componentId(name)}`;
@@ -46,7 +48,7 @@ export function discoveryMessages(
   // The device-level state topic is that of the raw readings; each sensor overrides it with its own.
   const common = { ...aboutDevice(input, id), stat_t: meshTopic(site, device, 'state'), qos: 1 };
   if (form === 'openhab') {
-    const deviceAvailability = hasAvailability ? { avty_t: meshTopic(site, device, 'availability') } : {};
+    const deviceAvailability = hasAvailability ? { avty_t: meshTopic(site, ownName, 'availability') } : {};
     return names.map((name) => {
       const { p: platform, ...sensor } = component(idOf(name), name, input);
       return {
@@ -159,11 +161,14 @@ function shortHash(text: string): string {
 }
 
 /** A sensor is available while its device is online and its value is not null. */
-function availability({ site, device, hasAvailability }: DiscoveredDevice, name: string): Record<string, unknown> {
+function availability(
+  { site, device, hasAvailability, ownName = device }: DiscoveredDevice,
+  name: string,
+): Record<string, unknown> {
   const ofSensor = template(name, `'offline' if ${lookup(name)} is none else 'online'`);
   return {
     avty: [
-      ...(hasAvailability ? [{ t: meshTopic(site, device, 'availability') }] : []),
+      ...(hasAvailability ? [{ t: meshTopic(site, ownName, 'availability') }] : []),
       { t: entityStateTopic(site, device), val_tpl: ofSensor },
     ],
     avty_mode: 'all',

@@ -57,6 +57,19 @@ export async function changeLabel(
   throw new LatticeError('COORDINATION_REJECTED', `Others are changing the label of ${device}; try again.`);
 }
 
+/** Moves a label and location to another device. In a merge, that device keeps its own. Idempotent. */
+export async function moveLabel(
+  log: AuditLogOptions,
+  { kind, from, to }: { kind: 'rename' | 'merge'; from: string; to: string },
+  details: Act['details'],
+): Promise<void> {
+  const [source, target] = await Promise.all([from, to].map((device) => log.group.get(LABELS_PREFIX + device)));
+  if (source === undefined) return;
+  const moved = { ...labelIn(source.value), ...(kind === 'merge' && labelIn(target?.value)) };
+  await changeLabel(log, to, moved, { act: 'device.set', details });
+  await changeLabel(log, from, { label: '', location: '' }, { act: 'device.set', details });
+}
+
 export function labelIn(value = '{}'): DeviceLabel {
   return tryParseJson(value, deviceLabelSchema) ?? {};
 }

@@ -7,12 +7,18 @@ import type { Convention } from '../../core/inputs/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { callThroughBroker, changeLabel, deviceSettings, editDevices, kindGrants, readLabels } from '../admin/index.ts';
+import type { DeviceNames } from '../edits/index.ts';
 import type { AdminApi } from './admin.ts';
 import { adminAccess } from './admin-access.ts';
 import { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 import { router } from './router.ts';
 
-export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (device: string) => boolean): void {
+export function deviceRoutes(
+  app: FastifyInstance,
+  api: AdminApi,
+  isLive: (device: string) => boolean,
+  names: DeviceNames,
+): void {
   const { config, authenticator, agreement, clock } = api;
   const { site, siteKey } = config;
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);
@@ -22,8 +28,15 @@ export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (devic
     assertName(params.device);
     return params.device;
   };
+  /** A renamed device keeps its login and its topics. */
+  const ownNameOf = (params: { site: string; device: string }): string => names.ownName(deviceOf(params));
+  const presentName = (own: string): string => names.nameOf(own) ?? own;
   const assertDevice = ({ users, records }: AccountDirectory, device: string): void => {
-    if (!users.has(device) && (records.get(device)?.isRemoved === false || isLive(device))) return;
+    if (
+      !users.has(device) &&
+      (records.get(names.ownName(device))?.isRemoved === false || isLive(presentName(device)) || isLive(device))
+    )
+      return;
     throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(device)}.`);
   };
   const auditOf =
@@ -47,7 +60,7 @@ export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (devic
     return credentials(device, issue, kind);
   });
   route(DEVICES.rotate, async ({ params, body }, request) => {
-    const device = deviceOf(params);
+    const device = ownNameOf(params);
     const { issue } = await editDevices(accountSite(), clock, (editor) => {
       assertDevice(editor.directory, device);
       return rotateDevice(editor, device, { audit: auditOf(request) });
@@ -55,16 +68,18 @@ export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (devic
     return credentials(device, issue, body.kind);
   });
   route(DEVICES.remove, ({ params }, request) => {
-    const device = deviceOf(params);
+    const device = ownNameOf(params);
+    if (presentName(device) !== params.device)
+      throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${presentName(device)}.`);
     return editDevices(accountSite(), clock, async (editor) => {
       // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
       if (editor.directory.records.get(device)?.role !== 'device') assertDevice(editor.directory, device);
       await auditOf(request)({ site, device }, () => removeDevice(editor, device));
-      return { site, device, isRemoved: true };
+      return { site, device: params.device, isRemoved: true };
     });
   });
   route(DEVICES.call, async ({ params, body: { method, id = randomUUID(), ...body } }, request) => {
-    const device = deviceOf(params);
+    const device = ownNameOf(params);
     // Omits the call's arguments from the audit entry: they may hold a secret, and read-only users can read the audit log.
     const details = { site, device, method, id };
     const call = { ...details, params: body.params, timeoutMs: body.timeoutS * 1_000 };
@@ -81,7 +96,8 @@ export function deviceRoutes(app: FastifyInstance, api: AdminApi, isLive: (devic
     const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
     return { site, device, ...(await changeLabel(required(auditLogOf(api), 'agreement'), device, body, act)) };
   });
-  route(DEVICES.labels, ({ query }) =>
-    agreement === undefined ? { revision: 0, labels: [] } : readLabels(agreement.coordinator, query.revision),
-  );
+  route(DEVICES.labels, async ({ query }) => {
+    const labels = agreement ? await readLabels(agreement.coordinator, query.revision) : { revision: 0, labels: [] };
+    return names.revision === 0 ? labels : { ...labels, renamed: names.renamed };
+  });
 }

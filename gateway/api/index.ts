@@ -2,6 +2,7 @@ export { adminRoutes } from './admin.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { decodeRoutes } from './decode.ts';
 export { deviceRoutes } from './devices.ts';
+export { editRoutes } from './edits.ts';
 export { exportRoutes } from './export.ts';
 export { inputRoutes } from './inputs.ts';
 export { metricRoutes } from './metric-settings.ts';

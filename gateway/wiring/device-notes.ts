@@ -14,9 +14,11 @@ import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
+import type { DeviceNames } from '../edits/index.ts';
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';
 
 export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'noteMeta' | 'remove'> {
+  readonly names?: DeviceNames;
   readonly gatherer: Pick<Gatherer, 'noteBatch' | 'add' | 'forget'> | undefined;
   readonly state?:
     | Pick<
@@ -70,11 +72,12 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       registry.remove(site, device);
       devices.remove(site, device);
     },
-    noteUpdate: ({ site, device, input, address, label, meta, availability, reading }, { shard, receivedMs }) => {
-      if (input !== undefined) {
-        registry.noteInput(site, device, input, shard);
-        devices.state?.noteInput(site, device, input, address);
-      }
+    noteUpdate: (
+      { site, device, ownName, input, address, label, meta, availability, reading },
+      { shard, receivedMs },
+    ) => {
+      if (input ?? ownName) registry.noteInput(site, device, input, shard);
+      if (input !== undefined) devices.state?.noteInput(site, device, input, address);
       if (meta ?? label) describe(site, device, { name: label ?? device }, meta);
       if (availability !== undefined) sink.noteAvailability(site, device, availability);
       const described = (meta ?? availability) && registry.find(site, device);

@@ -17,6 +17,7 @@ import { FleetState, SiteLink } from '../devices/live-state/index.ts';
 import { CHANGE, type DeviceEntry, type DeviceRegistry, shiftLastSeenOnSteps } from '../devices/registry/index.ts';
 import { outcomeIn, Rollouts } from '../devices/rollouts/index.ts';
 import { ShadowService, type Shadows } from '../devices/shadows/index.ts';
+import { DeviceNames, EditLog } from '../edits/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { DeviceNotes } from './device-notes.ts';
 import type { SiteParts } from './site.ts';
@@ -37,6 +38,8 @@ export interface FleetPartsOptions {
 
 /** Wires the shared fleet state, which syncs over gateway connections within a site and over broker links between sites. */
 export class FleetParts implements DeviceNotes {
+  readonly edits: EditLog;
+  readonly names: DeviceNames;
   readonly #options: FleetPartsOptions;
   readonly #siteLink: SiteLink;
   readonly #stopped = new AbortController();
@@ -49,6 +52,8 @@ export class FleetParts implements DeviceNotes {
     this.#options = options;
     const { config, deps, publish } = options;
     const { clock, log } = deps;
+    this.edits = new EditLog(config.site);
+    this.names = new DeviceNames(this.edits);
     this.#siteLink = new SiteLink({ site: config.site, others: otherSitesOf(config), publish, clock, log });
   }
 
@@ -96,6 +101,7 @@ export class FleetParts implements DeviceNotes {
     });
     this.#state.start();
     const { shared } = this.#state;
+    this.edits.open(shared);
     this.#gatherer = new Gatherer({
       clock: site.meshClock,
       log: deps.log,
@@ -145,7 +151,7 @@ export class FleetParts implements DeviceNotes {
 
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {
     this.#state?.noteAvailability(site, device, availability);
-    if (availability === 'online') this.#shadows?.noteOnline(site, device);
+    if (availability === 'online') this.#shadows?.noteOnline(site, this.names.ownName(device));
   }
 
   noteMeta(site: string, device: string, meta: DeviceMeta): void {
@@ -203,7 +209,7 @@ export class FleetParts implements DeviceNotes {
       isOwner,
       publish: publishQos1,
       otherSites: otherSitesOf(config).map((other) => other.site),
-      isOffline: (of, device) => devices.get(of, device)?.availability === 'offline',
+      isOffline: (of, device) => devices.get(of, this.names.nameOf(device) ?? device)?.availability === 'offline',
       clock: meshClock,
       random: deps.random.fork('shadows'),
       log: deps.log,
@@ -227,9 +233,9 @@ export class FleetParts implements DeviceNotes {
       outcomeOf: (device, plan, progress) => outcomeIn(shadows.records.reported(device).state, plan, progress),
       isOffline: (key) => {
         const [of = '', device = ''] = key.split('/');
-        return devices.get(of, device)?.availability === 'offline';
+        return devices.get(of, this.names.nameOf(device) ?? device)?.availability === 'offline';
       },
-      devices: () => Array.from(devices.entries(), (entry) => `${entry.site}/${entry.device}`),
+      devices: () => Array.from(devices.entries(), (entry) => `${entry.site}/${this.names.ownName(entry.device)}`),
     });
     this.#rollouts.start();
   }

@@ -1,6 +1,7 @@
 export { createAlerts } from './alerts.ts';
 export { bufferDirectoryOf } from './buffer-maintenance.ts';
 export type { GatewayDeps } from './deps.ts';
+export { EditParts, renamedShadows } from './edits.ts';
 export { FleetParts } from './fleet.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { createInputParts, type InputParts } from './inputs.ts';

@@ -6,6 +6,7 @@ import { type Clock, delay, type TimeTrust } from '../../core/time/index.ts';
 import { type AuditAuthor, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import type { EditLog } from '../edits/index.ts';
 import { backupCommand, ScheduledBackups } from '../jobs/backups/index.ts';
 import { StoreMaintenance, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
 import {
@@ -44,6 +45,7 @@ export interface LeaderTasksOptions extends GatewayDeps {
   touched: TouchedMinutes;
   /** The number of records dropped while a store was down. */
   missed: () => number;
+  edits: EditLog;
   meshClock: Clock;
   /** Whether mesh time is in doubt. While it is, retention does not follow mesh time. */
   timeTrust: Pick<TimeTrust, 'doubt'>;
@@ -84,11 +86,13 @@ export class LeaderTasks {
     this.#rollupMembers = rollupMembers(config.store, { clock });
     this.#clients = [...sides, ...this.#rollupMembers, ...(influx ? [influx] : [])];
     const schedule = config.jobs.repair;
-    const { missed } = options;
+    const { missed, edits } = options;
     // Marks the minute of each repaired reading, so that its rollups are recomputed.
     const onRepaired = (atMs: number): void => touched.note(atMs);
     this.#repairs =
-      pairs.length === 0 ? undefined : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, onRepaired });
+      pairs.length === 0
+        ? undefined
+        : new StoreRepairs({ schedule, pairs, clock: meshClock, missed, edits, onRepaired });
     this.#runner = new JobRunner({
       ...shared,
       coordinator,

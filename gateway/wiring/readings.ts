@@ -218,11 +218,13 @@ export class Readings {
       publish,
       devices,
     } = options;
+    const ownName = (device: string): string => devices.names?.ownName(device) ?? device;
     return new Discovery({
       clock,
       registry: this.registry,
       softwareVersion: VERSION,
       form: config.discovery,
+      ownName,
       publish: (topic, payload, retain) => publish(topic, payload, retain, retain ? 1 : 0),
       isInUse: options.isInUse,
       retainIntervalMs: PACES[config.buffer.wear].retainStatesMs,
@@ -230,7 +232,7 @@ export class Readings {
         get: (site, device) => devices.state?.devices.get(site, device),
         owned: () =>
           [...(devices.state?.devices.entries() ?? [])].filter(
-            ({ site, device }) => site === config.site && options.owns(shardOf(site, device)),
+            ({ site, device }) => site === config.site && options.owns(shardOf(site, ownName(device))),
           ),
       },
     });
@@ -245,6 +247,7 @@ export class Readings {
       {
         observer: this.watch,
         table: this.table,
+        names: devices.names,
         clock: meshClock,
         knowsTime,
         buffer,

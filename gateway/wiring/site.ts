@@ -13,7 +13,7 @@ import type { TimeSeriesStore } from '../outputs/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import { LeaderTasks, type LeaderTasksOptions } from './leader-tasks.ts';
 
-type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed'>;
+type OwnReadings = Pick<LeaderTasksOptions, 'touched' | 'missed' | 'edits'>;
 
 export class SiteParts {
   readonly #config: GatewayConfig;

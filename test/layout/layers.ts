@@ -34,6 +34,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['clock-sync', 'devices', 'jobs'],
     ['pipeline'],
     ['admin', 'analytics'],
+    ['edits'],
     ['alerts'],
     ['api'],
     ['wiring'],

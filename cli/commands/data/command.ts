@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { addDeleteCommands } from './delete-command.ts';
 import { addExportCommands } from './export-command.ts';
 
 const HELP = `
@@ -9,4 +10,5 @@ Examples:
 export function addDataCommands(program: Command): void {
   const data = program.command('data').description('export or delete stored readings, and show consumption');
   addExportCommands(data.addHelpText('after', HELP));
+  addDeleteCommands(data);
 }

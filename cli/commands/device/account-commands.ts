@@ -81,10 +81,11 @@ Examples:
     'remove [name]',
     "revoke a device's access and clear its live state",
     `Closes its connections and deletes its sessions, retained messages and Home Assistant discovery.
-Its history, shadow, label and location are kept.
+Its history, shadow, label and location are kept. A pattern with * lists the matching devices, and asks first.
 
 Examples:
   $ lattice device remove kitchen --yes
+  $ lattice device remove 'test-*'
   $ lattice device remove --simulated`,
   )
     .option('--simulated', 'instead of a name: all devices that `lattice sim` left behind', false)

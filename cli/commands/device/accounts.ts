@@ -1,14 +1,18 @@
 import { addDevice, type IssueOptions, removeDevice, rotateDevice } from '../../../core/accounts/index.ts';
 import type { Grants } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { matchesPattern } from '../../../core/history/index.ts';
 import type { Convention } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
+import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
+import { confirm } from '../../clients/edits.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
 import { type CertificateOptions, type DeviceCertificate, requestCertificate } from './certificate.ts';
 import { writeCertificateFiles } from './certificate-files.ts';
 import { type DeviceCredentials, describeCredentials } from './credentials.ts';
-import { assertDevice } from './list.ts';
+import { assertDevice, devicesOf } from './list.ts';
 import type { Audited } from './lock-out.ts';
 
 export function deviceAdd(
@@ -28,17 +32,18 @@ export function deviceAdd(
 export function deviceAcl(device: string, options: AclOptions, audited: Audited): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     await assertDevice(admin, device);
-    return changeAcl(admin, device, options, audited);
+    return changeAcl(admin, await ownName(options, device), options, audited);
   });
 }
 
 export function deviceRotate(
-  device: string,
+  name: string,
   options: AccountOptions & CertificateOptions,
   audited: Audited,
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
-    await assertDevice(admin, device);
+    await assertDevice(admin, name);
+    const device = await ownName(options, name);
     const act = { act: DEVICES.rotate.audit, details: {} };
     const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, audited, act));
     const headline = `${device} has a new password${issued.certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
@@ -53,11 +58,30 @@ export function deviceRemove(
 ): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const { site } = admin.endpoints;
+    const renamed = await renamedDevices(admin.endpoints);
+    const remove = (name: string): Promise<void> =>
+      audited(options.data, { act: DEVICES.remove.audit, details: { site, device: name } }, () =>
+        removeDevice(admin, ownNameIn(renamed, name)),
+      );
+    if (device.includes('*')) {
+      const devices = (await devicesOf(admin))
+        .map((each) => each.device)
+        .filter((name) => matchesPattern(device, name));
+      if (devices.length === 0)
+        throw new LatticeError('ACCOUNT_NOT_FOUND', `No device matches ${JSON.stringify(device)}.`);
+      process.stderr.write(`${device} matches ${devices.length}: ${devices.join(', ')}\n`);
+      await confirm('Remove them and close their connections?', options.yes);
+      for (const name of devices) await remove(name);
+      const text = `Removed ${devices.length}. To delete their history too: lattice data delete --device '${device}'`;
+      return { json: { site, devices, isRemoved: true }, text };
+    }
+    const own = ownNameIn(renamed, device);
+    if ((renamed.get(own) ?? own) !== device)
+      throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${renamed.get(own)}.`);
     // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
-    if (admin.directory.records.get(device)?.role !== 'device') await assertDevice(admin, device);
+    if (admin.directory.records.get(own)?.role !== 'device') await assertDevice(admin, device);
     await confirmRemoval(device, options.yes);
-    const act = { act: DEVICES.remove.audit, details: { site, device } };
-    await audited(options.data, act, () => removeDevice(admin, device));
+    await remove(device);
     return { json: { site, device, isRemoved: true }, text: `Removed ${device}. Its history stays in the store.` };
   });
 }

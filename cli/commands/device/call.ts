@@ -5,6 +5,7 @@ import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isObject, type Json } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { ownName } from '../../clients/device-names.ts';
 import { type ConnectionOptions, connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
 
 export interface DeviceCallOptions extends ConnectionOptions {
@@ -28,6 +29,7 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
   const { device, method, json, timeoutS, id = randomUUID() } = options;
   const params = paramsIn(options.params);
   const site = options.site ?? loadEndpoints(resolve(options.data)).site;
+  const own = await ownName(options, device);
   const client = await connectClient(options);
   try {
     let isAsked = false;
@@ -47,7 +49,7 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
           isAsked = false;
         },
       },
-      { site, device, id, method, params, timeoutMs: timeoutS * 1_000 },
+      { site, device: own, id, method, params, timeoutMs: timeoutS * 1_000 },
     );
     const result = await Promise.race([called, lost]);
     process.stdout.write(`${json ? JSON.stringify({ device, id, result }) : textOf(result)}\n`);

@@ -4,6 +4,7 @@ import { type DeviceLabel, isProbe, meshTopic, metricOf, SIMULATOR } from '../..
 import { createReader, importedDevices, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
+import { ownNameIn, renamedDevices } from '../../clients/device-names.ts';
 import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
@@ -128,27 +129,29 @@ function notFound(name: string): LatticeError {
 
 export async function devicesOf({ endpoints, directory }: AccountAdmin): Promise<Device[]> {
   const { site, gateways } = endpoints;
+  const asked = renamedDevices(endpoints);
   const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway)));
   const lists = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
   if (lists.length === 0)
     process.stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
   const oldestFirst = lists.flat().sort((a, b) => (a.lastSeenMs ?? 0) - (b.lastSeenMs ?? 0));
   const live = new Map(oldestFirst.filter((each) => each.site === site).map((each) => [each.device, each]));
-  const names = new Set([...live.keys(), ...directory.records.keys(), ...directory.lockOuts.keys()]);
+  const renamed = await asked;
+  const accounts = [...directory.records.keys(), ...directory.lockOuts.keys()];
+  const names = new Set([...live.keys(), ...accounts.map((own) => renamed.get(own) ?? own)]);
   return [...names].sort().flatMap((device): Device[] => {
-    const record = directory.records.get(device);
+    const own = ownNameIn(renamed, device);
+    const record = directory.records.get(own);
     const isRegistered = record?.role === 'device' && !record.isRemoved;
     const seenMs = live.get(device)?.lastSeenMs ?? 0;
     // Hides probes and removed devices, unless the device was seen after its removal (its SD card was flashed again).
     if (isProbe(device) || (record !== undefined && !isRegistered && seenMs <= record.updatedMs)) return [];
-    const isLockedOut = (directory.lockOuts.get(device) ?? -1) > Math.max(record?.issue ?? 0, seenMs / 1_000);
+    const isLockedOut = (directory.lockOuts.get(own) ?? -1) > Math.max(record?.issue ?? 0, seenMs / 1_000);
     const unregistered = live.get(device)?.input === undefined ? 'derived' : 'none';
     const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : unregistered;
     const mark =
       !isRegistered && live.get(device)?.meta?.['manufacturer'] === SIMULATOR && ({ simulated: true } as const);
-    return [
-      { site, device, account, topic: meshTopic(site, device, 'state'), metrics: {}, ...live.get(device), ...mark },
-    ];
+    return [{ site, device, account, topic: meshTopic(site, own, 'state'), metrics: {}, ...live.get(device), ...mark }];
   });
 }
 

@@ -3,6 +3,7 @@ import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type DeviceAccess, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { ownName } from '../../clients/device-names.ts';
 import { pub } from '../pub/pub.ts';
 
 /** Runs an operation and records it in the audit log; see cli/clients/audit-log.ts. */
@@ -39,7 +40,7 @@ export async function deviceLockOut(device: string, options: LockOutOptions, aud
   const { data, undo, json, site = loadEndpoints(resolve(data)).site } = options;
   // The next second, so that a card flashed just now is locked out too.
   const { issuedSince = Math.floor(systemClock.wallMs() / 1_000) + 1 } = options;
-  const target = { data, site, device };
+  const target = { data, site, device: await ownName(options, device) };
   if (undo) {
     await audited(data, { act: 'device.let-in', details: { site, device } }, () => publishAccess(target, ''));
   } else {

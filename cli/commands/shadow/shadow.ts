@@ -7,6 +7,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { meshTopic, type ShadowDocument, shadowDocumentSchema } from '../../../core/protocol/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
+import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
 
@@ -59,7 +60,11 @@ export async function shadowWatch(options: ShadowOptions, device: string): Promi
     else print(options, document);
   });
   const lost = connectionLost(client);
-  await subscribe(client, [meshTopic(options.site ?? site, device, 'shadow/update/documents')], 1);
+  await subscribe(
+    client,
+    [meshTopic(options.site ?? site, await ownName(options, device), 'shadow/update/documents')],
+    1,
+  );
   if (!ended.signal.aborted) await Promise.race([once(ended.signal, 'abort'), lost]);
   await client.endAsync();
   return EXIT.ok;

@@ -133,6 +133,8 @@ export interface DeviceUpdate {
   /** The device's original name, if its id differs. */
   label?: string | undefined;
   address?: string | undefined;
+  /** The name in the message, if a gateway has applied a rename to `device`. */
+  ownName?: string | undefined;
   reading?: NormalReading | undefined;
   availability?: 'online' | 'offline' | undefined;
   meta?: Partial<DeviceMeta> | undefined;

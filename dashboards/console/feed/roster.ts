@@ -28,7 +28,8 @@ export class DeviceRoster {
 
   start(): void {
     const { directory, devices } = this.#options;
-    directory.onChange((name, isRemoved) => {
+    directory.onChange((own, isRemoved) => {
+      const name = devices.nameOf(own);
       // Also removes the device here, since the message on its `removed` topic is not retained and may have been missed.
       if (isRemoved && this.#applied.delete(name)) devices.remove(name);
       else this.#describe(name);
@@ -47,15 +48,26 @@ export class DeviceRoster {
     // If the request fails, as without a quorum, the previous labels stay; the overview page reports the cause.
     const response = await gateways.read(`/device-labels?revision=${this.#revision}`).catch(() => undefined);
     this.#isPolling = false;
-    const { revision, labels } = deviceLabelsSchema.safeParse(response).data ?? {};
+    const { revision, labels, renamed = [] } = deviceLabelsSchema.safeParse(response).data ?? {};
+    if (revision !== undefined) this.#rename(new Map(renamed));
     const before = this.#labels;
     if (revision !== undefined && labels !== undefined) [this.#revision, this.#labels] = [revision, new Map(labels)];
     for (const name of new Set([...before.keys(), ...this.#labels.keys()])) this.#describe(name);
   }
 
+  #rename(renamed: Map<string, string>): void {
+    const { devices } = this.#options;
+    const owns = [...new Set([...devices.renamed.keys(), ...renamed.keys()])];
+    const changed = owns.filter((own) => devices.nameOf(own) !== (renamed.get(own) ?? own));
+    for (const own of changed) devices.remove(devices.nameOf(own));
+    devices.renamed = renamed;
+    for (const own of changed) this.#describe(devices.nameOf(own));
+  }
+
   #describe(name: string): void {
     const { directory, devices, clock } = this.#options;
-    const record = directory.records.get(name);
+    const own = [...devices.renamed].find(([, present]) => present === name)?.[0];
+    const record = own === undefined && devices.renamed.has(name) ? undefined : directory.records.get(own ?? name);
     const label = this.#labels.get(name) ?? NO_LABEL;
     if (devices.revisionOf(name) > 0) {
       if (this.#applied.get(name) === label) return;

@@ -70,6 +70,8 @@ interface Device {
 }
 
 export class DeviceTable {
+  /** The present names of renamed devices, by the names in their topics and accounts. */
+  renamed: ReadonlyMap<string, string> = new Map();
   readonly #devices = new Map<string, Device>();
   #rate = new RateMeter();
   readonly #max: number;
@@ -92,6 +94,10 @@ export class DeviceTable {
 
   get removals(): number {
     return this.#removals;
+  }
+
+  nameOf(own: string): string {
+    return this.renamed.get(own) ?? own;
   }
 
   /** Call before resubscribing to readings: marks the table's values as possibly stale. */

@@ -168,7 +168,7 @@ export class MeshModel {
           this.devices.decoded(parsed.device, decodedSchema.parse(decodeJson(payload)), now);
           return;
         case 'meta':
-          this.devices.meta(parsed.device, deviceMetaSchema.parse(decodeJson(payload)), now);
+          this.devices.meta(this.devices.nameOf(parsed.device), deviceMetaSchema.parse(decodeJson(payload)), now);
           return;
         case 'availability':
           this.#availability(parsed.device, Buffer.from(payload).toString('utf8'), now);
@@ -180,7 +180,7 @@ export class MeshModel {
           this.#deadLetters.add(parsed.device, deadLetterSchema.parse(decodeJson(payload)));
           return;
         case 'removed':
-          this.devices.remove(parsed.device);
+          this.devices.remove(this.devices.nameOf(parsed.device));
           return;
         case 'access':
         case 'gap':
@@ -201,13 +201,14 @@ export class MeshModel {
   #state(topic: string, payload: Uint8Array, now: Instant, count: number): void {
     const message = { topic, payload, receivedMs: now.wallMs, account: '' };
     const [update] = decodeMessage(message, { site: this.#site, timeZone: 'UTC' });
-    if (update?.reading?.isCanonical) this.devices.reading(update.device, update.reading, now, count);
+    if (update?.reading?.isCanonical)
+      this.devices.reading(this.devices.nameOf(update.device), update.reading, now, count);
   }
 
   #availability(id: string, text: string, now: Instant): void {
     // Brokers and gateways publish availability too, but are not devices.
     if (this.#brokers.has(id) || this.#gateways.has(id)) return;
-    if (text === 'online' || text === 'offline') this.devices.availability(id, text, now);
+    if (text === 'online' || text === 'offline') this.devices.availability(this.devices.nameOf(id), text, now);
     else this.#unreadable++;
   }
 

@@ -22,6 +22,7 @@ import {
   INPUT_LEAF,
   META_LEAF,
   metricLeaf,
+  NAMES_LEAF,
   RAW_PREFIX,
   SEEN_LEAF,
 } from './places.ts';
@@ -248,6 +249,29 @@ export class FleetState {
   /** Deletes one metric's latest value on every gateway. */
   forgetMetric(site: string, device: string, metric: string): void {
     for (const leaf of [metricLeaf(metric), RAW_PREFIX + metric]) this.#set(deviceKey(site, device), leaf, undefined);
+  }
+
+  /** Replaces a latest value that was deleted from the store. */
+  correctValue(site: string, device: string, metric: string, value: Values[string]): void {
+    this.forgetMetric(site, device, metric);
+    this.#set(deviceKey(site, device), metricLeaf(metric), value);
+  }
+
+  /** Replaces the live state of `to` with that of `from`. */
+  copyDevice(site: string, from: string, to: string): void {
+    this.clearDevice(site, to);
+    for (const { leaf, value } of this.#liveLeaves(site, from)) this.#set(deviceKey(site, to), leaf, value);
+  }
+
+  clearDevice(site: string, device: string): void {
+    for (const { leaf } of this.#liveLeaves(site, device)) this.#set(deviceKey(site, device), leaf, undefined);
+  }
+
+  /** Leaves out the assigned field names, which a decoder looks up under the device's own name, also after a rename. */
+  #liveLeaves(site: string, device: string) {
+    this.#lastValues.flush();
+    const leaves = this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [];
+    return [...leaves].filter(({ leaf }) => leaf !== NAMES_LEAF);
   }
 
   status(): StateStatus {

@@ -90,7 +90,7 @@ export class DeviceRegistry {
     return true;
   }
 
-  noteInput(site: string, device: string, input: string, shard: number | undefined): void {
+  noteInput(site: string, device: string, input: string | undefined, shard: number | undefined): void {
     const known = this.#named(site, device);
     known.input = input;
     known.shard = shard ?? known.shard;

@@ -24,6 +24,8 @@ export interface DiscoveryOptions extends EntityStatesOptions {
   registry: DeviceRegistry;
   /** The replicated device state, which survives restarts and shard moves. */
   shared?: { get(site: string, device: string): DeviceEntry | undefined; owned(): DeviceEntry[] };
+  /** The name in the topics of a renamed device. */
+  ownName?: (device: string) => string;
   softwareVersion: string;
   form: DiscoveryForm;
   /** Whether the topic has a subscriber or a retained message. Default: always. */
@@ -137,6 +139,7 @@ export class Discovery {
         units: known?.units,
         labels: known?.labels,
         settings: known?.settings,
+        ownName: this.#options.ownName?.(device.row.device),
         hasAvailability: device.availability !== undefined,
         softwareVersion,
       },

@@ -10,6 +10,8 @@ export interface StoreRepairsOptions {
   clock: Clock;
   /** Total records that this gateway dropped because a TSDB was offline too long. */
   missed: () => number;
+  /** A device with an unfinished deletion or move is not repaired, since a replica may still have its old points. */
+  edits?: { unfinished: readonly { id: string }[]; removing(device: string): unknown };
   /** Called with the time of each reading copied to a TSDB that has already served queries without it. */
   onRepaired: (atMs: number) => void;
 }
@@ -90,10 +92,11 @@ export class StoreRepairs {
 
   /** Returns the number of points copied. */
   async #repair(pair: StorePair, { fence, signal, isAskedFor }: JobContext): Promise<number> {
-    const { clock, onRepaired } = this.#options;
+    const { clock, edits, onRepaired } = this.#options;
     const { from, to, isDefaultOnly = false, isWanted = () => true } = pair;
     const started = await Promise.all([from.startedMs(signal), to.startedMs(signal)]);
-    const starts = started.join('/');
+    // Includes the unfinished edits, so that everything is compared again once they have finished.
+    const starts = [...started, ...(edits?.unfinished.map(({ id }) => id) ?? [])].join('/');
     const nowMs = Math.floor(clock.wallMs());
     const last = this.#compared.get(pair);
     const isAll = isAskedFor || last?.starts !== starts || nowMs - last.allAtMs > ALL_AGAIN_MS;
@@ -111,7 +114,7 @@ export class StoreRepairs {
       fence,
       signal,
       isDefaultOnly,
-      isWanted,
+      isWanted: (device, measurement) => isWanted(device, measurement) && edits?.removing(device) === undefined,
       span: [isAll ? 0 : last.toMs - OVERLAP_MS, toMs],
       ...(wasAsked ? { onCopied: onRepaired } : {}),
       onProgress: (now) => this.#note(pair, { ...added(before, now), atMs: now.atMs }),

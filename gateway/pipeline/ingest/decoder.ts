@@ -20,6 +20,7 @@ import {
   type NormalReading,
   parseMeshTopic,
   type StampedReading,
+  shardOf,
   storedMetrics,
 } from '../../../core/protocol/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
@@ -92,6 +93,14 @@ export interface DecoderOptions {
   observer?: IntakeObserver;
   table: SeriesTable;
   dedupIndex: DedupIndex;
+  /** The present names of renamed devices; `nameOf` is undefined for any other. `revision` changes with them. */
+  names?:
+    | {
+        readonly revision: number;
+        nameOf(own: string, receivedMs?: number): string | undefined;
+        isRenamed(name: string): boolean;
+      }
+    | undefined;
   /** Default: only Lattice's own topics, in UTC. */
   decoding?: DecodeOptions;
   /** Applied to each reading, in this order. */
@@ -125,6 +134,7 @@ export class Decoder {
   addedRules = NO_RULES;
   /** The rules for which the cached plans were built. */
   #planRules = NO_RULES;
+  #planNames: number | undefined;
   readonly #options: DecoderOptions;
   readonly #classifier: Classifier;
   readonly #plans: Plans;
@@ -169,6 +179,9 @@ export class Decoder {
     const scanner = new Scanner(messages.bytes);
     const salt = fnv1a(origin);
     this.addedRules = rules.latest;
+    const { names } = this.#options;
+    if (names?.revision !== this.#planNames) this.#plans.clear();
+    this.#planNames = names?.revision;
     for (let at = 0; at < messages.length; at++) {
       const shard = messages.shard[at] as number;
       const { counts, replayEnd, inheritedEnd, resumedMs } = shards[shard] as ShardProgress;
@@ -215,10 +228,16 @@ export class Decoder {
         continue;
       }
       const update = this.#decodeOne(arrival);
-      if (update && batch.count > index) this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
+      // A message from before a merge may have another name than the device's later ones, so it gives no plan.
+      if (update && batch.count > index && this.#nameOf(update, receivedMs) === this.#nameOf(update))
+        this.#plans.learn(scanner, messages, at, batch, { message: arrival, update });
     }
     this.#noteLive();
     return decoded;
+  }
+
+  #nameOf({ site, device }: Source, receivedMs?: number): string | undefined {
+    return site === this.#decoding.site ? this.#options.names?.nameOf(device, receivedMs) : undefined;
   }
 
   #begin(capacity: number, nowMs: number): Decoded {
@@ -274,7 +293,7 @@ export class Decoder {
     if (isCounted) counts.rejected++;
     this.#decoded.refusals.push({ topic, payload, receivedMs, tieBreak, era, account, source, error, isCounted });
     const identity = parseMeshTopic(topic)?.kind === 'state' ? identityOf(payload) : undefined;
-    if (source === undefined || identity === undefined) return;
+    if (source === undefined || identity === undefined || this.#nameOf(source) !== undefined) return;
     const { site, device } = source;
     const { boot, seq } = identity;
     if (this.#options.dedupIndex.has({ site, device, boot, seq })) return;
@@ -284,8 +303,9 @@ export class Decoder {
   }
 
   #decodeOther(topic: MeshTopic, arrival: Arrival): void {
-    const { site, device } = topic;
     const { payload, receivedMs } = arrival;
+    const name = this.#nameOf(topic, receivedMs);
+    const [site, device] = [topic.site, name ?? topic.device];
     const { registry } = this.#options;
     switch (topic.kind) {
       case 'availability': {
@@ -306,7 +326,7 @@ export class Decoder {
         return;
       default: {
         const record = reportOf(topic, arrival);
-        if (record !== undefined) this.#decoded.records.push(record);
+        if (record !== undefined) this.#decoded.records.push(name === undefined ? record : unnumbered(record));
       }
     }
   }
@@ -325,7 +345,9 @@ export class Decoder {
       const isOlder = tsMs < (newestMs?.get(update.device) ?? 0);
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);
       try {
-        this.#takeUpdate(update, arrival, isBackfill || isOlder);
+        const name = this.#nameOf(update, arrival.receivedMs);
+        const named = name === undefined ? update : { ...update, device: name, ownName: update.device };
+        this.#takeUpdate(named, arrival, isBackfill || isOlder);
       } catch (error) {
         this.#refuse(update, updates.length > 1 || isBackfill ? partOf(arrival, update) : arrival, error);
       }
@@ -386,7 +408,9 @@ export class Decoder {
     const { device: row } = batch.shapes[index] as Shape;
     // The dedup index is partitioned by the device's own shard, so a reading that came through another shard is not tracked in
     // it.
-    if (batch.shard[index] !== row.shard) markPlain(batch, index);
+    // Nor is a renamed device, whose earlier sequence numbers are under another name.
+    if (batch.shard[index] !== row.shard || (this.#planNames && this.#options.names?.isRenamed(row.device)))
+      markPlain(batch, index);
     const verdict = this.#classifier.classify(batch, index, mayBeReplay);
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
@@ -409,7 +433,11 @@ function isSetBack(era: ClockEra | undefined): era is ClockEra {
 }
 
 /** Builds the reading to store, with its timestamp and tie break. Throws READING_SCHEMA if a limit removed all of its fields. */
-function stamped({ site, device, input }: DeviceUpdate, parsed: NormalReading, arrival: Arrival): StampedReading {
+function stamped(
+  { site, device, ownName, input }: DeviceUpdate,
+  parsed: NormalReading,
+  arrival: Arrival,
+): StampedReading {
   const { tsMs = arrival.receivedMs, seq, boot, timeQuality, metrics } = parsed;
   const issue = parsed.issues?.at(-1);
   if (issue !== undefined && parsed.unavailable === undefined && Object.keys(metrics).length === 0) {
@@ -417,7 +445,7 @@ function stamped({ site, device, input }: DeviceUpdate, parsed: NormalReading, a
   }
   const hasIdentity = seq === undefined ? parsed.isKeyedByTime && timeQuality !== 'none' : parsed.tsMs !== undefined;
   const tieBreak = hasIdentity ? undefined : arrival.tieBreak % TIE_BREAKS;
-  const shard = input === undefined ? undefined : arrival.shard;
+  const shard = input !== undefined ? arrival.shard : ownName === undefined ? undefined : shardOf(site, ownName);
   return { site, device, boot, seq, tsMs, timeQuality, tieBreak, metrics, shard };
 }
 
@@ -460,6 +488,18 @@ function reportOf({ site, device, kind }: MeshTopic, { payload, receivedMs }: Ar
   if (kind === 'linkgap') return { type: 'linkgap', site, gap: own(parseWith(linkGapSchema, payload), 'gap') };
   if (kind !== 'health' || payload.byteLength === 0) return undefined;
   return { type: 'health', site, health: own(parseWith(healthSchema, payload), 'health') };
+}
+
+/** A renamed device's sequence numbers are not tracked, so a gap that it declares is recorded by its size. */
+function unnumbered(record: Readable): Readable {
+  if (record.type !== 'gap') return record;
+  const { site, device: node, atMs, gap } = record;
+  const count = gap.count ?? gap.toSeq - gap.fromSeq + 1;
+  return {
+    type: 'linkgap',
+    site,
+    gap: { node, to: 'broker', cause: gap.cause || 'device', count, fromMs: atMs, toMs: atMs },
+  };
 }
 
 function parseWith<T>(schema: { parse: (value: unknown) => T }, payload: Uint8Array): T {

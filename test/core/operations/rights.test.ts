@@ -26,6 +26,10 @@ POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call
 POST /devices/:site/:device/label operator console device.set
 GET /device-labels reader console
+POST /data/delete operator console data.delete
+POST /devices/:site/:device/rename operator console device.rename
+POST /devices/:site/:device/merge operator console device.merge
+GET /data/edits reader console
 POST /decode reader console
 GET /inputs reader console
 POST /inputs/add operator console input.add

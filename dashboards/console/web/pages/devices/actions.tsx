@@ -4,6 +4,7 @@ import { gateway } from '../../api.ts';
 import { Dialog, FormDialog, TextField } from '../../components/index.ts';
 import { navigate } from '../../router.ts';
 import { type Credentials, CredentialsView, type Kind, KindField } from './credentials.tsx';
+import { DeleteDataDialog, MoveDialog } from './edit-history.tsx';
 
 interface ActionProps {
   route: string;
@@ -14,7 +15,7 @@ interface ActionProps {
 
 export function DeviceActions(props: ActionProps) {
   const { route, name } = props;
-  const [open, setOpen] = useState<'label' | 'rotate' | 'remove'>();
+  const [open, setOpen] = useState<'label' | 'move' | 'delete' | 'rotate' | 'remove'>();
   const [rotated, setRotated] = useState<Credentials>();
   const close = (): void => setOpen(undefined);
   const remove = async (): Promise<void> => {
@@ -26,6 +27,12 @@ export function DeviceActions(props: ActionProps) {
       <button type="button" class="quiet" onClick={() => setOpen('label')}>
         Label and location
       </button>
+      <button type="button" class="quiet" onClick={() => setOpen('move')}>
+        Rename or replace
+      </button>
+      <button type="button" class="quiet" onClick={() => setOpen('delete')}>
+        Delete data
+      </button>
       <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
         Rotate password
       </button>
@@ -33,6 +40,8 @@ export function DeviceActions(props: ActionProps) {
         Remove
       </button>
       {open === 'label' && <LabelDialog {...props} onClose={close} />}
+      {open === 'move' && <MoveDialog {...props} onClose={close} />}
+      {open === 'delete' && <DeleteDataDialog {...props} onClose={close} />}
       {open === 'rotate' && <RotateDialog {...props} onRotated={setRotated} onClose={close} />}
       {open === 'remove' && (
         <FormDialog title={`Remove ${name}?`} submitLabel="Remove device" isDanger onSubmit={remove} onClose={close}>

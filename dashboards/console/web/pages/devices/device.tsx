@@ -14,6 +14,7 @@ import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
 import { ConsumptionCard } from './consumption.tsx';
 import { kindOf } from './credentials.tsx';
+import { UnfinishedEdits } from './edit-history.tsx';
 import { MetricsCard } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, unitOf, Values } from './row-parts.tsx';
@@ -91,6 +92,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
           {Object.keys(values).length > 0 && <Values values={values} units={units} labels={labels} />}
         </div>
       </Card>
+      <UnfinishedEdits />
       <Inputs account={name} />
       <History name={name} row={row} values={values} units={units} labels={labels} />
       <MetricsCard route={route} name={name} onSaved={reload} />

@@ -1,0 +1,33 @@
+import { type Command, InvalidArgumentError } from 'commander';
+import { run } from '../../../core/command/options.ts';
+import { define, withPreview } from '../../arguments/account-options.ts';
+import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
+
+function number(text: string): number {
+  if (text.trim() === '' || !Number.isFinite(Number(text)))
+    throw new InvalidArgumentError('Give a number, such as -0.5.');
+  return Number(text);
+}
+
+export function addDeleteCommands(data: Command): void {
+  const help = `Shows what matches and asks first. With --metric or a value, the readings' other metrics stay. Rollups,
+latest values and every replica follow; a node that is offline follows when it returns.
+
+${TIMES_HELP}
+
+Examples:
+  $ lattice data delete --device freezer --metric temperature --value -127
+  $ lattice data delete --device 'bed-*' --metric humidity --below 0 --above 100 --dry-run
+  $ lattice data delete --device freezer --from '2026-03-29 14:00' --to '2026-03-29 15:30' --yes`;
+  withPreview(selectionOptions(define(data, 'delete', 'delete readings or single values', help)))
+    .option('--value <n>', 'only values equal to this', number)
+    .option('--above <n>', 'only values above this; needs --metric', number)
+    .option('--below <n>', 'only values below this; with --above, those outside the range', number)
+    .action(run(async (options) => (await import('./delete.ts')).dataDelete(options)));
+  define(
+    data,
+    'edits',
+    'list unfinished and recent deletions, renames and merges',
+    'Example:\n  $ lattice data edits',
+  ).action(run(async (options) => (await import('./delete.ts')).dataEdits(options)));
+}

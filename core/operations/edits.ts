@@ -1,0 +1,89 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import { meshName, ofDevice } from './devices.ts';
+
+const change = { console: true, isSelfAudited: true, timeoutMs: 80_000 } as const;
+const patterns = z.array(z.string().min(1).max(200)).min(1).max(1_000).optional();
+const dryRun = z.boolean().default(false).describe('Only say what would change.');
+const started = {
+  id: z.string().optional().describe('The edit that was started; absent for a dry run, or if nothing matches.'),
+  notes: z.array(z.string()).describe('What cannot be done, or is done differently than one might expect.'),
+};
+
+const deleteRequest = z.strictObject({
+  device: patterns.describe('Names or `*` patterns.'),
+  metric: patterns.describe('Names or `*` patterns. Default: whole readings.'),
+  from: z.string().max(100).optional().describe("A time without an offset is in the site's time zone."),
+  to: z.string().max(100).optional().describe('Not included. Default: now.'),
+  value: z.number().optional(),
+  above: z.number().optional(),
+  below: z.number().optional(),
+  dryRun,
+});
+export type DeleteRequest = z.output<typeof deleteRequest>;
+
+const match = z.object({
+  metric: z.string().optional().describe('Absent for whole readings.'),
+  devices: z.array(z.string()),
+  count: z.number(),
+  firstMs: z.number().optional(),
+  lastMs: z.number().optional(),
+  samples: z.array(z.string()),
+  expiredHours: z.number().describe('Hourly rollups that match and are older than the raw readings.'),
+});
+export type DeleteMatch = z.output<typeof match>;
+const deleteResponse = z.object({ ...started, timeZone: z.string(), matches: z.array(match) });
+export type DeleteResponse = z.output<typeof deleteResponse>;
+
+const mergeRequest = z.strictObject({
+  to: meshName.describe('The device that replaces it.'),
+  keep: z.enum(['new', 'old']).default('new').describe('The name under which both histories continue.'),
+  interleave: z.boolean().default(false).describe('Merge even if the histories overlap in time.'),
+  dryRun,
+});
+export type MergeRequest = z.output<typeof mergeRequest>;
+const moveResponse = z.object({ ...started, device: z.string().describe('The name of the result.') });
+export type MoveResponse = z.output<typeof moveResponse>;
+
+const edit = z.object({
+  id: z.string(),
+  summary: z.string(),
+  state: z
+    .enum(['running', 'waiting', 'done'])
+    .describe('`waiting`: done as far as possible; it finishes by itself when `waitingFor` is resolved.'),
+  progress: z.string().optional(),
+  waitingFor: z.array(z.string()),
+});
+export type EditView = z.output<typeof edit>;
+
+export const EDITS = {
+  delete: operation('POST /data/delete', 'Delete readings or single values, with their rollups, from every store.', {
+    ...change,
+    audit: 'data.delete',
+    body: deleteRequest,
+    response: deleteResponse,
+  }),
+  rename: operation('POST /devices/:site/:device/rename', 'Rename a device, with its history, settings and rules.', {
+    ...ofDevice,
+    ...change,
+    audit: 'device.rename',
+    body: z.strictObject({ to: meshName, dryRun }),
+    response: moveResponse,
+  }),
+  merge: operation('POST /devices/:site/:device/merge', "Join a replaced device's history with its successor's.", {
+    ...ofDevice,
+    ...change,
+    audit: 'device.merge',
+    body: mergeRequest,
+    response: moveResponse,
+  }),
+  list: operation('GET /data/edits', 'List unfinished and recent deletions, renames and merges.', {
+    console: true,
+    response: z.object({
+      edits: z.array(edit),
+      renamed: z
+        .array(z.tuple([z.string(), z.string()]))
+        .describe('Each own name, as in topics, with its present name.'),
+    }),
+  }),
+};

@@ -1,0 +1,43 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { assertName } from '../../core/accounts/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { EDITS } from '../../core/operations/edits.ts';
+import type { DeviceNames, EditLog, Requester, SiteEdits } from '../edits/index.ts';
+import type { AdminApi } from './admin.ts';
+import { auditedRequest } from './audit.ts';
+import { router } from './router.ts';
+
+export function editRoutes(
+  app: FastifyInstance,
+  { service, log, names }: { service: SiteEdits; log: EditLog; names: DeviceNames },
+  api: AdminApi,
+): void {
+  const { site } = api.config;
+  const { directory } = api.authenticator;
+  const route = router(app);
+  const requester = (request: FastifyRequest, details: object): Requester => ({
+    user: request.identity?.username ?? '',
+    audit: (action) =>
+      auditedRequest(api, request, JSON.parse(JSON.stringify({ site, ...details, dryRun: undefined })), action),
+    roleOf: (name) =>
+      directory.users.has(name) ? 'user' : directory.records.get(name)?.isRemoved === false ? 'device' : undefined,
+  });
+  const checked = (params: { site: string; device: string }, to: string): string => {
+    if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
+    for (const name of [params.device, to]) assertName(name);
+    return params.device;
+  };
+  route(EDITS.delete, ({ body }, request) => service.delete(body, requester(request, body)));
+  route(EDITS.rename, ({ params, body }, request) =>
+    service.rename(checked(params, body.to), body, requester(request, { ...params, ...body })),
+  );
+  route(EDITS.merge, ({ params, body }, request) =>
+    service.merge(checked(params, body.to), body, requester(request, { ...params, ...body })),
+  );
+  route(EDITS.list, () => ({
+    edits: log.edits
+      .map(({ id, summary }) => ({ id, summary, ...log.statusOf(id) }))
+      .filter(({ state }, at, all) => state !== 'done' || at >= all.length - 20),
+    renamed: names.renamed,
+  }));
+}

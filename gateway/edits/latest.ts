@@ -1,0 +1,29 @@
+import { selectsField, selectsValue } from '../../core/history/index.ts';
+import { type MetricValue, textField, type Values } from '../../core/protocol/index.ts';
+import { quoteIdentifier } from '../../core/store-client/index.ts';
+import type { Deletion } from './log.ts';
+import { ofDevice, type Reader, sourceOf } from './queries.ts';
+
+/** The replacements for a device's latest values that were deleted: the last value that the store still has, or else null. */
+export async function replacements(
+  store: Reader,
+  deletion: Deletion,
+  {
+    site,
+    device,
+    metrics,
+    lastSeenMs = 0,
+  }: { site: string; device: string; metrics: Values; lastSeenMs: number | undefined },
+): Promise<Values> {
+  const found: [string, MetricValue | null][] = [];
+  for (const [metric, value] of lastSeenMs < deletion.fromMs ? [] : Object.entries(metrics)) {
+    if (value === null || !selectsField(deletion, metric)) continue;
+    if (!selectsValue(deletion, typeof value === 'boolean' ? Number(value) : value)) continue;
+    const field = quoteIdentifier(typeof value === 'string' ? textField(metric) : metric);
+    const [series] = await store.query(`SELECT last(${field}) FROM ${sourceOf()} WHERE ${ofDevice(site, device)}`);
+    const [atMs, stored = null] = series?.values[0] ?? [];
+    const last = typeof value === 'boolean' && stored !== null ? stored === 1 : stored;
+    if (last !== value && Number(atMs ?? 0) < deletion.toMs) found.push([metric, last]);
+  }
+  return Object.fromEntries(found);
+}

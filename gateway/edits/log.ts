@@ -1,0 +1,134 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { type Erasure, matchesPattern } from '../../core/history/index.ts';
+import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
+
+/*
+ * The site's deletions, renames and merges, in one CRDT document: every gateway has them at startup, even without a quorum. A leaf
+ * holds an edit, the leader's status of it, or a gateway's report. See docs/design/edits.md.
+ */
+const COLLECTION = 'edit';
+const [EDIT, STATUS, REPORT] = ['=e.', '=s.', '=g.'];
+/** Finished deletions beyond this number are forgotten. Moves are kept, since they decide the devices' names. */
+const DELETIONS_KEPT = 20;
+const EDITS_MAX = 5_000;
+const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
+
+interface Common {
+  id: string;
+  atMs: number;
+  summary: string;
+}
+
+export interface Deletion extends Common, Erasure {
+  kind: 'delete';
+  devices: string[];
+}
+
+export interface Move extends Common {
+  kind: 'rename' | 'merge';
+  from: string;
+  to: string;
+  /** Set if `from` is a replaced device, whose later readings stay under its name. */
+  untilMs?: number;
+  /** The devices, by their own names, whose messages get another name from `atMs` on. */
+  names: [own: string, name: string][];
+  by: string;
+}
+
+export type Edit = Deletion | Move;
+
+export interface EditStatus {
+  state: 'running' | 'waiting' | 'done';
+  /** How often the edit has been applied to one or more stores. */
+  passes: number;
+  /** Whether a move's label, settings and rules have followed. */
+  isFollowed?: boolean;
+  progress?: string;
+  waitingFor: string[];
+}
+
+/** By edit: the stores, by index, that still lack readings which a gateway had buffered when it learned of the edit. */
+export type Report = Record<string, number[]>;
+
+export class EditLog {
+  /** Must not read the log at once. */
+  onChange: () => void = () => {};
+  readonly #site: string;
+  #shared: SharedState | undefined;
+  #edits: Edit[] | undefined;
+
+  constructor(site: string) {
+    this.#site = site;
+  }
+
+  /** The log is empty until this call. */
+  open(shared: SharedState): void {
+    this.#shared = shared;
+    this.#edits = undefined;
+    shared.state.onChange(({ collection, key, leaf }) => {
+      if (collection !== COLLECTION || key !== this.#site) return;
+      if (leaf.startsWith(EDIT)) this.#edits = undefined;
+      this.onChange();
+    });
+  }
+
+  /** Oldest first. The array is replaced when an edit is added. */
+  get edits(): readonly Edit[] {
+    this.#edits ??= [...(this.#shared?.state.doc(COLLECTION, this.#site)?.leaves() ?? [])]
+      .flatMap(({ leaf, value }) => (leaf.startsWith(EDIT) && value ? [value as unknown as Edit] : []))
+      .sort((one, other) => (one.id < other.id ? -1 : 1));
+    return this.#edits;
+  }
+
+  get unfinished(): Edit[] {
+    return this.edits.filter(({ id }) => this.statusOf(id).state !== 'done');
+  }
+
+  /** The unfinished edit that may still delete or move points under a name. */
+  removing(device: string): Edit | undefined {
+    const isSource = (edit: Edit): boolean =>
+      edit.kind === 'delete' ? edit.devices.some((pattern) => matchesPattern(pattern, device)) : edit.from === device;
+    return this.unfinished.find(isSource);
+  }
+
+  statusOf(id: string): EditStatus {
+    return this.#get<EditStatus>(STATUS + id) ?? { state: 'running', passes: 0, waitingFor: [] };
+  }
+
+  setStatus(id: string, change: Partial<EditStatus>): void {
+    this.#set(STATUS + id, { ...this.statusOf(id), ...change });
+  }
+
+  reportOf(gateway: string): Report {
+    return this.#get<Report>(REPORT + gateway) ?? {};
+  }
+
+  setReport(gateway: string, report: Report): void {
+    this.#set(REPORT + gateway, Object.keys(report).length === 0 ? undefined : report);
+  }
+
+  /** Adds an edit at once, and resolves with its id when it is durable. Throws STATE_FULL, STATE_BEHIND. */
+  async add(edit: Omit<Deletion, 'id'> | Omit<Move, 'id'>, gateway: string): Promise<string> {
+    const finished = this.edits.filter(({ kind, id }) => kind === 'delete' && this.statusOf(id).state === 'done');
+    for (const { id } of finished.slice(0, -DELETIONS_KEPT)) for (const leaf of [EDIT, STATUS]) this.#set(leaf + id);
+    if (this.edits.length >= EDITS_MAX)
+      throw new LatticeError('STATE_FULL', `A site keeps at most ${EDITS_MAX} edits.`);
+    // Ids order the edits, also after the clock was set back.
+    const number = Math.max(edit.atMs, Number.parseInt(this.edits.at(-1)?.id ?? '0', 10) + 1);
+    const id = `${String(number).padStart(14, '0')}-${gateway}`;
+    this.#set(EDIT + id, { ...edit, id });
+    await this.#shared?.flushed(TIMEOUT_MS.disk);
+    await this.#shared?.replicated(TIMEOUT_MS.peers).catch(() => {});
+    return id;
+  }
+
+  #get<T>(leaf: string): T | undefined {
+    return this.#shared?.state.leaf({ collection: COLLECTION, key: this.#site, leaf })?.value as T | undefined;
+  }
+
+  #set(leaf: string, value?: object): void {
+    const text = JSON.stringify(value);
+    if (text === JSON.stringify(this.#get(leaf))) return;
+    this.#shared?.write({ collection: COLLECTION, key: this.#site, leaf }, text && (JSON.parse(text) as StateValue));
+  }
+}

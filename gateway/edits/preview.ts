@@ -1,0 +1,81 @@
+import { hasCondition, isWholeReading, matchesPattern, selectsField } from '../../core/history/index.ts';
+import type { DeleteMatch } from '../../core/operations/edits.ts';
+import { isRawField, ROLLUP_BUCKET_MS, rollupField, textField } from '../../core/protocol/index.ts';
+import { quoteIdentifier } from '../../core/store-client/index.ts';
+import { bucketStart } from '../../core/time/index.ts';
+import type { Deletion } from './log.ts';
+import { devicesIn, endMsOf, fieldsIn, levelsIn, literal, type Reader, sourceOf } from './queries.ts';
+
+const SAMPLES = 3;
+const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
+const COUNT_SUFFIX = rollupField('', 'count');
+
+/** What a deletion would remove, for each metric or for whole readings, and the names that could have been meant. */
+export async function previewDeletion(store: Reader, site: string, deletion: Omit<Deletion, 'id'>) {
+  const { fromMs, toMs } = deletion;
+  const hasHours = (await levelsIn(store, new AbortController().signal)).includes('1h');
+  const fields = new Map(await fieldsIn(store));
+  for (const [name] of hasHours ? await fieldsIn(store, '1h') : []) {
+    const metric = name.slice(0, -COUNT_SUFFIX.length);
+    if (name.endsWith(COUNT_SUFFIX) && !fields.has(metric)) fields.set(metric, 'float');
+  }
+  const known = { devices: await devicesIn(store, site), metrics: [...fields.keys()] };
+  const devices = known.devices.filter((name) => deletion.devices.some((pattern) => matchesPattern(pattern, name)));
+  const matches: DeleteMatch[] = [];
+  if (devices.length === 0) return { matches, known };
+  const named = devices.map((name) => name.replace(/[^\w-]/gu, (sign) => `\\x{${sign.codePointAt(0)?.toString(16)}}`));
+  const ofDevices = `"site" = ${literal(site)} AND "device" =~ /^(${named.join('|')})$/`;
+  const expiredMs = bucketStart(Math.min(toMs, (await endMsOf(store, ofDevices, 'ASC')) ?? toMs), HOUR_MS);
+  // A companion goes with its metric, and is not listed beside it.
+  const isCompanion = (name: string): boolean =>
+    !deletion.metrics?.includes(name) && (isRawField(name) || known.metrics.some((one) => textField(one) === name));
+  const metrics = [...fields].filter(
+    ([name, type]) =>
+      selectsField(deletion, name) && !isCompanion(name) && !(hasCondition(deletion) && type === 'string'),
+  );
+  for (const metric of isWholeReading(deletion) ? [undefined] : metrics.map(([name]) => name)) {
+    const column = (part?: 'count' | 'min' | 'max'): string =>
+      metric === undefined ? '*' : quoteIdentifier(part ? rollupField(metric, part) : metric);
+    const ofRange = `${ofDevices} AND time >= ${fromMs}ms`;
+    const raw = `FROM ${sourceOf()} WHERE ${ofRange} AND time < ${toMs}ms${conditionOf(deletion, [column()])}`;
+    const expired = `FROM ${sourceOf('1h')} WHERE ${ofRange} AND time < ${expiredMs}ms${conditionOf(deletion, [column('min'), column('max')])}`;
+    const found = new Set<string>();
+    const count = async (counted: string, rest: string): Promise<number> => {
+      let total = 0;
+      for (const { tags, values } of await store.query(`SELECT count(${counted}) ${rest} GROUP BY "device"`)) {
+        found.add(tags?.['device'] ?? '');
+        total += Math.max(...(values[0] ?? []).slice(1).map(Number));
+      }
+      return total;
+    };
+    const counts = {
+      count: await count(column(), raw),
+      expiredHours: hasHours ? await count(column('count'), expired) : 0,
+    };
+    if (found.size === 0) continue;
+    const [first] = await store.query(`SELECT ${column()} ${raw} LIMIT ${SAMPLES}`);
+    const [last] = await store.query(`SELECT ${column()} ${raw} ORDER BY time DESC LIMIT 1`);
+    const samples = (first?.values ?? []).map((row) =>
+      (first?.columns ?? [])
+        .flatMap((name, at) => {
+          if (at === 0 || row[at] === null || !fields.has(name) || !selectsField(deletion, name)) return [];
+          return `${metric === undefined ? `${name}=` : ''}${JSON.stringify(row[at])}`;
+        })
+        .join(' '),
+    );
+    const [firstMs, lastMs] = [first, last].map((series) => series?.values[0]?.[0] as number | undefined);
+    matches.push({ metric, devices: [...found], ...counts, firstMs, lastMs, samples });
+  }
+  return { matches, known };
+}
+
+function conditionOf({ value, above, below }: Omit<Deletion, 'id'>, columns: readonly string[]): string {
+  const tests = Object.entries({ '=': value, '>': above, '<': below }).filter(([, limit]) => limit !== undefined);
+  const terms = tests.flatMap(([sign, limit]) => columns.map((column) => `${column} ${sign} ${decimal(limit ?? 0)}`));
+  return terms.length === 0 ? '' : ` AND (${terms.join(' OR ')})`;
+}
+
+/** InfluxQL has no exponents. */
+function decimal(number: number): string {
+  return number.toLocaleString('en', { useGrouping: false, minimumFractionDigits: 1, maximumFractionDigits: 100 });
+}

@@ -1,0 +1,36 @@
+import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
+import { quoteIdentifier } from '../../core/store-client/index.ts';
+import { type RepairSide, readPolicies } from '../outputs/index.ts';
+
+export type Reader = Pick<RepairSide, 'query' | 'database'>;
+
+export const literal = (text: string): string => `'${text.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
+export const ofDevice = (site: string, device: string): string =>
+  `"site" = ${literal(site)} AND "device" = ${literal(device)}`;
+
+/** The raw readings, or those of a retention policy. */
+export const sourceOf = (policy?: string): string =>
+  `${policy === undefined ? '' : `${quoteIdentifier(policy)}.`}"${MEASUREMENTS.reading}"`;
+
+/** The rollup levels that a store has. */
+export async function levelsIn(store: Reader, signal: AbortSignal): Promise<RollupLevel[]> {
+  const policies = await readPolicies(store, store.database, signal);
+  return ROLLUP_LEVELS.filter((level) => policies.some(({ name }) => name === level));
+}
+
+export async function fieldsIn(store: Reader, policy?: string): Promise<[name: string, type: string][]> {
+  const [found] = await store.query(`SHOW FIELD KEYS FROM ${sourceOf(policy)}`);
+  return (found?.values ?? []) as [string, string][];
+}
+
+/** The devices with readings or rollups. */
+export async function devicesIn(store: Reader, site: string): Promise<string[]> {
+  const statement = `SHOW TAG VALUES FROM ${sourceOf()} WITH KEY = "device" WHERE "site" = ${literal(site)}`;
+  return ((await store.query(statement))[0]?.values ?? []).map(([, device]) => String(device));
+}
+
+/** The time of the first or last point that meets a condition. */
+export async function endMsOf(store: Reader, where: string, order: 'ASC' | 'DESC', policy?: string) {
+  const [found] = await store.query(`SELECT * FROM ${sourceOf(policy)} WHERE ${where} ORDER BY time ${order} LIMIT 1`);
+  return found?.values[0]?.[0] as number | undefined;
+}

@@ -1,0 +1,119 @@
+import { getOrCreate } from '../../core/collections/index.ts';
+import { messageOf } from '../../core/errors/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { Edit, EditLog, Move } from './log.ts';
+import { type EditedStore, limitOf } from './stores.ts';
+
+/** How long a connected gateway may take to report, before the edit starts without it. One of 0.2.0 never reports. */
+const REPORT_WAIT_MS = 10_000;
+const PROGRESS_MS = 1_000;
+/** A store that failed is tried again after ten times the attempt's duration, and at least this long. */
+const RETRY_MS = 3_000;
+
+export interface EditRunnerOptions {
+  site: string;
+  log: EditLog;
+  stores: readonly Pick<EditedStore, 'config' | 'client' | 'probe' | 'apply'>[];
+  gateways: () => { name: string; isUp: boolean }[];
+  /** Makes the label, settings and rules follow a move. Idempotent. */
+  follow: (move: Move) => Promise<void>;
+  clock: Pick<Clock, 'monotonicMs'>;
+}
+
+interface Attempts {
+  firstMs: number;
+  /** By store: the gateways whose buffered readings it had when the edit was last applied, or why that failed. */
+  stores: Map<number, { covers?: string; fault?: string; retryMs?: number }>;
+}
+
+/**
+ * The leader's part: applies the unfinished edits to each store, in order. A gateway's buffer, a hint or another replica may
+ * bring points back, so an edit is applied again whenever a store has received a gateway's backlog. It is finished by a pass over all
+ * stores once nothing from before the edit is in flight.
+ */
+export class EditRunner {
+  readonly #options: EditRunnerOptions;
+  readonly #attempts = new Map<string, Attempts>();
+
+  constructor(options: EditRunnerOptions) {
+    this.#options = options;
+  }
+
+  /** Does what can be done now. Rejects only if the signal aborts or the log cannot be written. */
+  async round(signal: AbortSignal): Promise<void> {
+    /** Why a store does not get an edit, and therefore none of the later ones. */
+    const blocked = new Map<number, string>();
+    let isFirst = true;
+    for (const edit of this.#options.log.unfinished) {
+      isFirst = (await this.#advance(edit, blocked, isFirst, signal)) && isFirst;
+    }
+  }
+
+  /** Resolves with whether the edit is finished. */
+  async #advance(edit: Edit, blocked: Map<number, string>, isFirst: boolean, signal: AbortSignal): Promise<boolean> {
+    const { site, log, follow, clock } = this.#options;
+    const { id } = edit;
+    const attempts = getOrCreate(this.#attempts, id, () => ({ firstMs: clock.monotonicMs(), stores: new Map() }));
+    const waitingFor: string[] = [];
+    if (edit.kind !== 'delete' && !log.statusOf(id).isFollowed) {
+      await follow(edit).then(
+        () => log.setStatus(id, { isFollowed: true }),
+        (error) => waitingFor.push(`settings and rules: ${messageOf(error)}`),
+      );
+    }
+    const gateways = this.#options.gateways().map((one) => ({ ...one, lacking: log.reportOf(one.name)[id] }));
+    const isEarly = clock.monotonicMs() - attempts.firstMs < REPORT_WAIT_MS;
+    const stores = [...this.#options.stores.entries()].filter(([, { config }]) => limitOf(config, edit) === undefined);
+    if (isEarly && gateways.some(({ isUp, lacking }) => isUp && lacking === undefined)) {
+      for (const [at, { client }] of stores) blocked.set(at, `${client.name}: an earlier edit comes first`);
+      return false;
+    }
+    const probes = stores.map(async ([at, store]) => {
+      const hasHints = await store
+        .probe(signal)
+        .catch((error) => void blocked.set(at, `${store.client.name}: ${messageOf(error)}`));
+      if (!blocked.has(at) && gateways.some(({ isUp, lacking }) => isUp && lacking?.includes(at)))
+        blocked.set(at, `${store.client.name}: it is catching up`);
+      return hasHints;
+    });
+    const hasHints = (await Promise.all(probes)).includes(true);
+    for (const { name, lacking, isUp } of gateways) {
+      if (lacking === undefined || (!isUp && stores.some(([at]) => lacking.includes(at))))
+        waitingFor.push(`${name}: it is offline or not yet upgraded`);
+    }
+    const isFinal = isFirst && !hasHints && waitingFor.length === 0 && stores.every(([at]) => !blocked.has(at));
+    let hasApplied = false;
+    for (const [at, store] of stores) {
+      const covers = isFinal ? 'all' : gateways.map(({ lacking }) => lacking?.includes(at) === false).join();
+      const known = attempts.stores.get(at);
+      const startMs = clock.monotonicMs();
+      if (known?.fault !== undefined && startMs < (known.retryMs ?? 0)) blocked.set(at, known.fault);
+      if (blocked.has(at) || known?.covers === covers) continue;
+      let reportedMs = startMs;
+      const onProgress = (text: string): void => {
+        if (clock.monotonicMs() - reportedMs < PROGRESS_MS) return;
+        reportedMs = clock.monotonicMs();
+        log.setStatus(id, { state: 'running', progress: `${store.client.name}: ${text}` });
+      };
+      try {
+        await store.apply(edit, { site, signal, onProgress });
+        attempts.stores.set(at, { covers });
+        hasApplied = true;
+      } catch (error) {
+        const [fault, nowMs] = [`${store.client.name}: ${messageOf(error)}`, clock.monotonicMs()];
+        attempts.stores.set(at, { fault, retryMs: nowMs + Math.max(RETRY_MS, 10 * (nowMs - startMs)) });
+        blocked.set(at, fault);
+      }
+    }
+    signal.throwIfAborted();
+    waitingFor.push(...stores.flatMap(([at]) => blocked.get(at) ?? []));
+    const isDone = isFinal && waitingFor.length === 0;
+    if (!isDone && waitingFor.length === 0) waitingFor.push(isFirst ? 'writes between the stores' : 'an earlier edit');
+    // A store that is reachable catches up within moments, so the edit does not count as stuck yet.
+    const isBusy = isEarly && waitingFor.every((text) => /catching up$|^writes|earlier edit/.test(text));
+    const passes = log.statusOf(id).passes + Number(hasApplied);
+    log.setStatus(id, { state: isDone ? 'done' : isBusy ? 'running' : 'waiting', passes, waitingFor, progress: '' });
+    if (isDone) this.#attempts.delete(id);
+    return isDone;
+  }
+}

@@ -1,0 +1,225 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { hasCondition, matchesPattern, timeRangeOf } from '../../core/history/index.ts';
+import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
+import { type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
+import { nearNames } from '../admin/index.ts';
+import type { Deletion, EditLog, Move } from './log.ts';
+import type { DeviceNames } from './names.ts';
+import { previewDeletion } from './preview.ts';
+import { devicesIn, endMsOf, levelsIn, ofDevice, type Reader } from './queries.ts';
+import { limitOf } from './stores.ts';
+
+export interface SiteEditsOptions {
+  config: { id: string; site: string; store: StoreConfig; copies: readonly StoreConfig[] };
+  log: EditLog;
+  names: DeviceNames;
+  store: Reader;
+  timeZone: string;
+  nowMs: () => number;
+  liveDevices: () => string[];
+  /** The offsets and scales of a device, as text. */
+  calibrationsOf: (device: string) => string[];
+  /** Gives `move.to` the metric settings and live state of a move. `add` must be called as the live state moves. */
+  start: (move: Omit<Move, 'id'>, add: () => Promise<string>) => Promise<string>;
+}
+
+/** Who asks. `audit` records the request, and runs it. */
+export interface Requester {
+  user: string;
+  audit: (action: () => Promise<string>) => Promise<string>;
+  /** The role of the account with this name. */
+  roleOf: (name: string) => string | undefined;
+}
+
+/** Checks and previews deletions, renames and merges, and adds them to the log. Methods throw USAGE, STORE_EXTERNAL, REFUSED_FOR_SAFETY. */
+export class SiteEdits {
+  readonly #options: SiteEditsOptions;
+
+  constructor(options: SiteEditsOptions) {
+    this.#options = options;
+  }
+
+  async delete({ dryRun, ...request }: DeleteRequest, { audit }: Requester): Promise<DeleteResponse> {
+    const { config, log, store, timeZone, nowMs } = this.#options;
+    const { device: devices = ['*'], metric: metrics, value, above, below } = request;
+    const given = Object.entries(request).filter(([, each]) => each !== undefined);
+    if (given.length === 0)
+      throw new LatticeError(
+        'USAGE',
+        "Select what to delete: a device, metric, time range or value. For everything, give the device '*'.",
+      );
+    if (metrics === undefined && (above ?? below) !== undefined)
+      throw new LatticeError('USAGE', 'A limit above or below which to delete needs a metric.');
+    if (above !== undefined && below !== undefined && above < below)
+      throw new LatticeError(
+        'USAGE',
+        `Every value is above ${above} or below ${below}. Together they select what is outside a range.`,
+      );
+    const atMs = Math.floor(nowMs());
+    const range = timeRangeOf(request, timeZone, atMs);
+    if (request.to === undefined) range.toMs = Math.max(range.fromMs, atMs) + 1;
+    const summary = `delete ${given.map(([name, each]) => `${name} ${each}`).join(', ')}`.slice(0, 200);
+    const deletion: Omit<Deletion, 'id'> = {
+      kind: 'delete',
+      atMs,
+      summary,
+      devices,
+      metrics,
+      value,
+      above,
+      below,
+      ...range,
+    };
+    const notes = this.#limits(deletion);
+    const { matches, known } = await previewDeletion(store, config.site, deletion);
+    for (const [kind, patterns = [], names] of [
+      ['device', request.device, known.devices],
+      ['metric', metrics, known.metrics],
+    ] as const) {
+      const unknown = patterns.filter(
+        (pattern) => !names.some((name) => matchesPattern(pattern, name) || name === `${pattern}_text`),
+      );
+      for (const pattern of unknown.slice(0, 5))
+        notes.push(`No stored ${kind} matches ${JSON.stringify(pattern)}.${nearNames(pattern, names)}`);
+    }
+    if (matches.some(({ expiredHours }) => expiredHours > 0)) {
+      const lost = hasCondition(deletion)
+        ? 'whose minimum or maximum matches is deleted with its other values'
+        : 'is deleted whole';
+      notes.push(`Where raw readings have expired, a rollup ${lost}. One that the time range only cuts stays.`);
+    }
+    if (config.store.driver === 'influx' && (request.from ?? request.to) !== undefined)
+      notes.push(
+        'Afterwards, run `lattice jobs run rollups`: InfluxDB does not correct the rollups that the range cuts.',
+      );
+    const id = dryRun || matches.length === 0 ? undefined : await audit(() => log.add(deletion, config.id));
+    return { id, notes, timeZone, matches };
+  }
+
+  async rename(from: string, { to, dryRun }: { to: string; dryRun: boolean }, who: Requester): Promise<MoveResponse> {
+    const { names } = this.#options;
+    const resumed = this.#unfinished(from, to);
+    if (resumed !== undefined) return resumed;
+    const notes = this.#limits({ kind: 'rename' });
+    const devices = await this.#devices([from], who);
+    const own = names.ownName(from);
+    if (devices.includes(to) || (to !== own && who.roleOf(to) === 'device' && (names.nameOf(to) ?? to) === to)) {
+      const advice = `If it replaces ${from}, join their histories: lattice device merge ${from} ${to}`;
+      throw new LatticeError('ACCOUNT_EXISTS', `There is already a device named ${to}. ${advice}`);
+    }
+    if (who.roleOf(to) === 'user') throw new LatticeError('ACCOUNT_EXISTS', `There is a user named ${to}.`);
+    if (own !== to) notes.push(`The device needs no change: it keeps its login and its topics as ${own}.`);
+    const move = { kind: 'rename' as const, from, to, summary: `rename ${from} to ${to}` };
+    return this.#start({ ...move, names: [[own, to]] }, dryRun, notes, who);
+  }
+
+  async merge(
+    old: string,
+    { to: successor, keep, interleave, dryRun }: MergeRequest,
+    who: Requester,
+  ): Promise<MoveResponse> {
+    const { names, calibrationsOf, nowMs } = this.#options;
+    if (old === successor) throw new LatticeError('USAGE', 'Give two different devices.');
+    const [from, to] = keep === 'new' ? [old, successor] : [successor, old];
+    const resumed = this.#unfinished(from, to);
+    if (resumed !== undefined) return resumed;
+    const notes = this.#limits({ kind: 'merge' });
+    const devices = await this.#devices([old, successor], who);
+    const overlap = await this.#overlap(old, successor);
+    if (overlap !== undefined) {
+      const [start, end] = overlap.map((ms) => new Date(ms).toISOString());
+      const both = `Both devices have history from ${start} to ${end}.`;
+      const advice = `Keep the readings of both with --interleave, or delete one's first: lattice data delete --device ${old} --from ${start}`;
+      if (!interleave) throw new LatticeError('REFUSED_FOR_SAFETY', `${both} ${advice}`);
+      notes.push(
+        `${both} Their readings are mixed there. Where those have expired, the rollup with more readings is kept.`,
+      );
+    }
+    const dropped = calibrationsOf(old);
+    if (dropped.length > 0)
+      notes.push(`The calibration of ${old} does not apply to ${successor}: ${dropped.join('; ')}.`);
+    let retired = old;
+    for (let nth = 1; keep === 'old' && devices.includes(retired); nth++)
+      retired = `${old.slice(0, 50)}-replaced${nth > 1 ? `-${nth}` : ''}`;
+    const own = names.ownName(old);
+    notes.push(
+      `If the replaced sensor reports again, it appears as ${retired}. To revoke its login: lattice device remove ${retired}`,
+    );
+    const move = { kind: 'merge' as const, from, to, summary: `merge ${old} and ${successor} as ${to}` };
+    if (keep === 'new')
+      return this.#start({ ...move, names: [], untilMs: Math.floor(nowMs()) + 1 }, dryRun, notes, who);
+    const renamed: Move['names'] = [
+      [names.ownName(successor), old],
+      [own, retired],
+    ];
+    return this.#start({ ...move, names: renamed }, dryRun, notes, who);
+  }
+
+  async #start(
+    given: Omit<Move, 'id' | 'atMs' | 'by'>,
+    dryRun: boolean,
+    notes: string[],
+    who: Requester,
+  ): Promise<MoveResponse> {
+    const { config, log, nowMs, start } = this.#options;
+    const earlier = log.removing(given.to);
+    if (earlier !== undefined) {
+      const waitingFor = log.statusOf(earlier.id).waitingFor.join('; ');
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        `"${earlier.summary}" must finish first, or it would take the moved history too. ${waitingFor}`,
+      );
+    }
+    const move = { ...given, atMs: Math.floor(nowMs()), by: who.user };
+    const add = (): Promise<string> => log.add({ ...move, atMs: Math.floor(nowMs()) }, config.id);
+    return { id: dryRun ? undefined : await who.audit(() => start(move, add)), notes, device: move.to };
+  }
+
+  /** A repeated request follows the move that is already in progress. */
+  #unfinished(from: string, to: string): MoveResponse | undefined {
+    const edit = this.#options.log.removing(from);
+    return edit?.kind !== 'delete' && edit?.to === to ? { id: edit.id, notes: [], device: to } : undefined;
+  }
+
+  /** The devices that are live or have history. Throws ACCOUNT_NOT_FOUND unless the required ones exist. */
+  async #devices(required: readonly string[], { roleOf }: Requester): Promise<string[]> {
+    const { config, store, names, liveDevices, log } = this.#options;
+    const devices = [...new Set([...liveDevices(), ...(await devicesIn(store, config.site))])];
+    for (const name of required) {
+      const [own, moving] = [names.ownName(name), log.removing(name)];
+      const isRegistered = roleOf(own) === 'device' && (names.nameOf(own) ?? own) === name;
+      if (moving !== undefined && moving.kind !== 'delete')
+        throw new LatticeError('ACCOUNT_NOT_FOUND', `${name} is being moved to ${moving.to}.`);
+      if (!devices.includes(name) && !isRegistered)
+        throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${name}.${nearNames(name, devices)}`);
+    }
+    return devices;
+  }
+
+  /** The time in which both devices have history. It is compared by the finest kind of history that each end has. */
+  async #overlap(...devices: string[]): Promise<[number, number] | undefined> {
+    const { config, store } = this.#options;
+    for (const policy of [undefined, ...(await levelsIn(store, new AbortController().signal))]) {
+      const ends = (order: 'ASC' | 'DESC') =>
+        Promise.all(
+          devices.map(async (name) => (await endMsOf(store, ofDevice(config.site, name), order, policy)) ?? Number.NaN),
+        );
+      const [startMs, endMs] = [Math.max(...(await ends('ASC'))), Math.min(...(await ends('DESC')))];
+      // Rollups share the bucket in which one sensor replaced the other.
+      if (policy === undefined ? startMs <= endMs : startMs < endMs) return [startMs, endMs];
+    }
+    return undefined;
+  }
+
+  /** Throws if the store cannot apply the edit, and returns a note for each copy that cannot. */
+  #limits(edit: Parameters<typeof limitOf>[1]): string[] {
+    const { store, copies } = this.#options.config;
+    const limit = limitOf(store, edit);
+    const advice = edit.kind === 'delete' ? '' : ' `lattice device set --label` changes the name that is shown.';
+    if (limit !== undefined) throw new LatticeError('STORE_EXTERNAL', `${limit}. Nothing was changed.${advice}`);
+    return copies.flatMap((copy) => {
+      const ofCopy = limitOf(copy, edit);
+      return ofCopy === undefined ? [] : `The copy at ${withoutLogin(copy.url)} keeps its history as it is: ${ofCopy}.`;
+    });
+  }
+}

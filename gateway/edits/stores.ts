@@ -1,0 +1,99 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { isWholeReading, matchesPattern } from '../../core/history/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { hasPolicies, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
+import { EmbeddedStoreClient } from '../outputs/index.ts';
+import type { Deletion, Edit } from './log.ts';
+import { type MoveOptions, moveHistory } from './move-history.ts';
+import { devicesIn, ofDevice, sourceOf } from './queries.ts';
+
+type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'>;
+
+/** Why an engine cannot apply an edit; undefined if it can. */
+export function limitOf(config: StoreConfig, edit: Omit<Deletion, 'id'> | { kind: 'rename' | 'merge' }) {
+  const task = edit.kind === 'delete' ? 'delete readings' : 'move history';
+  if (config.driver === 'line-protocol') return `Lattice cannot ${task} in a write-only store`;
+  if (config.driver === 'victoriametrics')
+    return `Lattice cannot ${task} in VictoriaMetrics, which deletes only whole series (/api/v1/admin/tsdb/delete_series)`;
+  if (!hasPolicies(config)) return `Lattice cannot ${task} in InfluxDB 2 or 3; InfluxDB 2 has \`influx delete\``;
+  const isPartial = config.driver === 'influx' && edit.kind === 'delete' && !isWholeReading(edit);
+  return isPartial ? 'InfluxDB 1.x deletes only whole readings, by device and time' : undefined;
+}
+
+/** One output of the gateways: the store, a member of its group, or a copy. */
+export class EditedStore {
+  readonly config: StoreConfig;
+  readonly client: EmbeddedStoreClient;
+  readonly #group: EmbeddedStoreClient;
+  readonly #isOwner: (device: string) => boolean;
+
+  constructor(config: StoreConfig, deps: StoreDeps, member?: number) {
+    const { name, url = config.url } = config.group?.members[member ?? -1] ?? {};
+    const placement = config.group && new Placement(config.group);
+    this.config = config;
+    // Counting a year of readings may take longer than a write.
+    const target = { ...config, url, timeoutMs: Math.max(config.timeoutMs, 60_000) };
+    this.client = new EmbeddedStoreClient(target, deps, name);
+    this.#group = new EmbeddedStoreClient(target, deps);
+    this.#isOwner = (device) => placement?.isOwner(member ?? 0, partOf(MEASUREMENTS.reading, device)) ?? true;
+  }
+
+  /** Resolves with whether the store holds writes that another member has missed. Rejects if it is unreachable. */
+  async probe(signal: AbortSignal): Promise<boolean> {
+    if (this.config.driver !== 'embedded') return this.client.ping(signal).then(() => false);
+    return (await this.client.erase({ site: '', fromMs: 0, toMs: 0, atMs: 0 }, signal)).hasHints;
+  }
+
+  /** Idempotent. Rejects with the store's errors. */
+  async apply(edit: Edit, work: Work): Promise<void> {
+    const { client } = this;
+    await client.ensureDatabase();
+    if (edit.kind !== 'delete')
+      return moveHistory(edit, { ...work, store: client, target: this.#isOwner(edit.to) ? client : this.#group });
+    const { site, signal, onProgress } = work;
+    const { devices: patterns, ...erasure } = edit;
+    const devices = (await devicesIn(client, site)).filter((name) => patterns.some((one) => matchesPattern(one, name)));
+    for (const [at, device] of devices.entries()) {
+      if (this.config.driver !== 'embedded') await this.#deleteInInflux(edit, device, work);
+      for (let startMs: number | undefined; this.config.driver === 'embedded'; ) {
+        startMs = (await client.erase({ ...erasure, site, device, startMs }, signal)).nextMs;
+        const reached = startMs === undefined ? '' : `, at ${new Date(startMs).toISOString().slice(0, 10)}`;
+        onProgress(`device ${at + 1} of ${devices.length}${reached}`);
+        if (startMs === undefined) break;
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.client.close(), this.#group.close()]);
+  }
+
+  /** Records the count first, so that an interruption does not show as a loss. A repetition keeps the larger count. */
+  async #deleteInInflux({ fromMs, toMs, atMs }: Deletion, device: string, { site, signal }: Work): Promise<void> {
+    const first = async (statement: string) => (await this.client.query(statement, signal))[0]?.values[0] ?? [];
+    const readings = `FROM ${sourceOf()} WHERE ${ofDevice(site, device)} AND time >= ${fromMs}ms AND time < ${toMs}ms`;
+    const [, total, numbered] = await first(`SELECT count("tq"), count("seq") ${readings}`);
+    const measurement = MEASUREMENTS.deletion;
+    const [, known] = await first(
+      `SELECT "readings" FROM "${measurement}" WHERE ${ofDevice(site, device)} AND time = ${atMs}ms`,
+    );
+    if (Number(total ?? 0) > Number(known ?? 0)) {
+      const fields = { readings: BigInt(total ?? 0), numbered: BigInt(numbered ?? 0) };
+      const point = { measurement, tags: { device, site }, fields, timeNs: BigInt(atMs) * 1_000_000n };
+      const [refusal] = (await this.client.write([point], signal)).rejected;
+      if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
+    }
+    await this.client.query(`DELETE ${readings}`, signal);
+  }
+}
+
+/** In the order of the gateway's outputs. */
+export function editedStores(
+  { store, copies }: { store: StoreConfig; copies: readonly StoreConfig[] },
+  deps: StoreDeps,
+) {
+  const members = store.group?.members.map((_, at) => new EditedStore(store, deps, at)) ?? [
+    new EditedStore(store, deps),
+  ];
+  return [...members, ...copies.map((copy) => new EditedStore(copy, deps))];
+}
