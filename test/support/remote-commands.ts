@@ -20,6 +20,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['input remove plug/level', /Removed the rule/],
   ['metric list', /METRIC +VALUE|No metrics yet/],
   ['metric set plug level --offset -1', /No device named plug has reported/, 1],
+  ['metric add plug twice --formula 2*level', /No device named plug has reported/, 1],
+  ['metric remove plug twice', /No device named plug has reported/, 1],
   ['metric clear plug level', /No device named plug has reported/, 1],
   ['device rename plug socket --dry-run', /plug becomes socket/],
   ['device merge plug plug --yes', /two different devices/, 2],
