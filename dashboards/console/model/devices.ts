@@ -120,6 +120,10 @@ export class DeviceTable {
     if (availability !== undefined) this.availability(id, availability, now);
     if (readings === 0 && Object.keys(values).length === 0) return;
     const device = this.#device(id, now);
+    for (const name in device.settings) {
+      const isRemoved = device.settings[name]?.formula !== undefined && settings?.[name]?.formula === undefined;
+      if (isRemoved) delete device.values[name];
+    }
     device.settings = settings;
     mergeValues(device, values, units);
     // Zero readings means that a hub changed a value without hearing from the device, so the device does not count as seen.

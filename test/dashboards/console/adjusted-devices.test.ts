@@ -15,3 +15,11 @@ test('shows a device with metric settings as the gateway republishes it, not as 
     labels: { level: 'Tank' },
   });
 });
+
+test('drops the value of a removed formula', () => {
+  const devices = new DeviceTable();
+  const now = { wallMs: 1, monotonicMs: 1 };
+  devices.decoded('d', { readings: 1, values: { a: 1, b: 2 }, settings: { b: { formula: '2 * a' } } }, now);
+  devices.decoded('d', { readings: 1, values: { a: 3 }, settings: {} }, now);
+  expect(devices.row('d', now)?.values).toEqual({ a: 3 });
+});
