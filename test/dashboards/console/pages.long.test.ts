@@ -143,6 +143,19 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await expect.poll(() => hasFocus(button('Test warm'))).toBe(true);
   });
 
+  it('edits the rule with pickers, and keeps its destination', async () => {
+    await press(button('Edit warm'));
+    await page.getByLabel('Quantity or metric').selectOption('any temperature');
+    await page.getByLabel('Operator').selectOption('>=');
+    await page.getByLabel('Add a device').selectOption('freezer');
+    await audit('edit-rule');
+    await press(button('Save rule'));
+    await page
+      .locator('table[aria-label="Rules"] tr', { hasText: /any temperature >= -15.*1 firing.*freezer/ })
+      .waitFor();
+    await eventually(() => expect(notifications[2]).toMatchObject({ when: 'any temperature >= -15', state: 'firing' }));
+  });
+
   it.each(PAGES)('has no serious accessibility fault and no overflow on %s', async (path, loaded) => {
     await visit(path);
     await page.locator(loaded).first().waitFor();
