@@ -3,6 +3,7 @@ import { VERSION } from '../core/version.ts';
 import { addAlertCommands } from './commands/alert/command.ts';
 import { addArtifactCommands } from './commands/artifact/command.ts';
 import { addAuditCommands } from './commands/audit/command.ts';
+import { addAutomationCommands } from './commands/automation/command.ts';
 import { addBackupCommands } from './commands/backup/command.ts';
 import { addBrokerCommand } from './commands/broker.ts';
 import { addCaCommands } from './commands/ca.ts';
@@ -81,6 +82,7 @@ export function createProgram(entry: string): Command {
   addInputCommands(program);
   addMetricCommands(program);
   addAlertCommands(program);
+  addAutomationCommands(program);
   addSubCommand(program);
   addPubCommand(program);
   addDecodeCommand(program);

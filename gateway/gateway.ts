@@ -30,6 +30,7 @@ import { SiteInputs } from './admin/index.ts';
 import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
 import {
   adminRoutes,
+  automationRoutes,
   createApi,
   decodeRoutes,
   deviceRoutes,
@@ -53,6 +54,7 @@ import { MeshClient } from './pipeline/ingest/index.ts';
 import { SiteInspector } from './pipeline/trace/index.ts';
 import { decodeOptionsOf } from './wiring/device-notes.ts';
 import {
+  type AutomationParts,
   bufferDirectoryOf,
   checkGatewayFormats,
   createAlerts,
@@ -68,6 +70,7 @@ import {
   renamedShadows,
   ShardParts,
   SiteParts,
+  startAutomations,
 } from './wiring/index.ts';
 
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
@@ -131,6 +134,7 @@ class Gateway {
   #alerts: AlertService | undefined;
   #edits: EditParts | undefined;
   #formulaTasks: { stop(): void } | undefined;
+  #automations: AutomationParts | undefined;
   #health: Timer | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -254,6 +258,15 @@ class Gateway {
       owns: (shard) => this.#owns(shard),
     });
     this.#alerts?.engine.start();
+    this.#automations = await startAutomations({
+      config: this.#config,
+      deps: this.#deps,
+      site: this.#site,
+      fleet: this.#fleet,
+      readings: this.#readings,
+      alerts: this.#alerts,
+      accounts: this.#authenticator.directory,
+    });
     const { api, url } = await this.#listen();
     // Builds the URL from the bound address, since for a wildcard address Fastify's own URL names loopback.
     const { address, port } = api.server.address() as AddressInfo;
@@ -282,6 +295,7 @@ class Gateway {
     this.#health?.cancel();
     this.#formulaTasks?.stop();
     const stops = [
+      () => this.#automations?.stop(),
       () => this.#inspector?.stop(),
       () => this.#edits?.stop(),
       () => this.#readings.feed.stop(),
@@ -385,6 +399,7 @@ class Gateway {
     };
     const { site, inputs } = this.#config;
     adminRoutes(api, admin);
+    automationRoutes(api, this.#config, this.#automations?.service);
     storeRoutes(api, this.#config, this.#deps.clock);
     exportRoutes(api, {
       site,
@@ -405,7 +420,10 @@ class Gateway {
       site: this.#site,
       fleet: this.#fleet,
       readings: this.#readings,
-      moveHooks: [({ from, to, by, kind }) => this.#alerts?.moveDevice(from, to, by, kind === 'merge')],
+      moveHooks: [
+        ({ from, to, by, kind }) => this.#alerts?.moveDevice(from, to, by, kind === 'merge'),
+        ({ from, to, kind }) => this.#automations?.service.moveDevice(from, to, kind === 'merge'),
+      ],
       publish: (topic, payload) => this.#topics.publish(topic, payload),
       owns: (shard) => this.#owns(shard),
     });
@@ -519,6 +537,7 @@ class Gateway {
       problems: [
         ...this.#problems(),
         ...this.#readings.retimer.problems(),
+        ...(this.#automations?.service.problems() ?? []),
         ...damageProblems(this.#config.dataDir),
         ...(this.#site.leaderTasks?.problems ?? []),
       ],

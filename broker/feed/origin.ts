@@ -29,6 +29,8 @@ export interface FeedOriginOptions {
   eras?: Pick<ClockEras, 'addTo'> | undefined;
   /** Cursor commits that arrive within this time share one journal record. */
   commitDelayMs: number;
+  /** Called when one of this site's gateways marks shards as urgent during a fetch of this length. */
+  onUrgent?: (shards: readonly number[], waitMs: number) => void;
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
 }
 
@@ -144,12 +146,13 @@ export class FeedOrigin {
     return this.#newEpoch;
   }
 
-  async #fetch({ from, waitMs, rulesVersion }: FetchRequest, consumer: Consumer): Promise<FeedResult> {
+  async #fetch({ from, waitMs, rulesVersion, urgent }: FetchRequest, consumer: Consumer): Promise<FeedResult> {
     const { inputs } = this.#options;
     // Track the backlog only for this site, so that another site's gateways, perhaps on a slow link, never throttle local
     // devices.
     const backlog = consumer.site === this.#options.site ? this.#options.backlog : undefined;
     backlog?.requested(from, waitMs);
+    if (urgent !== undefined && backlog !== undefined) this.#options.onUrgent?.(urgent, waitMs);
     if ((rulesVersion ?? inputs.version) === inputs.version) await this.#poll(from, waitMs);
     const batch = await this.#reader.read(from, consumer);
     backlog?.served(from, batch);

@@ -37,6 +37,8 @@ export interface FeedRecorderOptions {
 
 const LOSS_RETRY_MS = 1_000;
 const SPARE_WRITERS_MAX = 32;
+/** The write delay of an urgent shard, and how long it stays urgent after a fetch. */
+const URGENT = { delayMs: 100, graceMs: 5_000 };
 
 /** Decides which messages gateways ingest, assigns their shard and receive time, and journals QoS 0 messages after routing. */
 export class FeedRecorder {
@@ -49,6 +51,9 @@ export class FeedRecorder {
   #lost: number[] | undefined;
   #lossTimer: Timer | undefined;
   #isStopped = false;
+  /** By shard: when it stops being urgent. */
+  #urgentUntilMs: number[] | undefined;
+  #isHurried = false;
 
   constructor(options: FeedRecorderOptions) {
     this.#options = options;
@@ -113,6 +118,19 @@ export class FeedRecorder {
     if (this.#writer.count === BATCH_MESSAGES_MAX || this.#writer.end + end - start > BATCH_BYTES_MAX) this.#flush();
     this.#writer.add(bytes, start, end, shard, context);
     this.#timer ??= this.#options.clock.setTimer(this.#options.delayMs, () => this.#flush());
+    const untilMs = this.#urgentUntilMs?.[shard];
+    if (!untilMs || this.#isHurried || untilMs < this.#options.clock.monotonicMs()) return;
+    this.#isHurried = true;
+    this.#timer.cancel();
+    this.#timer = this.#options.clock.setTimer(URGENT.delayMs, () => this.#flush());
+  }
+
+  /** Shortens the write delay of these shards for a fetch's duration, because an automation waits for their messages. */
+  hurry(shards: readonly number[], waitMs: number): void {
+    const { clock, delayMs } = this.#options;
+    if (delayMs <= URGENT.delayMs) return;
+    this.#urgentUntilMs ??= zeroPerShard();
+    for (const shard of shards) this.#urgentUntilMs[shard] = clock.monotonicMs() + waitMs + URGENT.graceMs;
   }
 
   /** Finishes copying the packets given to `recordPacket`. Call before their buffer is reused. */
@@ -132,6 +150,7 @@ export class FeedRecorder {
     const { store, clock, onRefused } = this.#options;
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#isHurried = false;
     this.#writer = this.#spare.pop() ?? new ReceiptsWriter(BATCH_BYTES_MAX);
     const record = writer.seal(Math.floor(clock.wallMs()));
     store.commitPackets(

@@ -88,6 +88,7 @@ export function createFeed({ site, dataDir, ingest, wear, links }: BrokerConfig,
     random,
     eras,
     commitDelayMs: delaysMs.commit,
+    onUrgent: (shards, waitMs) => recorder.hurry(shards, waitMs),
     inspect,
   });
   const streamFilters = new Set([...deps.filters.localFilters()].filter(isStreamFilter));

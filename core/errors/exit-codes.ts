@@ -8,6 +8,8 @@ export function exitCodeOf(error: unknown): number {
   switch (error.code) {
     case 'USAGE':
     case 'ALERT_RULE_INVALID':
+    case 'AUTOMATION_INVALID':
+    case 'SWITCH_UNKNOWN':
     case 'CONFIG_INVALID':
     case 'CONFIG_UNREADABLE':
     case 'CERTIFICATE_INVALID':
@@ -43,6 +45,7 @@ export function exitCodeOf(error: unknown): number {
     case 'ENCRYPTION_KEY_WRONG':
     case 'ACCOUNT_EXISTS':
     case 'ALERT_RULE_EXISTS':
+    case 'AUTOMATION_CONFLICT':
       return EXIT.refused;
     case 'FLASH_UNFINISHED':
       return EXIT.unfinished;

@@ -1,5 +1,6 @@
 import type { Operation } from '../gateway-client/index.ts';
 import { ALERTS } from './alerts.ts';
+import { AUTOMATIONS } from './automations.ts';
 import { BACKUPS } from './backups.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
@@ -23,6 +24,7 @@ const AREAS = [
   DELIVERY,
   EXPORT,
   ALERTS,
+  AUTOMATIONS,
   ARTIFACTS,
   ROLLOUTS,
   BACKUPS,

@@ -60,6 +60,8 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     waitMs: count.max(FEED_WAIT_MS_MAX),
     /** The consumer's version of the origin's input rules. If it is outdated, the batch includes the rules. */
     rulesVersion: z.string().max(64).optional(),
+    /** Shards whose QoS 0 messages should be journalled promptly, even with low wear. */
+    urgent: z.array(shard).max(SHARD_COUNT).optional(),
   }),
   /** A cursor replaces the stored one only if its offset is greater, so repeated and competing commits count once. */
   z.object({

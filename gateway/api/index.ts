@@ -1,4 +1,5 @@
 export { adminRoutes } from './admin.ts';
+export { automationRoutes } from './automations.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { decodeRoutes } from './decode.ts';
 export { deviceRoutes } from './devices.ts';

@@ -1,4 +1,5 @@
 export { createAlerts } from './alerts.ts';
+export { type AutomationParts, startAutomations } from './automations.ts';
 export { bufferDirectoryOf } from './buffer-maintenance.ts';
 export type { GatewayDeps } from './deps.ts';
 export { EditParts, renamedShadows } from './edits.ts';

@@ -16,6 +16,7 @@ import { VERSION } from '../../core/version.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { AlertService } from '../alerts/index.ts';
 import { Alerts } from '../analytics/anomalies/index.ts';
+import type { Tap } from '../automations/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { SharedStore } from '../devices/live-state/index.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery, type DiscoveryOptions } from '../devices/registry/index.ts';
@@ -111,6 +112,8 @@ export class Readings {
   /** Evaluates alert rules; undefined without consensus. */
   watcher: AlertService['engine']['watcher'] | undefined;
   excursions: AlertService['engine']['excursions'] | undefined;
+  /** Feeds automations; undefined without consensus. */
+  tap: Tap | undefined;
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
   readonly #decoded: DecodedPublisher;
@@ -161,6 +164,7 @@ export class Readings {
         this.#decoded.noteReading(device, batch, index);
         devices.state?.noteValues(device, change);
         this.watcher?.note(batch, index);
+        this.tap?.note(batch, index);
       },
     });
     this.discovery = this.#createDiscovery();
@@ -377,6 +381,7 @@ export class Readings {
       beforeCommit: options.beforeCommit,
       intake: this.intake,
       intervalMs: PACES[config.buffer.wear].fetchMs,
+      urgentShards: () => this.tap?.urgentShards(),
       removed: config.broker.removed,
       isOnlyGateway: config.members.length === 1,
       // Commits cursors only for records that are durable here: after a crash, accounting and lagging stores rely on the buffer's

@@ -36,6 +36,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['admin', 'analytics'],
     ['edits'],
     ['alerts'],
+    ['automations'],
     ['api'],
     ['wiring'],
   ],

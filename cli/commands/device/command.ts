@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { connectionOptions, jsonOption, meshOptions, run, whole } from '../../../core/command/options.ts';
+import { addSwitchCommand } from '../automation/command.ts';
 import { addDeviceAccountCommands } from './account-commands.ts';
 import type { Audited } from './lock-out.ts';
 import { addDeviceMoveCommands } from './move-commands.ts';
@@ -8,6 +9,7 @@ export function addDeviceCommands(program: Command, audited: Audited): void {
   const device = program.command('device').description('add, inspect, call and remove devices');
   addDeviceAccountCommands(device, audited);
   addDeviceMoveCommands(device);
+  addSwitchCommand(device);
   connectionOptions(device.command('call <device> <method> [arguments]'))
     .description('call a method on a device (RPC) and print the result')
     .option('--site <name>', 'site of the device (default: from the data folder)')

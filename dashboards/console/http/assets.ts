@@ -22,6 +22,7 @@ export const PAGE_ROUTES = [
   '/explore',
   '/topics',
   '/alerts',
+  '/automations',
   '/cluster',
   '/cluster/*',
 ] as const;

@@ -6,6 +6,7 @@ import { Card, Empty, ErrorMessage, Page } from './components/index.ts';
 import { count } from './format.ts';
 import { startLive, useIsDisconnected, useOverview } from './live.ts';
 import { AlertsPage } from './pages/alerts/index.tsx';
+import { AutomationsPage } from './pages/automations/index.tsx';
 import { ClusterPage } from './pages/cluster/index.tsx';
 import { DevicesPage } from './pages/devices/index.tsx';
 import { ExplorePage } from './pages/explore/index.tsx';
@@ -21,6 +22,7 @@ const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
   { path: '/explore', label: 'Explore', View: ExplorePage },
   { path: '/topics', label: 'Topics', View: TopicsPage },
   { path: '/alerts', label: 'Alerts', View: AlertsPage },
+  { path: '/automations', label: 'Automations', View: AutomationsPage },
   { path: '/cluster', label: 'Cluster', View: ClusterPage },
 ];
 

@@ -21,6 +21,7 @@ export class Relay {
   isFaulty: boolean | undefined;
   readonly #sinceMs: number;
   #sentMs = Number.NEGATIVE_INFINITY;
+  #heardMs = Number.NEGATIVE_INFINITY;
   #differedMs: number;
   #sends = 0;
   #misses = 0;
@@ -43,7 +44,10 @@ export class Relay {
     if (isConfirmed && !this.isOn) return false;
     const exponent = agrees ? this.#sends - 1 : this.#misses;
     const waitMs = isConfirmed ? RETRY_MS.max : Math.min(RETRY_MS.max, RETRY_MS.first * 2 ** exponent);
-    if (nowMs - this.#sentMs < waitMs) return false;
+    // A switch that reports after a silence has probably reconnected, and need not wait for the backoff.
+    const isBack = !agrees && report !== undefined && report.atMs - this.#heardMs > FAULT.calmMs;
+    this.#heardMs = report?.atMs ?? this.#heardMs;
+    if (nowMs - this.#sentMs < (isBack ? RETRY_MS.first : waitMs)) return false;
     if (!agrees && this.#sends > 0 && ++this.#misses >= FAULT.retries) this.isFaulty = true;
     this.#sends++;
     this.#sentMs = nowMs;

@@ -23,6 +23,8 @@ export interface OriginReaderOptions {
   buffer: Pick<RecordBuffer, 'end'>;
   /** The fetch interval once the reader has caught up. Each batch costs a sync of the store. */
   intervalMs: number;
+  /** A message on one of these shards ends the pause between fetches. */
+  urgentShards?: () => number[] | undefined;
   owns: (shard: number) => boolean;
   /** Saves the checkpoint. Never rejects. */
   save: () => Promise<void>;
@@ -38,6 +40,7 @@ const TIMEOUT_MS = { min: 5_000, max: 160_000 };
 const RETRY_MS = { min: 50, max: 1_000 };
 /** A message older than this comes from a backlog. */
 const LIVE_MS = 1_000;
+const URGENT_PAUSE_MS = 100;
 
 export class OriginReader {
   readonly #origin: string;
@@ -138,6 +141,7 @@ export class OriginReader {
       const isLocal = client.localOrigin === this.#origin;
       const waitMs = isLocal ? FEED_WAIT_MS_MAX : WAIT_MS;
       const rulesVersion = this.#rules.version;
+      const urgent = this.#options.urgentShards?.()?.filter(owns) ?? [];
       const request = {
         type: 'fetch',
         origin: this.#origin,
@@ -145,6 +149,7 @@ export class OriginReader {
         from,
         waitMs,
         rulesVersion,
+        ...(urgent.length > 0 && { urgent }),
       } as const;
       const requestedMs = Math.round(clock.wallMs());
       const isAtEnd: boolean = isLocal && !hasMore;
@@ -163,7 +168,13 @@ export class OriginReader {
       if (hasMore) continue;
       journal.caughtUpMs = requestedMs;
       this.#timeoutMs = TIMEOUT_MS.min;
-      await delay(clock, pacer.pauseMs(), signal);
+      const pauseMs = pacer.pauseMs();
+      const leftMs = urgent.length > 0 ? Math.max(0, Math.floor(pauseMs) - URGENT_PAUSE_MS) : 0;
+      await delay(clock, pauseMs - leftMs, signal);
+      if (leftMs === 0 || signal.aborted) continue;
+      // Spends the rest of the pause in a long poll of the urgent shards. The next fetch reads its messages again, with all others.
+      const watched = urgent.map((shard): [number, number] => [shard, (journal.partitions[shard] as Partition).offset]);
+      await client.request({ ...request, from: watched, waitMs: leftMs }, leftMs + this.#timeoutMs, signal);
     }
   }
 

@@ -67,6 +67,15 @@ POST /alerts/heartbeat operator console alert.heartbeat.set
 DELETE /alerts/heartbeat operator console alert.heartbeat.remove
 POST /alerts/heartbeat/test operator console alert.heartbeat.test
 GET /alerts/history reader console
+GET /automations reader console
+GET /automations/history reader console
+POST /automations admin console automation.add
+DELETE /automations/:name operator console automation.remove
+POST /automations/:name/pause operator console automation.pause
+POST /automations/:name/resume operator console automation.resume
+POST /automations/:name/test operator console automation.test
+GET /devices/:site/:device/switch reader console
+POST /devices/:site/:device/switch admin console device.switch
 GET /artifacts reader console
 GET /artifacts/releases/:name/:version device
 GET /artifacts/chunks/:chunk device

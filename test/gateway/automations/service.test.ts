@@ -185,7 +185,10 @@ describe('a switch', () => {
     const fault = 'plug:relay does not obey: it was switched on, but reports off';
     expect([fan()?.problem, site.service.problems()[0]?.reason]).toEqual([fault, `${fault}.`]);
     site.isLost = () => false;
-    await site.hold(35, 75_000);
+    site.setRelay(false);
+    await site.hold(35);
+    expect(site.isOn).toBe(true);
+    await site.hold(35, 11_000);
     expect(site.service.history({ limit: 3 }).map(({ event }) => event)).toEqual(['recovered', 'fault', 'on']);
     expect(site.service.problems()).toEqual([]);
   });

@@ -2,14 +2,14 @@ import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import type { LocalFeed } from '../../../../core/net/mqtt/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { delay, VirtualClock } from '../../../../core/time/index.ts';
 import { Delivery, isCaughtUp, type Journal } from '../../../../gateway/pipeline/accounting/index.ts';
 import { FeedClient, FeedConsumer } from '../../../../gateway/pipeline/feed/index.ts';
 import { MemoryLog } from '../../../broker/support/memory-log.ts';
-import { TestOrigin } from './support.ts';
+import { SHARD, TestOrigin } from './support.ts';
 
 /** A fully started consumer with an in-process broker. */
-async function startConsumer(isOnlyGateway: boolean) {
+async function startConsumer(isOnlyGateway: boolean, urgent: number[] = []) {
   const [clock, origin] = [new VirtualClock(), new TestOrigin()];
   const seen = { requests: [] as string[], rounds: 0, settledPosition: 0, ingested: Promise.resolve() };
   let published = Promise.withResolvers<void>();
@@ -20,6 +20,8 @@ async function startConsumer(isOnlyGateway: boolean) {
     hasRetained: () => true,
     async request(request) {
       seen.requests.push(request.type);
+      if (request.type === 'fetch' && !request.from.some(([shard]) => shard === SHARD))
+        await delay(clock, request.waitMs);
       const result = origin.answer(request);
       if (result.type !== 'batch' || result.messages.length > 0) return result;
       await published.promise;
@@ -38,7 +40,8 @@ async function startConsumer(isOnlyGateway: boolean) {
     clock,
     buffer,
     isOnlyGateway,
-    intervalMs: 500,
+    intervalMs: urgent.length > 0 ? 60_000 : 500,
+    urgentShards: () => urgent,
     log: pino({ level: 'silent' }),
     delivery,
     client: new FeedClient(
@@ -72,7 +75,7 @@ async function startConsumer(isOnlyGateway: boolean) {
   };
   await run(2);
   const isCurrent = (): boolean => isCaughtUp(delivery.journals.current('b1') as Journal, clock.wallMs());
-  return { origin, local, seen, run, publish, isCurrent };
+  return { origin, buffer, local, seen, run, publish, isCurrent };
 }
 
 it('a lone gateway idles until a message arrives, and again once that is committed', async () => {
@@ -112,4 +115,16 @@ it('an idle gateway counts as caught up, and one that cannot ingest does not', a
   stall.resolve();
   await run(2);
   expect(isCurrent()).toBe(true);
+});
+
+it.each([
+  [SHARD, 2],
+  [SHARD ^ 1, 1],
+])('only a message on an urgent shard ends the pause between fetches (shard %i)', async (shard, batches) => {
+  const { buffer, run, publish } = await startConsumer(true, [shard]);
+  for (const _ of [1, 2]) {
+    publish();
+    await run(1);
+  }
+  expect(buffer.end).toBe(batches);
 });

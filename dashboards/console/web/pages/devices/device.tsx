@@ -8,6 +8,7 @@ import { duration } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
+import { SwitchCard } from '../automations/switch.tsx';
 import { rangeParams } from '../explore/view.ts';
 import { Inputs } from '../topics/inputs.tsx';
 import { DeviceActions } from './actions.tsx';
@@ -93,6 +94,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         </div>
       </Card>
       <UnfinishedEdits />
+      <SwitchCard route={route} />
       <Inputs account={name} />
       <History name={name} row={row} values={values} units={units} labels={labels} />
       <MetricsCard route={route} name={name} onSaved={reload} />

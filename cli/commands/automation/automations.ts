@@ -1,0 +1,96 @@
+import { resolve } from 'node:path';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { AUTOMATIONS } from '../../../core/operations/automations.ts';
+import type { AutomationRequest, SwitchRequest } from '../../../core/protocol/automations.ts';
+import { auditedOrDeferred } from '../../clients/audit-log.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { printJson } from '../../clients/site.ts';
+import { addedText, changedText, historyText, listText, switchedText, testText } from './text.ts';
+
+interface Options {
+  data: string;
+  json: boolean;
+  name: string;
+}
+
+type Flags = Partial<Record<'for' | 'duration' | 'minOn' | 'minOff' | 'maxRun' | 'stale', number>> &
+  Partial<Record<'device' | 'location', string[]>>;
+
+export async function add(options: Options & Flags & AutomationRequest): Promise<number> {
+  const { name, when, exclude, hysteresis, between, cron, safe, onEnter, onLeave, replace } = options;
+  const body: AutomationRequest = {
+    name,
+    when,
+    devices: options.device,
+    exclude,
+    locations: options.location,
+    forMs: options.for,
+    hysteresis,
+    between,
+    cron,
+    durationMs: options.duration,
+    switch: options.switch,
+    minOnMs: options.minOn,
+    minOffMs: options.minOff,
+    maxRunMs: options.maxRun,
+    staleMs: options.stale,
+    safe,
+    onEnter,
+    onLeave,
+    replace,
+  };
+  return print(options, await callSite(options, AUTOMATIONS.add, { body }), addedText);
+}
+
+export async function list(options: Omit<Options, 'name'>): Promise<number> {
+  return print(options, await callSite(options, AUTOMATIONS.view), listText);
+}
+
+export async function change(verb: 'pause' | 'resume' | 'remove', options: Options): Promise<number> {
+  const automation = await callSite(options, AUTOMATIONS[verb], { params: { name: options.name } });
+  return print(options, automation, (each) => changedText(verb, each));
+}
+
+export async function test(options: Options & { value?: string[]; run?: 'enter' | 'leave' }): Promise<number> {
+  const { data, name, value = [], run } = options;
+  const values = value.map((text): [string, string] => {
+    const [, metric, given = ''] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+    if (metric === undefined) throw new LatticeError('USAGE', 'Give --value as in temperature=35.');
+    return [metric, given];
+  });
+  const call = () => callSite(options, AUTOMATIONS.test, { params: { name }, body: { values, run } });
+  const result = await (run
+    ? auditedOrDeferred(data, { act: AUTOMATIONS.test.audit, details: { name, run } }, call)
+    : call());
+  print(options, result, testText);
+  return result.results.some(({ error }) => error !== undefined) ? EXIT.failed : EXIT.ok;
+}
+
+export async function history(options: Omit<Options, 'name'> & { name?: string; limit: number }): Promise<number> {
+  const query = { name: options.name || undefined, limit: options.limit };
+  return print(options, await callSite(options, AUTOMATIONS.history, { query }), historyText);
+}
+
+/** Works without a quorum, so that a pump can always be stopped; the audit entry then follows later. */
+export async function switchDevice(options: Options & { state: string; for?: number }): Promise<number> {
+  const [device = '', ...output] = options.name.split(':');
+  const params = { site: loadEndpoints(resolve(options.data)).site, device };
+  const body = {
+    state: options.state as SwitchRequest['state'],
+    ...(output.length > 0 && { output: output.join(':') }),
+    ...(options.for !== undefined && { forMs: options.for }),
+  };
+  const act = { act: AUTOMATIONS.switch.audit, details: { ...params, ...body } };
+  const view = await auditedOrDeferred(options.data, act, () =>
+    callSite(options, AUTOMATIONS.switch, { params, body }),
+  );
+  print(options, view, switchedText);
+  return view.problem === undefined ? EXIT.ok : EXIT.failed;
+}
+
+function print<T>({ json }: { json: boolean }, value: T, textOf: (value: T) => string): number {
+  if (json) printJson(value);
+  else process.stdout.write(`${textOf(value)}\n`);
+  return EXIT.ok;
+}

@@ -1,0 +1,106 @@
+import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
+import { meshOptions, run, whole } from '../../../core/command/options.ts';
+import { durationMs } from '../../arguments/duration.ts';
+
+const load = () => import('./automations.ts');
+const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
+const examples = (...lines: string[]): string =>
+  `\nExamples:\n${lines.map((line) => `  $ lattice ${line}`).join('\n')}`;
+
+function durationOf(text: string): number {
+  const ms = durationMs(text);
+  if (Number.isNaN(ms)) throw new InvalidArgumentError('Expected a duration such as 30s, 5m, 2h or 1d.');
+  return ms;
+}
+
+function amountOf(text: string): number {
+  if (!/^(\d+\.?\d*|\.\d+)$/.test(text)) throw new InvalidArgumentError('Expected a number such as 0.5.');
+  return Number(text);
+}
+
+const FAN = "automation add fan --when 'temperature > 30' --device greenhouse --switch plug-fan";
+const ADD_HELP = `
+The automation is on while its condition holds and its schedule allows. Times are in the site's zone.
+
+Actions:
+  'publish TOPIC PAYLOAD'       an MQTT message, not retained
+  'call DEVICE METHOD [JSON]'   as \`lattice device call\`
+  'shadow DEVICE JSON'          desired settings
+  'webhook URL'                 one POST, without retries
+
+This is no safety system. Give the device a timeout of its own; see docs/automations.md.
+${examples(
+  FAN,
+  "automation add heat --when 'temperature < 4' --device 'bed-*' --switch strip:2 --min-off 5m --max-run 2h",
+  "automation add water --cron '0 6 * * *' --duration 10m --switch pi:pump",
+  'automation add lamp --between 22:00-06:00 --switch plug-lamp',
+)}`;
+
+export function addAutomationCommands(program: Command): void {
+  const group = program
+    .command('automation')
+    .description('switch devices on readings and schedules')
+    .addHelpText('after', examples(FAN, 'automation list'));
+  const named = (name: string, description: string): Command =>
+    meshOptions(group.command(name)).description(description).argument('<name>', 'name of the automation');
+  named('add', 'add an automation')
+    .option('--when <condition>', 'a condition on metrics, as for an alert')
+    .option('--device <pattern>', 'sensor name or * pattern; repeatable; any one sensor switches on', gather)
+    .option('--exclude <pattern>', 'leave out these sensors; repeatable', gather)
+    .option('--location <name>', 'only sensors in this location; repeatable', gather)
+    .option('--for <duration>', 'how long the condition must hold first', durationOf)
+    .option('--hysteresis <amount>', 'how far back past the threshold to switch off (default: by metric)', amountOf)
+    .option('--between <window>', 'only at these times of day, as in 22:00-06:00; repeatable', gather)
+    .option('--cron <expression>', 'only for --duration from each of these times')
+    .option('--duration <duration>', 'how long each --cron run lasts', durationOf)
+    .option('--switch <device>', 'the plug or relay, as DEVICE or DEVICE:OUTPUT')
+    .option('--min-on <duration>', 'minimum on time', durationOf)
+    .option('--min-off <duration>', 'minimum off time', durationOf)
+    .option('--max-run <duration>', 'then stay off until the condition or the schedule has ended', durationOf)
+    .option('--stale <duration>', 'a reading counts for this long (default: 15m)', durationOf)
+    .addOption(new Option('--safe <state>', 'state without a fresh reading (default: off)').choices(['off', 'on']))
+    .option('--on-enter <action>', 'run when it turns on; repeatable', gather)
+    .option('--on-leave <action>', 'run when it turns off; repeatable', gather)
+    .option('--replace', 'replace the automation of this name, if there is one', false)
+    .addHelpText('after', ADD_HELP)
+    .action(run(async (options, name) => (await load()).add({ ...options, name })));
+  meshOptions(group.command('list'))
+    .description('show automations and the state of their switches')
+    .addHelpText('after', examples('automation list', 'automation list --json'))
+    .action(run(async (options) => (await load()).list(options)));
+  named('test', 'show what an automation would do, without switching')
+    .option('--value <metric=value>', 'assume this value; repeatable', gather)
+    .addOption(new Option('--run <actions>', 'really run these actions').choices(['enter', 'leave']))
+    .addHelpText('after', examples('automation test fan --value temperature=35', 'automation test fan --run enter'))
+    .action(run(async (options, name) => (await load()).test({ ...options, name })));
+  for (const [verb, description] of [
+    ['pause', 'pause an automation, and put its switch in the safe state'],
+    ['resume', 'resume a paused or stopped automation, or end its lockout'],
+    ['remove', 'remove an automation, and put its switch in the safe state'],
+  ] as const) {
+    named(verb, description)
+      .addHelpText('after', examples(`automation ${verb} fan`))
+      .action(run(async (options, name) => (await load()).change(verb, { ...options, name })));
+  }
+  meshOptions(group.command('history'))
+    .description('show recent switching and faults, newest first')
+    .argument('[name]', 'only this automation or switch')
+    .option('--limit <n>', 'number of events', whole(1, 1_000), 50)
+    .addHelpText('after', examples('automation history', 'automation history fan --limit 10 --json'))
+    .action(run(async (options, name) => (await load()).history({ ...options, name })));
+}
+
+export function addSwitchCommand(device: Command): void {
+  meshOptions(device.command('switch'))
+    .description('switch a plug or relay by hand')
+    .argument('<device>', 'DEVICE or DEVICE:OUTPUT')
+    .addArgument(new Argument('<state>', '`auto` ends an override').choices(['on', 'off', 'auto']))
+    .option('--for <duration>', 'how long (default: 1h if an automation drives the switch)', durationOf)
+    .addHelpText(
+      'after',
+      `
+After --for, the automation takes over again; a switch without one is turned off. Exit code 1 if the device does not confirm.
+${examples('device switch plug-fan off --for 2h', 'device switch plug-fan auto', 'device switch strip:2 on')}`,
+    )
+    .action(run(async (options, name, state) => (await load()).switchDevice({ ...options, name, state })));
+}

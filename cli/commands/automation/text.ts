@@ -1,0 +1,91 @@
+import { oneLine, table } from '../../../core/command/output.ts';
+import { span, triggerText } from '../../../core/protocol/automation-text.ts';
+import type * as api from '../../../core/protocol/automations.ts';
+
+const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
+const lines = (...parts: (string | false | undefined)[]): string =>
+  parts.flatMap((part) => (part ? oneLine(part, 2_000) : [])).join('\n');
+
+function reasonText({ reason, overrideUntilMs }: Pick<api.SwitchView, 'reason' | 'overrideUntilMs'>): string {
+  return overrideUntilMs === undefined ? reason : `${reason} until ${time(overrideUntilMs)}`;
+}
+
+export function addedText(automation: api.Automation): string {
+  const { name, switch: target, when, staleMs, safe, state, warnings } = automation;
+  return lines(
+    `Added the automation ${name}: ${target === undefined ? 'it' : target} is on ${triggerText(automation)}.`,
+    when !== undefined && `It acts on readings from now on. Without one for ${span(staleMs)}, it is ${safe}.`,
+    state !== undefined && `It is ${state} now (${reasonText(automation)}).`,
+    ...warnings.map((warning) => `Warning: ${warning}`),
+    target !== undefined && 'This is no safety system: give the device a timeout of its own (docs/automations.md).',
+  );
+}
+
+export function changedText(verb: 'pause' | 'resume' | 'remove', automation: api.Automation): string {
+  const { name, switch: target, state, safe, overrideUntilMs, problem } = automation;
+  const isSafe = verb !== 'resume' && overrideUntilMs === undefined;
+  return lines(
+    `${{ pause: 'Paused', resume: 'Resumed', remove: 'Removed' }[verb]} the automation ${name}.`,
+    target !== undefined &&
+      (isSafe && state === safe
+        ? `${target} was switched to its safe state, ${safe}, and is now left alone.`
+        : `${target} is ${state ?? 'unchanged'} (${reasonText(automation)}).`),
+    problem && `Problem: ${problem}.`,
+  );
+}
+
+export function listText({ automations, manual, timeZone }: api.AutomationsView): string {
+  if (automations.length + manual.length === 0) return 'No automations. Add one with `lattice automation add`.';
+  const rows = [
+    ...automations.map((each) => ({ ...each, trigger: `${each.isPaused ? '(paused) ' : ''}${triggerText(each)}` })),
+    ...manual.map((each) => ({ ...each, name: '-', trigger: 'by hand', warnings: [] })),
+  ];
+  const notes = lines(
+    ...rows.flatMap(({ name, problem, warnings }) => [
+      problem && `Problem: ${problem}.`,
+      ...warnings.map((warning) => `Warning: ${name}: ${warning}`),
+    ]),
+    automations.some(({ cron, between }) => cron ?? between[0]) && `Schedules are in ${timeZone}.`,
+  );
+  const cells = rows.map((row) => [
+    row.name,
+    row.switch ?? '-',
+    row.state ?? '-',
+    row.reported ?? '-',
+    reasonText(row),
+    row.trigger,
+  ]);
+  return `${table(['NAME', 'SWITCH', 'STATE', 'REPORTED', 'WHY', 'ON'], cells)}${notes && `\n\n${notes}`}`;
+}
+
+export function testText({ state, reason, inputs, commands, results }: api.AutomationTest): string {
+  return lines(
+    ...inputs.map((input) => `Input: ${input}`),
+    `Apart from its timers, it would be ${state} (${reason}).`,
+    ...commands.map((command) => `It would ${command.replace(/^(shadow|webhook)/, 'use the $1')}`),
+    ...results.map(({ action, error }) => (error === undefined ? `Ran: ${action}` : `Failed: ${action}: ${error}`)),
+  );
+}
+
+export function historyText(events: api.AutomationEvent[]): string {
+  if (events.length === 0) return 'Nothing has been switched.';
+  const rows = events.map((each) => [
+    time(each.atMs),
+    each.automation ?? '-',
+    each.switch ?? '-',
+    each.event,
+    each.reason,
+  ]);
+  return table(['TIME', 'AUTOMATION', 'SWITCH', 'EVENT', 'WHY'], rows);
+}
+
+export function switchedText(view: api.SwitchView): string {
+  const { switch: name, state, automation, problem, overrideUntilMs } = view;
+  const then = automation === undefined ? 'it is switched off' : `the automation ${automation} takes over`;
+  return lines(
+    problem === undefined
+      ? `${name} is ${state ?? view.reported ?? 'unchanged'} (${reasonText(view)}).`
+      : `${problem}.`,
+    overrideUntilMs !== undefined && `Then ${then}. To end this sooner: lattice device switch ${name} auto`,
+  );
+}

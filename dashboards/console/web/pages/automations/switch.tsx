@@ -1,0 +1,118 @@
+import { useState } from 'preact/hooks';
+import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations.ts';
+import { gateway } from '../../api.ts';
+import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
+import { useApi } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+import { durationMsOf } from '../alerts/duration.ts';
+
+const LABELS = { on: 'Switch on', off: 'Switch off', auto: 'End override' } as const;
+
+type Asked = { row: SwitchView; state: SwitchRequest['state'] };
+
+export function SwitchState(props: Omit<SwitchView, 'switch'> & { warnings?: string[] }) {
+  const { state, reported = state, reason, problem, overrideUntilMs, warnings = [] } = props;
+  return (
+    <>
+      <Badge tone={reported === 'on' ? 'ok' : 'idle'}>{reported ?? 'unknown'}</Badge>{' '}
+      {state !== undefined && (state === reported ? reason : `last switched ${state}: ${reason}`)}
+      {overrideUntilMs !== undefined && (
+        <>
+          {' '}
+          until <Time atMs={overrideUntilMs} />
+        </>
+      )}{' '}
+      {problem && <Badge tone="bad">Problem</Badge>}
+      {[...(problem ? [problem] : []), ...warnings].map((text) => (
+        <p class="hint" key={text}>
+          {text}
+        </p>
+      ))}
+    </>
+  );
+}
+
+/** Shows nothing for a device without outputs. */
+export function SwitchCard({ route }: { route: string }) {
+  const outputs = useApi<SwitchView[]>(`/api/gateway${route}/switch`, 2_000);
+  const [asked, setAsked] = useState<Asked>();
+  const isOperator = useIsOperator();
+  if (!outputs.data?.length) return null;
+  const button = (row: SwitchView, state: Asked['state']) => (
+    <button
+      type="button"
+      class="quiet"
+      aria-label={`${LABELS[state]} ${row.switch}`}
+      onClick={() => setAsked({ row, state })}
+    >
+      {LABELS[state]}
+    </button>
+  );
+  return (
+    <Card title="Switches">
+      <Table
+        label="Switches"
+        rows={outputs.data}
+        rowKey={(row) => row.switch}
+        columns={[
+          { label: 'Output', cell: (row) => row.switch },
+          { label: 'State', class: 'wide', cell: (row) => <SwitchState {...row} /> },
+          {
+            label: 'Automation',
+            cell: ({ automation }) => (automation ? <a href="/automations">{automation}</a> : '–'),
+          },
+          isOperator && {
+            label: 'Actions',
+            class: 'row-actions',
+            cell: (row) => (
+              <>
+                {button(row, 'on')}
+                {button(row, 'off')}
+                {row.overrideUntilMs !== undefined && button(row, 'auto')}
+              </>
+            ),
+          },
+        ]}
+      />
+      {asked && <SwitchDialog {...asked} route={route} onDone={outputs.reload} onClose={() => setAsked(undefined)} />}
+    </Card>
+  );
+}
+
+function SwitchDialog({
+  row,
+  state,
+  route,
+  onDone,
+  onClose,
+}: Asked & { route: string; onDone: () => void; onClose: () => void }) {
+  const [duration, setDuration] = useState(row.automation && state !== 'auto' ? '1h' : '');
+  const submit = async (): Promise<void> => {
+    const forMs = duration.trim() ? durationMsOf('Duration', duration) : undefined;
+    const body: SwitchRequest = { state, output: row.switch.slice(row.switch.indexOf(':') + 1), forMs };
+    const { problem } = await gateway<SwitchView>(`${route}/switch`, { body });
+    onDone();
+    if (problem !== undefined) throw new Error(`${problem}.`);
+  };
+  const then = row.automation ? `the automation ${row.automation} takes over` : 'it is switched off';
+  return (
+    <FormDialog
+      title={`${LABELS[state]} ${row.switch}?`}
+      submitLabel={LABELS[state]}
+      onSubmit={submit}
+      onClose={onClose}
+    >
+      {state === 'auto' ? (
+        <p>Then {then}.</p>
+      ) : (
+        <TextField
+          label="Duration"
+          placeholder="no limit"
+          hint={`Such as 30m. Then ${then}.`}
+          value={duration}
+          onInput={setDuration}
+        />
+      )}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,35 @@
+import type { FastifyInstance } from 'fastify';
+import type { z } from 'zod';
+import { LatticeError } from '../../core/errors/index.ts';
+import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import type { AutomationService } from '../automations/index.ts';
+import type { GatewayConfig } from '../config.ts';
+import { adminAccess } from './admin-access.ts';
+import { router } from './router.ts';
+
+export function automationRoutes(
+  app: FastifyInstance,
+  config: GatewayConfig,
+  automations: AutomationService | undefined,
+): void {
+  const { required, assertAdmin } = adminAccess(config);
+  const route = router(app, { assertAdmin, invalid });
+  const service = (site = config.site): AutomationService => {
+    if (site === config.site) return required(automations, 'agreement');
+    throw new LatticeError('USAGE', `This gateway switches the devices of the site ${config.site}.`);
+  };
+  route(AUTOMATIONS.view, () => service().view());
+  route(AUTOMATIONS.history, ({ query }) => service().history(query));
+  route(AUTOMATIONS.add, ({ body, user }) => service().add(body, user));
+  route(AUTOMATIONS.remove, ({ params, user }) => service().remove(params.name, user));
+  route(AUTOMATIONS.pause, ({ params, user }) => service().setPaused(params.name, true, user));
+  route(AUTOMATIONS.resume, ({ params, user }) => service().setPaused(params.name, false, user));
+  route(AUTOMATIONS.test, ({ params, body }) => service().test(params.name, body.values, body.run));
+  route(AUTOMATIONS.outputs, ({ params }) => service(params.site).outputs(params.device));
+  route(AUTOMATIONS.switch, ({ params, body, user }) => service(params.site).switch(params.device, body, user));
+}
+
+function invalid({ issues }: z.ZodError): LatticeError {
+  const faults = issues.map(({ path, message }) => `${String(path[0] ?? 'request')}: ${message}`);
+  return new LatticeError('AUTOMATION_INVALID', `${faults.join('; ')}.`);
+}
