@@ -117,10 +117,12 @@ test('marks and removes simulated devices, but not a real one with such a name',
   await settled(async () => expect(await names()).toEqual([['sim-001'], ...simulated.map((name) => [name, true])]));
   expect((await command('device', 'remove', '--simulated')).code).toBe(4);
   await settled(async () => {
-    const { stdout } = await command('device', 'remove', '--simulated', '--yes', '--json');
+    const { stdout } = await command('device', 'remove', '--simulated', '--delete-history', '--yes', '--json');
     expect(JSON.parse(stdout).devices).toEqual(simulated);
   });
   await settled(async () => expect(await names()).toEqual([['sim-001']]));
+  const { stdout } = await command('data', 'export', '--device', '*-001');
+  expect(new Set(stdout.match(/[\w-]+-001/g))).toEqual(new Set(['sim-001']));
   expect((await command(...sim)).code).toBe(0);
 });
 

@@ -89,11 +89,14 @@ Examples:
   $ lattice device remove --simulated`,
   )
     .option('--simulated', 'instead of a name: all devices that `lattice sim` left behind', false)
+    .option('--delete-history', 'with --simulated: also delete their readings', false)
     .addOption(yesOption())
     .action(
       run(async (options, name) => {
         if (options.simulated === (name !== undefined))
           throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
+        if (options.deleteHistory && !options.simulated)
+          throw new LatticeError('USAGE', '--delete-history needs --simulated; see `lattice data delete`.');
         if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options, audited);
         return (await import('./accounts.ts')).deviceRemove(name, options, audited);
       }),
