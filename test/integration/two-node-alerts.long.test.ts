@@ -1,11 +1,14 @@
 import type { MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { queryStore } from '../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { connect, json, kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
+import { TasmotaPlug } from '../support/tasmota-plug.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 
+const FAN = ['automation', 'add', 'fan', '--when', 'humidity > 30', '--device', 'greenhouse', '--switch', 'plug-fan'];
 const soon = <T>(check: () => T | Promise<T>): Promise<T> => eventually(async () => check(), 90_000, 250);
 
 /* The steps share the nodes, and run in order. */
@@ -14,6 +17,8 @@ describe('two nodes whose leader dies', () => {
   let [leader, survivor] = [] as unknown as [TestMesh, TestMesh];
   let [webhook, monitor] = [] as unknown as [WebhookReceiver, WebhookReceiver];
   let freezer: MqttClient;
+  let devices: MqttClient;
+  let plug: TasmotaPlug;
   let temperature = -20;
   let reporting: NodeJS.Timeout;
 
@@ -52,8 +57,19 @@ describe('two nodes whose leader dies', () => {
 
   afterAll(async () => {
     clearInterval(reporting);
-    await freezer?.endAsync(true);
+    await Promise.all([freezer?.endAsync(true), devices?.endAsync(true)]);
     await Promise.all([...nodes.map((node) => node.destroy()), webhook?.stop(), monitor?.stop()]);
+  });
+
+  it('switch a plug on a reading', async () => {
+    devices = await connect(survivor, survivor.endpoints, { reconnectPeriod: 250 });
+    plug = await TasmotaPlug.attach(devices, 'plug-fan');
+    await soon(() => cli(leader, ...FAN));
+    await soon(async () => {
+      await devices.publishAsync('mesh/v1/home/greenhouse/state', '{"humidity":35}');
+      expect(plug.toggles).toEqual(['ON']);
+    });
+    await soon(async () => expect(await get(survivor, 'gateway-2', '/automations')).toContain('"state":"on"'));
   });
 
   it('notify a thawing freezer, and keep up the heartbeat', async () => {
@@ -65,6 +81,15 @@ describe('two nodes whose leader dies', () => {
     await soon(() => expect(monitor.requests.length).toBeGreaterThan(calls));
   });
 
+  it('hand the plug to the survivor, which can switch it without a quorum', async () => {
+    await soon(async () => expect(await get(survivor, 'gateway-2', '/automations')).toContain('"actor":"gateway-2"'));
+    expect(plug.toggles).toEqual(['ON']);
+    await devices.publishAsync('mesh/v1/home/greenhouse/state', '{"humidity":20}');
+    await soon(() => expect(plug.toggles).toEqual(['ON', 'OFF']));
+    await devices.publishAsync('mesh/v1/home/greenhouse/state', '{"humidity":35}');
+    await soon(() => expect(plug.toggles).toEqual(['ON', 'OFF', 'ON']));
+  });
+
   it('send the recovery and have one history when the leader is back', async () => {
     await leader.up();
     await soon(async () => expect(await get(leader, 'gateway-1', '/alerts/history?rule=thaw')).toContain('firing'));
@@ -73,5 +98,24 @@ describe('two nodes whose leader dies', () => {
     const history = (): Promise<string> => get(survivor, 'gateway-2', '/alerts/history');
     await soon(async () => expect(await history()).toMatch(/resolved.*firing/));
     expect(await history()).not.toContain('The site was down');
+  });
+
+  it('switch the plug off when its sensor is dead, and not on again for an hour of backfill', async () => {
+    expect(plug.toggles).toEqual(['ON', 'OFF', 'ON']);
+    await soon(() => cli(leader, ...FAN, '--stale', '5s', '--replace'));
+    await soon(() => expect(plug.toggles.at(-1)).toBe('OFF'));
+    const nowS = Date.now() / 1_000;
+    const pack = Array.from({ length: 61 }, (_, minute) => ({
+      n: 'humidity',
+      v: 41,
+      t: nowS - 3_600 + 60 * minute,
+    }));
+    await devices.publishAsync('mesh/v1/home/greenhouse/backfill', JSON.stringify(pack), { qos: 1 });
+    await soon(async () => {
+      const [series] = await queryStore(survivor.endpoints, 'SELECT humidity FROM reading WHERE humidity = 41');
+      expect(series?.values).toHaveLength(pack.length);
+    });
+    expect(await cli(leader, 'automation', 'list')).toMatch(/fan +plug-fan:relay +off +off +no fresh reading/);
+    expect(plug.toggles).toEqual(['ON', 'OFF', 'ON', 'OFF']);
   });
 });
