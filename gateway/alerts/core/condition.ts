@@ -22,6 +22,7 @@ const PHRASES = ['silent', 'node down', 'readings dropped', 'store unreachable']
 const DISK_PERCENT = 90;
 
 const FORMULA_LIKE = /\b(?:and|or|not|any)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
+const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
 const WRAPPED = /^"([^"]*)" == "needs a newer Lattice"$/;
 
 /** Parses a rule's condition, written or stored. Throws ALERT_RULE_INVALID, with a caret under the fault. */
@@ -34,6 +35,8 @@ export function parseCondition(given: string): Condition {
     try {
       return parseThreshold(text);
     } catch (error) {
+      if (WITH_UNIT.test(text) && FORMULA_LIKE.test(text))
+        throw new LatticeError('ALERT_RULE_INVALID', 'Write a number without a unit; a temperature is in °C.');
       throw FORMULA_LIKE.test(text) ? error : simpleError;
     }
   }

@@ -1,6 +1,6 @@
 /*
- * Damps an alert that fires again soon after its recovery. Its next recovery is held back until it has lasted three times the
- * longest swing so far. A breach within that time is flapping, which is reported once, as is the state in which it settles.
+ * Damps an alert that fires again soon after its recovery. That firing says that the alert is flapping, and the next notification
+ * has the state in which it settles, by lasting three times the longest swing so far.
  * A firing is never held back.
  */
 

@@ -60,7 +60,7 @@ export interface Transition {
   isSilenced: boolean;
   /** True if sent because a silence ended while the alert was firing. The history already has that firing. */
   isReminder: boolean;
-  /** For an alert that is firing already: it began to flap at this time, or has breached steadily since then. */
+  /** The alert began to flap at this time, or has breached steadily since then. */
   flapping?: { isOver: boolean; sinceMs: number };
 }
 
@@ -211,6 +211,8 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
     const group = isMuted ? undefined : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
     const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, device));
     const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
+    // Swings that are not much longer than `forMs` are damped by that already.
+    if (alert.flap && alert.flap.holdMs > 2 * forMsOf(rule, device)) firing.flap = { ...alert.flap, state: 'reported' };
     alerts.set(device, firing);
     if (group === undefined) fresh.push([device, firing]);
   }
@@ -251,7 +253,11 @@ function noteFlapping(alerts: Map<string, Alert>, nowMs: number): Transition[] {
 
 function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
   if (members.length < groupMin(rule))
-    return members.map((one) => transition('firing', one[1].firedAtMs ?? nowMs, [one]));
+    return members.map((one) => {
+      const { firedAtMs = nowMs, flap } = one[1];
+      const flapping = flap?.state === 'reported' && { flapping: { isOver: false, sinceMs: flap.atMs } };
+      return { ...transition('firing', firedAtMs, [one]), ...flapping };
+    });
   // Negates the id of a muted group, so that muted and notified devices that fire in the same step get separate groups.
   const group = members[0]?.[1].isMuted ? -nowMs : nowMs;
   for (const [device, alert] of members) alerts.set(device, { ...alert, group });

@@ -108,7 +108,8 @@ function singleText(
   field: Field | undefined,
 ): string {
   const { end, detail, value, sinceMs } = alert;
-  if (end?.isGone && state === 'resolved') return `${name} ${end.detail ?? 'was removed'}`;
+  if (end?.isGone && state === 'resolved')
+    return `${name}${field && end.detail ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
   const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
   switch (condition.kind) {
     case 'threshold':

@@ -201,7 +201,7 @@ describe('a selection', () => {
       'resolved a-1',
       'firing a-1',
     ]);
-    expect(site.summaries[2]).toBe('resolved: a-1 (House) is no longer watched');
+    expect(site.summaries[2]).toBe('resolved: a-1 (House): Temperature is no longer watched');
   });
 
   it('keeps the alerts of the devices that an edit leaves covered', async () => {
@@ -209,7 +209,7 @@ describe('a selection', () => {
     for (const device of ['a', 'b']) await report({ temperature: 0 }, S, device);
     await edit({ exclude: ['b'] });
     await site.pass(5 * S);
-    expect(site.summaries.slice(2)).toEqual(['resolved: b is no longer watched']);
+    expect(site.summaries.slice(2)).toEqual(['resolved: b: Temperature is no longer watched']);
   });
 
   it('covers a renamed device, and keeps the other alerts', async () => {
@@ -232,16 +232,16 @@ describe('flapping', () => {
   ])('every %i s for %i readings is reported once, and then the final state', async (gapS, readings) => {
     await site.add({ when: FROST });
     for (let at = 0; at < readings; at++) await report({ temperature: at % 2 === 0 ? 3 : 1 }, gapS * S);
-    expect(site.states).toEqual(['firing', 'resolved', 'firing', 'firing']);
+    expect(site.states).toEqual(['firing', 'resolved', 'firing']);
     expect((await site.service.view()).active).toMatchObject([{ isFlapping: true }]);
     await site.pass(3 * gapS * S + 10 * S);
-    expect(site.sent.map(({ isFlapping }) => isFlapping ?? false)).toEqual([false, false, false, true, false]);
-    expect(site.summaries[4]).toMatch(
+    expect(site.sent.map(({ isFlapping }) => isFlapping ?? false)).toEqual([false, false, true, false]);
+    expect(site.summaries[3]).toMatch(
       readings === 9 ? /^resolved/ : /^firing.* is 1 °C.*stopped flapping and is still firing$/,
     );
   });
 
-  it('does not delay the recovery from a steady breach', async () => {
+  it('reports a breach that lasts, and does not delay its recovery', async () => {
     await site.add({ when: FROST });
     for (const [temperature, forS] of [
       [1, 2],
@@ -250,7 +250,8 @@ describe('flapping', () => {
       [3, 2],
     ] as const)
       await report({ temperature }, forS * S);
-    expect(site.states).toEqual(['firing', 'resolved', 'firing', 'resolved']);
+    expect(site.states).toEqual(['firing', 'resolved', 'firing', 'firing', 'resolved']);
+    expect(site.summaries[3]).toContain('is still firing');
   });
 });
 

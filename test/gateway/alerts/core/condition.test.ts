@@ -45,6 +45,11 @@ describe('parseCondition', () => {
     expect(() => parseCondition(text)).toThrow(problem);
   });
 
+  it.each(['any temperature < -2 °C', 'any temperature < 35F', 'any humidity > 85% and door == open'])(
+    'names the unit as the fault in %s',
+    (text) => expect(() => parseCondition(text)).toThrow('without a unit'),
+  );
+
   it('parses or refuses any text, and stores a form that means the same (seed alerts)', () => {
     const random = seededRandom('alerts');
     const parts = [
