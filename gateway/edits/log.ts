@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { type Erasure, matchesPattern } from '../../core/history/index.ts';
+import { ALL_TIME, type Erasure, matchesPattern } from '../../core/history/index.ts';
 import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
 
 /*
@@ -30,6 +30,8 @@ export interface Move extends Common {
   to: string;
   /** Set if `from` is a replaced device, whose later readings stay under its name. */
   untilMs?: number;
+  /** When the moved history starts. */
+  firstMs: number;
   /** The devices, by their own names, whose messages get another name from `atMs` on. */
   names: [own: string, name: string][];
   by: string;
@@ -43,6 +45,8 @@ export interface EditStatus {
   passes: number;
   /** Whether a move's label, settings and rules have followed. */
   isFollowed?: boolean;
+  /** The stores, by index, in which a move has begun. */
+  startedIn?: number[];
   progress?: string;
   waitingFor: string[];
 }
@@ -91,6 +95,30 @@ export class EditLog {
     return this.unfinished.find(isSource);
   }
 
+  /** The unfinished move that takes a name's history away, unless a later one has given the name to another device. */
+  moving(device: string): Move | undefined {
+    const last = this.unfinished.findLast((edit) => edit.kind !== 'delete' && [edit.from, edit.to].includes(device));
+    return last?.kind !== 'delete' && last?.from === device ? last : undefined;
+  }
+
+  /** The time from which a name's points in a store belong to a later move, so that the edit must leave them alone. */
+  limitMsOf(edit: Edit, device: string, store: number): number {
+    const limits = this.edits.map((move) => {
+      if (move.kind === 'delete' || move.id <= edit.id || move.to !== device) return ALL_TIME.toMs;
+      if (this.statusOf(move.id).startedIn?.includes(store)) return Math.min(move.firstMs, move.atMs);
+      return move.atMs;
+    });
+    return Math.min(ALL_TIME.toMs, ...limits);
+  }
+
+  /** Resolves once a new leader would know it too. */
+  async markStarted(id: string, stores: readonly number[]): Promise<void> {
+    const { startedIn = [] } = this.statusOf(id);
+    if (stores.every((store) => startedIn.includes(store))) return;
+    this.setStatus(id, { startedIn: [...new Set([...startedIn, ...stores])] });
+    await this.#durable();
+  }
+
   statusOf(id: string): EditStatus {
     return this.#get<EditStatus>(STATUS + id) ?? { state: 'running', passes: 0, waitingFor: [] };
   }
@@ -117,9 +145,13 @@ export class EditLog {
     const number = Math.max(edit.atMs, Number.parseInt(this.edits.at(-1)?.id ?? '0', 10) + 1);
     const id = `${String(number).padStart(14, '0')}-${gateway}`;
     this.#set(EDIT + id, { ...edit, id });
+    await this.#durable();
+    return id;
+  }
+
+  async #durable(): Promise<void> {
     await this.#shared?.flushed(TIMEOUT_MS.disk);
     await this.#shared?.replicated(TIMEOUT_MS.peers).catch(() => {});
-    return id;
   }
 
   #get<T>(leaf: string): T | undefined {

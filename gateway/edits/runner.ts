@@ -6,6 +6,7 @@ import { type EditedStore, limitOf } from './stores.ts';
 
 /** How long a connected gateway may take to report, before the edit starts without it. One of 0.2.0 never reports. */
 const REPORT_WAIT_MS = 10_000;
+const CATCH_UP_MS = 60_000;
 const PROGRESS_MS = 1_000;
 /** A store that failed is tried again after ten times the attempt's duration, and at least this long. */
 const RETRY_MS = 3_000;
@@ -82,6 +83,8 @@ export class EditRunner {
         waitingFor.push(`${name}: it is offline or not yet upgraded`);
     }
     const isFinal = isFirst && !hasHints && waitingFor.length === 0 && stores.every(([at]) => !blocked.has(at));
+    const ready = stores.map(([at]) => at).filter((at) => !blocked.has(at));
+    if (edit.kind !== 'delete') await log.markStarted(id, ready);
     let hasApplied = false;
     for (const [at, store] of stores) {
       const covers = isFinal ? 'all' : gateways.map(({ lacking }) => lacking?.includes(at) === false).join();
@@ -96,7 +99,7 @@ export class EditRunner {
         log.setStatus(id, { state: 'running', progress: `${store.client.name}: ${text}` });
       };
       try {
-        await store.apply(edit, { site, signal, onProgress });
+        await store.apply(edit, { site, signal, onProgress, limitMsOf: (device) => log.limitMsOf(edit, device, at) });
         attempts.stores.set(at, { covers });
         hasApplied = true;
       } catch (error) {
@@ -110,7 +113,9 @@ export class EditRunner {
     const isDone = isFinal && waitingFor.length === 0;
     if (!isDone && waitingFor.length === 0) waitingFor.push(isFirst ? 'writes between the stores' : 'an earlier edit');
     // A store that is reachable catches up within moments, so the edit does not count as stuck yet.
-    const isBusy = isEarly && waitingFor.every((text) => /catching up$|^writes|earlier edit/.test(text));
+    const isBusy =
+      (isEarly && waitingFor.every((text) => /^writes|earlier edit/.test(text))) ||
+      (clock.monotonicMs() - attempts.firstMs < CATCH_UP_MS && waitingFor.some((text) => text.endsWith('catching up')));
     const passes = log.statusOf(id).passes + Number(hasApplied);
     log.setStatus(id, { state: isDone ? 'done' : isBusy ? 'running' : 'waiting', passes, waitingFor, progress: '' });
     if (isDone) this.#attempts.delete(id);

@@ -1,6 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { hasCondition, matchesPattern, timeRangeOf } from '../../core/history/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
+import { ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
 import { nearNames } from '../admin/index.ts';
 import type { Deletion, EditLog, Move } from './log.ts';
@@ -57,7 +58,9 @@ export class SiteEdits {
       );
     const atMs = Math.floor(nowMs());
     const range = timeRangeOf(request, timeZone, atMs);
-    if (request.to === undefined) range.toMs = Math.max(range.fromMs, atMs) + 1;
+    // A deletion may be applied again days later, and must not take the readings that have arrived by then.
+    if (request.to === undefined || range.fromMs <= atMs)
+      range.toMs = Math.min(range.toMs, Math.max(range.fromMs, atMs) + 1);
     const summary = `delete ${given.map(([name, each]) => `${name} ${each}`).join(', ')}`.slice(0, 200);
     const deletion: Omit<Deletion, 'id'> = {
       kind: 'delete',
@@ -156,29 +159,34 @@ export class SiteEdits {
   }
 
   async #start(
-    given: Omit<Move, 'id' | 'atMs' | 'by'>,
+    given: Omit<Move, 'id' | 'atMs' | 'firstMs' | 'by'>,
     dryRun: boolean,
     notes: string[],
     who: Requester,
   ): Promise<MoveResponse> {
     const { config, log, nowMs, start } = this.#options;
-    const earlier = log.removing(given.to);
-    if (earlier !== undefined) {
-      const waitingFor = log.statusOf(earlier.id).waitingFor.join('; ');
-      throw new LatticeError(
-        'REFUSED_FOR_SAFETY',
-        `"${earlier.summary}" must finish first, or it would take the moved history too. ${waitingFor}`,
-      );
-    }
-    const move = { ...given, atMs: Math.floor(nowMs()), by: who.user };
+    const firstMs = dryRun ? 0 : await this.#firstMsOf(given.from);
+    const move = { ...given, firstMs, atMs: Math.floor(nowMs()), by: who.user };
     const add = (): Promise<string> => log.add({ ...move, atMs: Math.floor(nowMs()) }, config.id);
     return { id: dryRun ? undefined : await who.audit(() => start(move, add)), notes, device: move.to };
   }
 
+  /** The time of a device's first reading, or of an earlier rollup whose readings have expired. */
+  async #firstMsOf(device: string): Promise<number> {
+    const { config, store, nowMs } = this.#options;
+    const where = ofDevice(config.site, device);
+    let firstMs = (await endMsOf(store, where, 'ASC')) ?? Math.floor(nowMs());
+    for (const level of await levelsIn(store, new AbortController().signal)) {
+      const startMs = (await endMsOf(store, where, 'ASC', level)) ?? firstMs;
+      if (startMs + ROLLUP_BUCKET_MS[level] <= firstMs) firstMs = startMs;
+    }
+    return firstMs;
+  }
+
   /** A repeated request follows the move that is already in progress. */
   #unfinished(from: string, to: string): MoveResponse | undefined {
-    const edit = this.#options.log.removing(from);
-    return edit?.kind !== 'delete' && edit?.to === to ? { id: edit.id, notes: [], device: to } : undefined;
+    const edit = this.#options.log.moving(from);
+    return edit?.to === to ? { id: edit.id, notes: [], device: to } : undefined;
   }
 
   /** The devices that are live or have history. Throws ACCOUNT_NOT_FOUND unless the required ones exist. */
@@ -186,9 +194,9 @@ export class SiteEdits {
     const { config, store, names, liveDevices, log } = this.#options;
     const devices = [...new Set([...liveDevices(), ...(await devicesIn(store, config.site))])];
     for (const name of required) {
-      const [own, moving] = [names.ownName(name), log.removing(name)];
+      const [own, moving] = [names.ownName(name), log.moving(name)];
       const isRegistered = roleOf(own) === 'device' && (names.nameOf(own) ?? own) === name;
-      if (moving !== undefined && moving.kind !== 'delete')
+      if (moving !== undefined && moving.untilMs === undefined)
         throw new LatticeError('ACCOUNT_NOT_FOUND', `${name} is being moved to ${moving.to}.`);
       if (!devices.includes(name) && !isRegistered)
         throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${name}.${nearNames(name, devices)}`);

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { isWholeReading, matchesPattern } from '../../core/history/index.ts';
+import { ALL_TIME, isWholeReading, matchesPattern } from '../../core/history/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { hasPolicies, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from '../outputs/index.ts';
@@ -7,7 +7,7 @@ import type { Deletion, Edit } from './log.ts';
 import { type MoveOptions, moveHistory } from './move-history.ts';
 import { devicesIn, ofDevice, sourceOf } from './queries.ts';
 
-type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'>;
+type Work = Pick<MoveOptions, 'site' | 'signal' | 'onProgress'> & { limitMsOf: (device: string) => number };
 
 /** Why an engine cannot apply an edit; undefined if it can. */
 export function limitOf(config: StoreConfig, edit: Omit<Deletion, 'id'> | { kind: 'rename' | 'merge' }) {
@@ -48,15 +48,22 @@ export class EditedStore {
   async apply(edit: Edit, work: Work): Promise<void> {
     const { client } = this;
     await client.ensureDatabase();
-    if (edit.kind !== 'delete')
-      return moveHistory(edit, { ...work, store: client, target: this.#isOwner(edit.to) ? client : this.#group });
-    const { site, signal, onProgress } = work;
+    const { site, signal, onProgress, limitMsOf } = work;
+    if (edit.kind !== 'delete') {
+      const untilMs = Math.min(edit.untilMs ?? ALL_TIME.toMs, limitMsOf(edit.from));
+      return moveHistory(
+        { ...edit, untilMs },
+        { ...work, store: client, target: this.#isOwner(edit.to) ? client : this.#group },
+      );
+    }
     const { devices: patterns, ...erasure } = edit;
     const devices = (await devicesIn(client, site)).filter((name) => patterns.some((one) => matchesPattern(one, name)));
     for (const [at, device] of devices.entries()) {
-      if (this.config.driver !== 'embedded') await this.#deleteInInflux(edit, device, work);
+      const toMs = Math.min(edit.toMs, limitMsOf(device));
+      if (toMs <= edit.fromMs) continue;
+      if (this.config.driver !== 'embedded') await this.#deleteInInflux({ ...edit, toMs }, device, work);
       for (let startMs: number | undefined; this.config.driver === 'embedded'; ) {
-        startMs = (await client.erase({ ...erasure, site, device, startMs }, signal)).nextMs;
+        startMs = (await client.erase({ ...erasure, toMs, site, device, startMs }, signal)).nextMs;
         const reached = startMs === undefined ? '' : `, at ${new Date(startMs).toISOString().slice(0, 10)}`;
         onProgress(`device ${at + 1} of ${devices.length}${reached}`);
         if (startMs === undefined) break;

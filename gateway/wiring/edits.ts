@@ -196,7 +196,7 @@ export class EditParts {
       [...changes].map(([metric, change]) => [deviceKey(site, move.to), metric, change]),
     );
     const added = add();
-    if (successor === move.from && this.#options.fleet.edits.removing(move.from)?.kind === move.kind)
+    if (successor === move.from && this.#options.fleet.edits.moving(move.from)?.to === move.to)
       this.#state.copyDevice(site, move.from, move.to);
     this.#moveLive(move);
     return added;

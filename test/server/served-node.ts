@@ -9,7 +9,7 @@ export interface Login {
   password: string;
 }
 
-export async function json(node: TestMesh, line: string): Promise<Login> {
+export async function json<T = Login>(node: TestMesh, line: string): Promise<T> {
   const { code, stdout, stderr } = await lattice(...line.split(' '), '--json', '--data', node.dataDir);
   expect(code, stderr).toBe(0);
   return JSON.parse(stdout);

@@ -35,6 +35,8 @@ interface History {
   newest: number;
   /** Identifies the latest reading that reused a sequence number, so that a retry of it is recognized as a duplicate. */
   last: string | undefined;
+  /** The latest numbered readings of a device that the dedup index does not track, oldest first. */
+  recent?: Set<string>;
 }
 const HISTORY = new Column<DeviceRow, History>(DeviceRow);
 
@@ -95,6 +97,19 @@ export class Classifier {
     const before = history.last;
     history.last = `${name}/${seq}/${fingerprintOf(reading)}`;
     return history.last === before ? 'duplicate' : 'renumbered';
+  }
+
+  /** Recognizes a retry among a device's latest readings, from memory alone. */
+  isRecentRetry(batch: ReadingBatch, index: number): boolean {
+    if (batch.boot[index] === NONE || batch.seq[index] === NONE) return false;
+    const reading = Object.assign(this.#reading, { batch, index });
+    const key = `${batch.strings[batch.boot[index] as number]}/${batch.seq[index]}/${fingerprintOf(reading)}`;
+    const history = historyOf(batch, index);
+    history.recent ??= new Set();
+    if (history.recent.has(key)) return true;
+    if (history.recent.add(key).size > STAMPS_MAX)
+      history.recent.delete(history.recent.values().next().value as string);
+    return false;
   }
 
   /** Clears the shards' duplicate-detection state. Call it before their messages may be read from the feed again. */

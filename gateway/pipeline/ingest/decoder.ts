@@ -409,9 +409,10 @@ export class Decoder {
     // The dedup index is partitioned by the device's own shard, so a reading that came through another shard is not tracked in
     // it.
     // Nor is a renamed device, whose earlier sequence numbers are under another name.
-    if (batch.shard[index] !== row.shard || (this.#planNames && this.#options.names?.isRenamed(row.device)))
-      markPlain(batch, index);
-    const verdict = this.#classifier.classify(batch, index, mayBeReplay);
+    const isRenamed = Boolean(this.#planNames) && this.#options.names?.isRenamed(row.device) === true;
+    if (batch.shard[index] !== row.shard || isRenamed) markPlain(batch, index);
+    const isRetry = isRenamed && this.#classifier.isRecentRetry(batch, index);
+    const verdict = isRetry ? 'duplicate' : this.#classifier.classify(batch, index, mayBeReplay);
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
     eras[index] = era;

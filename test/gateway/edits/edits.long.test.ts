@@ -9,6 +9,7 @@ import { storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type Edit, EditLog, EditRunner, editedStores } from '../../../gateway/edits/index.ts';
 import { GroupClient } from '../../../gateway/outputs/group-client.ts';
+import { repair, repairPairs } from '../../../gateway/outputs/index.ts';
 import { startGroup } from '../../store/group/stores.ts';
 import { PASSWORD, USERNAME } from '../../store/servers.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
@@ -82,12 +83,17 @@ describe('three stores with two replicas', () => {
       timeNs: -3_600_000_000_000n,
     };
     await all.writeFenced({ scope: 'test', token: 1 }, [hour], { policy: '1h' });
-    const common = { atMs: 1_000, summary: '' };
+    const common = { atMs: 1e12, summary: '' };
     const ids = [
       await log.add({ ...common, kind: 'delete', devices: ['*'], value: -127, fromMs: 0, toMs: 1e12 }, 'g1'),
     ];
     for (const from of olds)
-      ids.push(await log.add({ ...common, kind: 'merge', from, to: `${from}2`, names: [], by: '' }, 'g1'));
+      ids.push(await log.add({ ...common, kind: 'merge', from, to: `${from}2`, firstMs: 0, names: [], by: '' }, 'g1'));
+    // The successor's history comes under a name whose deletion is unfinished.
+    await all.write([point('e', 1, 1), point('e', 6, 2), point('f', 5, 3), point('f', 7, 4)]);
+    ids.push(await log.add({ ...common, kind: 'delete', devices: ['e'], fromMs: 300_000, toMs: 1e6 }, 'g1'));
+    const successor = { from: 'f', to: 'e', firstMs: 300_000, names: [], by: '' };
+    ids.push(await log.add({ ...common, kind: 'merge', ...successor }, 'g1'));
     const report = (gateway: string, ...lacking: number[]) =>
       log.setReport(gateway, Object.fromEntries(ids.map((id) => [id, lacking])));
     const { signal } = new AbortController();
@@ -107,11 +113,20 @@ describe('three stores with two replicas', () => {
     report('g3');
     await runner.round(signal);
     expect(log.unfinished).toEqual([]);
+    // The offline store got the successor's history from its group before it applied the deletion. Repair copies it again.
+    const { pairs, sides } = repairPairs(store, [], { clock: systemClock });
+    for (const { from, to, isWanted } of pairs) {
+      const isOfE = (device: string, name: string) => device === 'e' && isWanted!(device, name);
+      await repair(from, to, { clock: systemClock, signal, span: [0, 1e6], isWanted: isOfE });
+    }
+    await Promise.all(sides.map((side) => side.close()));
     const counts = await Promise.all(
       stores.map(({ client }) => client.query('SELECT count(seq), min(t) FROM reading GROUP BY device')),
     );
     const replicas = counts.flat().map(({ tags, values }) => `${tags?.['device']} ${values[0]?.slice(1)}`);
-    expect(replicas.sort()).toEqual(['a2 4500,20', 'b2 8,20', 'c2 8,20', 'd2 8,20'].flatMap((one) => [one, one]));
+    expect(replicas.sort()).toEqual(
+      ['a2 4500,20', 'b2 8,20', 'c2 8,20', 'd2 8,20', 'e 3,1'].flatMap((one) => [one, one]),
+    );
     expect(await all.query('SELECT t_count FROM "1h".reading GROUP BY device')).toMatchObject([
       { tags: { device: 'a2' }, values: [[-3_600_000, 2]] },
     ]);
@@ -145,6 +160,7 @@ describe('a node', () => {
     ) ?? [];
   const listed = async () => (await api('/devices')).map(({ device }: { device: string }) => device).sort();
   let seq = 0;
+  let last: [topic: string, payload: string];
   async function publish(own: string, name: string, ...values: number[]): Promise<void> {
     const before = (await stored(name)).length;
     for (const temperature of values) {
@@ -154,7 +170,8 @@ describe('a node', () => {
         own === 'plug'
           ? { AM2301: { Temperature: temperature }, TempUnit: 'C' }
           : { temperature, humidity: 50, ...numbered };
-      await client.publishAsync(topic, JSON.stringify(reading), { qos: 1 });
+      last = [topic, JSON.stringify(reading)];
+      await client.publishAsync(...last, { qos: 1 });
     }
     await expect.poll(() => stored(name), POLL).toHaveLength(before + values.length);
   }
@@ -213,6 +230,9 @@ describe('a node', () => {
         [30, 31],
       ]);
     await publish('fridge', 'cold', 6, 7, 8);
+    // A retry of the last reading.
+    await client.publishAsync(...last, { qos: 1 });
+    await expect.poll(async () => (await api('/status')).account.duplicates, POLL).toBe(1);
     await publish('plug', 'spare', 32, 33);
     expect([await stored('cold'), await stored('fridge'), await stored('plug')]).toEqual([[4, 5, 7, 8, 9], [], []]);
     expect(await listed()).toEqual(['cold', 'spare']);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { DeviceNames, type Move } from '../../../gateway/edits/index.ts';
 
 const move = (atMs: number, from: string, to: string, ...names: Move['names']): Move => {
-  return { id: String(atMs), kind: 'rename', summary: '', by: '', atMs, from, to, names };
+  return { id: String(atMs), kind: 'rename', summary: '', by: '', firstMs: 0, atMs, from, to, names };
 };
 
 it('follows a swap of two names, also for a message that is read late', () => {
