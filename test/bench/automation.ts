@@ -1,17 +1,29 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import mqtt, { type MqttClient } from 'mqtt';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { TasmotaPlug } from '../support/tasmota-plug.ts';
+import { median } from './figures.ts';
+import { FLAG, readOptions, TEXT, wholeNumber } from './program.ts';
+import { figureOf, tellFigures } from './tell.ts';
 
-/* Measures the time from a sensor's publish to the plug's command, while 20 other devices keep the fetch pause running. */
+const HELP = `npm run bench:automation [-- OPTIONS]
 
-const { values } = parseArgs({
-  options: { nodes: { type: 'string', default: '1' }, wear: { type: 'string', default: 'normal' } },
-});
+Measures the time from a sensor's publish to a simulated Tasmota plug's command on \`lattice serve\`, while 20 other devices report.
+With several nodes, each sensor and its plug connect to different ones. There is no peer. Exit code 1 when the goal is missed.
+
+  --nodes N     default: 1
+  --low-wear    run the nodes with wear: low
+  --quick       8 commands for each QoS instead of 20
+  --json        ends in one line of figures
+  --help        this text`;
+
+const options = readOptions(HELP, { nodes: TEXT, 'low-wear': FLAG, quick: FLAG });
+const nodeCount = wholeNumber('nodes', options.nodes, 1);
+const wear = options['low-wear'] ? 'low' : 'normal';
+const GOAL_MS = 1_000;
 const SENSORS = 4;
-const ROUNDS = 10;
+const ROUNDS = options.quick ? 4 : 10;
 const nodes: TestMesh[] = [];
 const clients: MqttClient[] = [];
 let noise: NodeJS.Timeout | undefined;
@@ -30,9 +42,9 @@ async function connect(index: number): Promise<MqttClient> {
 }
 
 try {
-  for (let index = 0; index < Number(values.nodes); index++) {
+  for (let index = 0; index < nodeCount; index++) {
     const node = Object.assign(await TestMesh.prepare(), { command: 'serve' });
-    node.configure({ broker: { wear: values.wear }, gateway: { buffer: { wear: values.wear } } });
+    node.configure({ broker: { wear }, gateway: { buffer: { wear } } });
     await node.up(...(index === 0 ? [] : ['--join', JSON.parse(await cli('token', 'create')).token]));
     nodes.push(node);
   }
@@ -67,10 +79,11 @@ try {
       }
     }),
   );
-  for (const [qos, all] of times.entries()) {
-    all.sort((a, b) => a - b);
-    console.log(`QoS ${qos}: median ${all[all.length >> 1]} ms, maximum ${all.at(-1)} ms, of ${all.length}`);
-  }
+  const figures = times.flatMap((all, qos) => [
+    figureOf(`QoS ${qos}: median`, median(all), 'ms'),
+    figureOf(`QoS ${qos}: maximum`, Math.max(...all), 'ms', `under ${GOAL_MS}`, Math.max(...all) < GOAL_MS),
+  ]);
+  tellFigures('automation', figures, options.json, { nodes: nodeCount, wear });
 } finally {
   clearInterval(noise);
   await Promise.all(clients.map((client) => client.endAsync(true)));

@@ -59,7 +59,7 @@ Systems
   node-red   Mosquitto, Node-RED and InfluxDB; the first run installs Node-RED into .artifacts/
   tls        serve, with the devices on TLS
   tasmota    serve, with Tasmota's topics and payloads
-  metrics    serve, with a calibration and a valid range for each of up to 1,000 devices
+  metrics    serve, with a calibration and a valid range for up to 1,000 devices, and 100 formulas
 
   --quick         shorter runs, of serve and lean only
   --case LOAD     only this load; repeatable
