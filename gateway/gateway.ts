@@ -406,6 +406,7 @@ class Gateway {
       store: this.#config.store,
       timeZone: decodeOptionsOf(this.#config).timeZone,
       device: (name) => this.#fleet.device(site, name, registry.get(site, name)),
+      calibrations: (name, metric) => this.#fleet.state?.settings.calibrations(`${site}/${name}`, metric) ?? [],
       clock: this.#site.meshClock,
     });
     deviceRoutes(

@@ -1,3 +1,4 @@
+import type { MetricSetting } from '../protocol/index.ts';
 import { Counter, type CounterOptions, type Sample, type Usage } from './counter.ts';
 import type { Periods } from './periods.ts';
 import type { TimeRange } from './selection.ts';
@@ -17,6 +18,14 @@ export interface Aggregate extends TimeRange {
   gauge?: Pick<Summary, 'min' | 'max' | 'sum' | 'count'>;
   consumption?: number;
   notes: Set<string>;
+}
+
+/** A metric's scale, offset and formula from a time on. */
+export type Calibration = MetricSetting & { fromMs: number };
+
+export interface ConsumptionOptions extends Pick<CounterOptions, 'dayStartMs'> {
+  /** Oldest first. */
+  calibrations?: readonly Calibration[] | undefined;
 }
 
 type Pages = AsyncIterable<Summary[]>;
@@ -49,14 +58,17 @@ export async function* counterAggregates(
   pages: Pages,
   periods: Periods,
   range: TimeRange,
-  options: CounterOptions = {},
+  { dayStartMs, calibrations = [] }: ConsumptionOptions = {},
 ): AsyncGenerator<Aggregate> {
+  const scale = calibrations.at(-1)?.scale ?? 1;
   let open: (Aggregate & { consumption: number }) | undefined;
   let untilMs = Number.NEGATIVE_INFINITY;
-  for await (const usages of usagesOf(pages, options)) {
+  for await (const usages of usagesOf(pages, calibrations, { dayStartMs, scale })) {
     for (const { fromMs, toMs, amount, event } of usages) {
       untilMs = toMs;
       if (toMs < range.fromMs || (toMs === fromMs && amount === 0)) continue;
+      // Like a stored value, a past period keeps the scale of its time.
+      const factor = Math.abs((calibrationAt(calibrations, toMs)?.scale ?? 1) / scale);
       const endMs = Math.min(Math.max(toMs, fromMs + 1), range.toMs);
       for (let atMs = Math.max(fromMs, range.fromMs); atMs < endMs; atMs = open.toMs) {
         if (open === undefined || atMs >= open.toMs) {
@@ -65,7 +77,8 @@ export async function* counterAggregates(
           open = { ...period, consumption: 0, notes: new Set(atMs > period.fromMs ? ['partial'] : []) };
         }
         const share = toMs === fromMs ? 1 : (Math.min(toMs, open.toMs) - atMs) / (toMs - fromMs);
-        open.consumption += amount * share;
+        open.consumption += amount * share * factor;
+        if (factor !== 1 && amount > 0) open.notes.add('old-scale');
         if (event !== undefined) open.notes.add(event);
         if (share < 1 && amount > 0 && toMs - fromMs > (open.toMs - open.fromMs) / 4) open.notes.add('estimated');
       }
@@ -76,11 +89,30 @@ export async function* counterAggregates(
   if (open !== undefined) yield open;
 }
 
-async function* usagesOf(pages: Pages, options: CounterOptions): AsyncGenerator<Usage[]> {
+const calibrationAt = (all: readonly Calibration[], timeMs: number): Calibration | undefined =>
+  all.findLast(({ fromMs }) => fromMs <= timeMs);
+
+/** Counts the meter's own register at the present scale, so that a change of calibration is not taken for consumption. */
+async function* usagesOf(pages: Pages, all: readonly Calibration[], options: CounterOptions): AsyncGenerator<Usage[]> {
   const usages: Usage[] = [];
-  const counter = new Counter((usage) => usages.push(usage), options);
+  const start = (): Counter => new Counter((usage) => usages.push(usage), options);
+  let [counter, lastMs] = [start(), Number.NEGATIVE_INFINITY];
   for await (const page of pages) {
-    for (const summary of page) for (const sample of samplesOf(summary)) counter.add(sample);
+    for (const summary of page) {
+      const calibration = calibrationAt(all, summary.timeMs);
+      // A rollup that spans a change mixes both calibrations.
+      if (summary.widthMs > 0 && calibration !== calibrationAt(all, summary.timeMs + summary.widthMs - 1)) continue;
+      const { scale = 1, offset = 0, formula } = calibration ?? {};
+      if ((calibrationAt(all, lastMs)?.formula ?? formula) !== formula) {
+        counter.end();
+        counter = start();
+        usages.push({ fromMs: lastMs, toMs: summary.timeMs, amount: 0, event: 'jump' });
+      }
+      for (const { timeMs, value } of samplesOf(summary)) {
+        counter.add({ timeMs, value: (value - offset) * ((options.scale ?? 1) / scale) });
+        lastMs = timeMs;
+      }
+    }
     yield usages.splice(0);
   }
   counter.end();

@@ -20,9 +20,8 @@ export interface Usage {
 export interface CounterOptions {
   /** For a counter that restarts every day: the start of the day that contains a time. */
   dayStartMs?: ((timeMs: number) => number) | undefined;
-  /** The calibration that was applied to the meter's register. */
+  /** The factor by which the readings exceed the meter's register. */
   scale?: number | undefined;
-  offset?: number | undefined;
 }
 
 /** Readings are held back until this many follow, so that the first ones can be judged too. */
@@ -52,9 +51,8 @@ export class Counter {
   }
 
   /** Readings must come in the order of their timestamps. */
-  add({ timeMs, value }: Sample): void {
-    const { scale = 1, offset = 0 } = this.#options;
-    this.#ahead.push({ timeMs, value: (value - offset) * Math.sign(scale) });
+  add(sample: Sample): void {
+    this.#ahead.push(sample);
     if (this.#ahead.length > LOOKAHEAD) this.#step();
   }
 

@@ -1,7 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
-import { isRawField, metricOf, rolesOf } from '../protocol/index.ts';
-import { type Aggregate, counterAggregates, gaugeAggregates } from './aggregate.ts';
-import type { CounterOptions } from './counter.ts';
+import { deviceId, isRawField, metricOf, rolesOf } from '../protocol/index.ts';
+import { type Aggregate, type Calibration, counterAggregates, gaugeAggregates } from './aggregate.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { type Periods, periodsOf } from './periods.ts';
 import { ALL_TIME, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
@@ -15,7 +14,7 @@ export interface ExportRequest extends Selection {
   onlyCounters?: boolean | undefined;
 }
 
-interface MetricFacts extends Omit<CounterOptions, 'dayStartMs'> {
+interface MetricFacts {
   unit?: string | undefined;
   /** Undefined if the site does not know the metric, as after an import. */
   isCounter?: boolean | undefined;
@@ -27,9 +26,10 @@ export interface ExportSite {
   nowMs: number;
   /** What the site knows about a metric besides its name. */
   describe(device: string, metric: string): MetricFacts;
+  calibrations?(device: string, metric: string): Calibration[];
 }
 
-interface Column extends Omit<CounterOptions, 'dayStartMs'> {
+interface Column {
   field: string;
   metric: string;
   unit: string;
@@ -48,8 +48,12 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   const periods = request.every === undefined ? undefined : periodsOf(request.every, timeZone);
   const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
   const stored = (await source.devices()).sort();
-  const devices = stored.filter((device) => isSelected(request.device, device));
-  const warnings = unmatched('device', request.device, devices, stored);
+  // A device may be named as in its topic, such as `Cold room`.
+  const wanted = request.device?.map((name) =>
+    !stored.includes(name) && stored.includes(deviceId(name)) ? deviceId(name) : name,
+  );
+  const devices = stored.filter((device) => isSelected(wanted, device));
+  const warnings = unmatched('device', wanted, devices, stored);
   yield { type: 'start', timeZone, everyMs: periods?.widthMs, devices: devices.length };
   const [found, known] = [new Set<string>(), new Set<string>()];
   for (const [done, device] of devices.entries()) {
@@ -116,12 +120,12 @@ function columnsOf(request: ExportRequest, site: ExportSite, device: string, fie
     const isCounter = request.counter ?? facts.isCounter ?? rolesOf({ [name]: 0 })[name] === 'counter';
     if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && !isCounter)) return [];
     // A metric that has both numbers and text keeps them apart, under the name of the text's field.
-    return [{ ...facts, field, metric: fields.has(name) ? field : name, unit, isCounter }];
+    return [{ field, metric: fields.has(name) ? field : name, unit, isCounter }];
   });
 }
 
 async function* aggregated(
-  { source, timeZone }: ExportSite,
+  { source, timeZone, calibrations }: ExportSite,
   device: string,
   column: Column,
   periods: Periods,
@@ -134,7 +138,8 @@ async function* aggregated(
     const days = /today|daily/i.test(field) ? periodsOf('1d', timeZone) : undefined;
     const around = { ...series, fromMs: await counterStartMs(source, series), toMs: ALL_TIME.toMs };
     const dayStartMs = days && ((timeMs: number): number => days.at(timeMs).fromMs);
-    aggregates = counterAggregates(summariesOf(source, around), periods, range, { ...column, dayStartMs });
+    const options = { dayStartMs, calibrations: calibrations?.(device, field) };
+    aggregates = counterAggregates(summariesOf(source, around), periods, range, options);
   } else aggregates = gaugeAggregates(summariesOf(source, series, periods.stepMs), periods, range);
   const rows: ExportRow[] = [];
   for await (const { fromMs, gauge, consumption, notes } of aggregates) {

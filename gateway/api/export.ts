@@ -31,6 +31,7 @@ export interface ExportApi {
   timeZone: string;
   store: StoreConfig;
   device: (name: string) => DeviceEntry | undefined;
+  calibrations: NonNullable<ExportSite['calibrations']>;
   clock: Clock;
 }
 
@@ -55,7 +56,7 @@ async function* linesOf(request: ExportRequest, api: ExportApi): AsyncGenerator<
 }
 
 async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
-  const { site, timeZone, store, clock } = api;
+  const { site, timeZone, store, calibrations, clock } = api;
   const urls = new Set([store.url, ...(store.group?.members ?? []).map(({ url }) => url)]);
   const timeoutMs = Math.max(store.timeoutMs, QUERY_TIMEOUT_MS);
   const readers = [...urls].map((url) => createReader({ ...store, url, timeoutMs }, { clock }));
@@ -77,15 +78,12 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
     const { metrics, units, roles, settings } = api.device(device) ?? {};
     const own = <T>(all: Record<string, T> = {}): T | undefined =>
       Object.hasOwn(all, metric) ? all[metric] : undefined;
-    const {
-      scale,
-      offset,
-      counter = own(metrics) === undefined ? undefined : own(roles) === 'counter',
-    } = own(settings) ?? {};
-    return { scale, offset, unit: own(units), isCounter: counter };
+    const { counter = own(metrics) === undefined ? undefined : own(roles) === 'counter' } = own(settings) ?? {};
+    return { unit: own(units), isCounter: counter };
   };
   try {
-    for await (const event of exportEvents(request, { timeZone, describe, source, nowMs: clock.wallMs() })) {
+    const nowMs = clock.wallMs();
+    for await (const event of exportEvents(request, { timeZone, describe, calibrations, source, nowMs })) {
       if (event.type === 'end') event.warnings.push(...readers.flatMap(({ warnings = [] }) => [...warnings]));
       yield event;
     }

@@ -93,6 +93,26 @@ export class MetricSettings {
     return this.#read(key, Number.POSITIVE_INFINITY);
   }
 
+  /** A metric's settings from each change of its scale, offset or formula on, oldest first. */
+  calibrations(key: string, metric: string): (MetricSetting & { fromMs: number })[] {
+    const { state } = this.#options.shared;
+    return (['scale', 'offset', 'formula'] as const)
+      .flatMap((option) => versionsOf(state.leaf(placeOf(key, metric, option))?.value).map(([ms]) => ms))
+      .sort((one, other) => one - other)
+      .map((fromMs) => ({ ...this.#read(key, fromMs)?.settings.get(metric), fromMs }));
+  }
+
+  /** Copies the past scales and offsets to a device that takes over the readings, whose consumption depends on them. */
+  copyCalibrations(from: string, to: string): void {
+    const { shared } = this.#options;
+    for (const { leaf, value } of [...(shared.state.doc(METRIC_COLLECTION, from)?.leaves() ?? [])]) {
+      if (!/^=(?:scale|offset)\./.test(leaf)) continue;
+      const [place, versions] = [{ collection: METRIC_COLLECTION, key: to, leaf }, versionsOf(value)];
+      const earlier = versionsOf(shared.state.leaf(place)?.value).filter(([ms]) => ms < (versions[0]?.[0] ?? 0));
+      shared.write(place, [...earlier, ...versions].slice(-VERSIONS_MAX));
+    }
+  }
+
   /**
    * Makes the changes, which apply from one time. Resolves once they are durable and that time has passed, with whether the
    * reachable gateways had them by then. Throws STATE_FULL, STATE_BEHIND.
@@ -149,6 +169,8 @@ export class MetricSettings {
   #forgetCleared(): void {
     const { shared, nowMs } = this.#options;
     for (const doc of shared.state.docs(METRIC_COLLECTION)) {
+      // A device that still exists needs its past calibrations for its consumption.
+      if ([...(shared.state.doc('device', doc.key)?.leaves() ?? [])].length > 0) continue;
       for (const { leaf, value } of [...doc.leaves()]) {
         const last = versionsOf(value).at(-1);
         if (last?.[1] === null && last[0] < nowMs() - CLEARED_AGE_MS_MAX)
@@ -161,7 +183,7 @@ export class MetricSettings {
   #write([key, metric, change]: DeviceChange, sinceMs: number): boolean {
     const { shared } = this.#options;
     const written = METRIC_OPTIONS.filter((option) => {
-      const place = { collection: METRIC_COLLECTION, key, leaf: `=${option}.${metric}` };
+      const place = placeOf(key, metric, option);
       const value = change[option];
       const earlier = versionsOf(shared.state.leaf(place)?.value);
       if (value === undefined || value === (earlier.at(-1)?.[1] ?? null)) return false;
@@ -199,6 +221,10 @@ export class MetricSettings {
     }
     return { fromMs, untilMs, settings, sinceMs };
   }
+}
+
+function placeOf(key: string, metric: string, option: MetricOption): { collection: string; key: string; leaf: string } {
+  return { collection: METRIC_COLLECTION, key, leaf: `=${option}.${metric}` };
 }
 
 function versionsOf(value: unknown): Version[] {

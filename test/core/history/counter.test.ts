@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { counterAggregates, type Summary } from '../../../core/history/aggregate.ts';
-import type { CounterOptions } from '../../../core/history/counter.ts';
+import { type ConsumptionOptions, counterAggregates, type Summary } from '../../../core/history/aggregate.ts';
 import { ALL_TIME, type TimeRange } from '../../../core/history/index.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
 import { seededRandom } from '../../../core/random/index.ts';
@@ -11,7 +10,7 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const START_MS = Date.parse('2026-03-02T00:00Z');
 type Reading = [timeMs: number, value: number];
-type Options = CounterOptions & { every?: string; zone?: string; range?: TimeRange };
+type Options = ConsumptionOptions & { every?: string; zone?: string; range?: TimeRange };
 
 async function aggregates(summaries: Summary[], { every = '1d', zone = 'UTC', range = ALL_TIME, ...rest }: Options) {
   async function* pages(): AsyncGenerator<Summary[]> {
@@ -35,8 +34,14 @@ const hourly = (values: number[]): Reading[] => values.map((value, at) => [START
 const amounts = async (readings: Reading[], options: Options = {}, widthMs = 0): Promise<number[]> =>
   (await aggregates(summariesOf(readings, widthMs), options)).map(({ consumption }) => consumption);
 
+/** Settings from an hour on, and others from a later one. */
+function since(hour: number, setting: object, laterHour?: number, later?: object): ConsumptionOptions {
+  const first = { ...setting, fromMs: START_MS + hour * HOUR_MS };
+  return { calibrations: laterHour ? [first, { ...later, fromMs: START_MS + laterHour * HOUR_MS }] : [first] };
+}
+
 describe("a counter's consumption", () => {
-  it.each<[string, number[], number[], CounterOptions?]>([
+  it.each<[string, number[], number[], ConsumptionOptions?]>([
     ['a reset', [100, 102, 1, 3], [2, 1, 2]],
     ['a reset to 0', [100, 102, 0, 0, 2], [2, 0, 0, 2]],
     ['a reset that passes the old total', [1, 2, 3, 0, 1, 2, 3, 4], [1, 1, 0, 1, 1, 1, 1]],
@@ -47,7 +52,16 @@ describe("a counter's consumption", () => {
     ['a rollover to exactly 0', [65_532, 65_534, 0, 2], [2, 2, 2]],
     ['a decimal register', [99_998.1, 99_999.6, 1.1, 2.6], [1.5, 1.5, 1.5]],
     ['16 bits in hundredths', [654.8, 655.2, 0.24], [0.4, 0.4]],
-    ['a calibrated register', [17_379, 17_383, 1_003], [4, 4], { scale: 0.25, offset: 1_000 }],
+    ['a calibrated register', [17_379, 17_383, 1_003], [4, 4], since(0, { scale: 0.25, offset: 1_000 })],
+    ['a new offset', [5_000, 5_001, 5_052, 5_053], [1, 1, 1], since(1.5, { offset: 50 })],
+    ['a new negative offset', [5_000, 5_001, 5_000.5, 5_001.5], [1, 1, 1], since(1.5, { offset: -1.5 })],
+    ['an offset that zeroes the meter', [5_000, 5_001, 2, 3], [1, 1, 1], since(1.5, { offset: -5_000 })],
+    ['a new scale', [1_000, 1_010, 510, 515], [10, 5, 5], since(1.5, { scale: 0.5 })],
+    ['a gain correction', [1_000, 1_010, 1_040.4, 1_050.6], [10, 10.2, 10.2], since(1.5, { scale: 1.02 })],
+    ['a cleared scale', [500, 505, 1_020, 1_030], [5, 10, 10], since(0, { scale: 0.5 }, 1.5, {})],
+    ['a total that is sent negative', [-100, -101, 102, 103], [1, 1, 1], since(1.5, { scale: -1 })],
+    ['an outage of a meter with an offset', [900, 901, 50, 50, 954], [1, 1, 1, 1], since(1.5, { offset: 50 })],
+    ['a new formula', [100, 101, 140, 142], [1, 0, 2], since(0, { formula: 'a' }, 1.5, { formula: 'a + b' })],
     ['jitter', [100, 101, 100.9, 101, 102], [1, 0, 0, 1]],
     ['jitter while idle', [100, 99.9, 100, 99.9, 100], [0, 0, 0, 0]],
     ['an outage', [81_210, 81_212, 0, 0, 0, 81_250, 81_252], [2, 9.5, 9.5, 9.5, 9.5, 2]],
@@ -70,6 +84,16 @@ describe("a counter's consumption", () => {
     ['irrigation after idling', [0, 0, 500, 500, 1_000], [0, 500, 0, 500]],
   ])('is right across %s', async (_, values, expected, options) => {
     expect(await amounts(hourly(values), { ...options, every: '1h' })).toEqual(expected);
+  });
+
+  it('is right across a calibration within a rollup, and marks the periods of an earlier scale', async () => {
+    const readings = Array.from({ length: 72 * 4 + 1 }, (_, at): Reading => {
+      const register = 10_000 + at;
+      return [START_MS + (at * HOUR_MS) / 4, at < 4 * 24.5 ? register : register * 2 + 30];
+    });
+    const days = await aggregates(summariesOf(readings, HOUR_MS), since(24.5, { scale: 2, offset: 30 }));
+    // The step over the skipped rollup has the new scale, and starts a quarter of an hour before midnight.
+    expect(days.map(({ consumption, notes }) => [consumption, ...notes])).toEqual([[97, 'old-scale'], [192], [192]]);
   });
 
   it('spreads a gap evenly, and marks periods that are estimated or partial', async () => {

@@ -51,6 +51,33 @@ test('applies a setting although the clock has gone back since, and a later one 
   expect(at(settings, time.nowMs)).toEqual({ offset: 2, max: 9 });
 });
 
+test("lists a metric's past calibrations, also under the device's new name", async () => {
+  const time = { nowMs: NOW_MS };
+  const settings = settingsOf(await gateway('a', await folder()), time);
+  for (const change of [{ offset: 5 }, { label: 'Meter' }, { offset: null }, { scale: 2 }]) {
+    await settings.change([['home/d', 'energy', change]]);
+    time.nowMs += DAY_MS;
+  }
+  settings.copyCalibrations('home/d', 'home/e');
+  for (const key of ['home/d', 'home/e'])
+    expect(settings.calibrations(key, 'energy').map(({ fromMs, scale, offset }) => [fromMs, scale, offset])).toEqual([
+      [NOW_MS + 1_000, undefined, 5],
+      [NOW_MS + 2 * DAY_MS + 1_000, undefined, undefined],
+      [NOW_MS + 3 * DAY_MS + 1_000, 2, undefined],
+    ]);
+});
+
+test('forgets long-cleared settings only of devices that are gone', async () => {
+  const [shared, time] = [await gateway('a', await folder()), { nowMs: NOW_MS }];
+  const settings = settingsOf(shared, time);
+  shared.write({ collection: 'device', key: 'home/d', leaf: 'availability' }, 'online');
+  for (const offset of [5, null]) await settings.change(['d', 'gone'].map((name) => [`home/${name}`, 'e', { offset }]));
+  await settings.change([['home/other', 'e', { min: 0 }]]);
+  time.nowMs += 31 * DAY_MS;
+  await settings.removeDevice('home', 'other');
+  expect(['d', 'gone'].map((name) => settings.calibrations(`home/${name}`, 'e').length)).toEqual([2, 0]);
+});
+
 test("moves settings with a device, keeps the target's own, and clears a removed device's", async () => {
   const time = { nowMs: NOW_MS };
   const settings = settingsOf(await gateway('a', await folder()), time);
