@@ -22,8 +22,9 @@ const within = (value: number, min: number, max: number): number => (value >= mi
 const saturationHPa = (cel: number): number =>
   MAGNUS.hPa * Math.exp((MAGNUS.b * within(cel, -80, 100)) / (MAGNUS.cel + cel));
 
-/** A humidity of 0 comes from a failed sensor. */
-const vapourHPa = (cel: number, percent: number): number => (saturationHPa(cel) * within(percent, 1e-9, 100)) / 100;
+/** A humidity of 0 comes from a failed sensor. In saturated air, a sensor or its calibration may give a little over 100. */
+const vapourHPa = (cel: number, percent: number): number =>
+  (saturationHPa(cel) * Math.min(100, within(percent, 1e-9, 110))) / 100;
 
 function dewPointCel(cel: number, percent: number): number {
   const gamma = Math.log(vapourHPa(cel, percent) / MAGNUS.hPa);

@@ -71,9 +71,14 @@ describe('the built-in functions', () => {
     expect(errorOf('sea_level_pressure(1012.265, 105, 17.19)', 1024.84)).toBeLessThan(0.02);
   });
 
+  it('take a humidity a little over 100% for saturated air', () => {
+    expect(errorOf('dew_point(12, 102.5)', 12)).toBeLessThan(1e-9);
+    expect(run('vpd(12, 100.4)')).toBeCloseTo(0, 9);
+  });
+
   it.each([
     'dew_point(20, 0)',
-    'dew_point(20, 101)',
+    'dew_point(20, 111)',
     'dew_point(-127, 50)',
     'vpd(20, -1)',
     'absolute_humidity(293, 50)',
