@@ -28,6 +28,8 @@ export interface DiscoveredDevice {
   units?: Record<string, string> | undefined;
   labels?: Record<string, string> | undefined;
   settings?: Record<string, MetricSetting> | undefined;
+  /** Numeric metrics whose sensors are to be removed. Leaving one out would keep it. */
+  removed?: readonly string[] | undefined;
   /** Whether the device publishes `availability`. Announcing an unused topic would show the device as unavailable forever. */
   hasAvailability: boolean;
   /** The name in the device's own topics, if it was renamed. */
@@ -52,7 +54,7 @@ export function discoveryMessages(
     return names.map((name) => {
       const { p: platform, ...sensor } = component(idOf(name), name, input);
       return {
-        topic: `homeassistant/${platform}/${id}/${componentId(name)}/config`,
+        topic: sensorTopic(site, device, name, platform),
         payload: { ...common, ...sensor, ...deviceAvailability },
       };
     });
@@ -61,7 +63,13 @@ export function discoveryMessages(
     componentId(name),
     { ...component(idOf(name), name, input), ...availability(input, name) },
   ]);
+  for (const name of input.removed ?? []) components.push([componentId(name), { p: 'sensor' }]);
   return [{ topic: `homeassistant/device/${id}/config`, payload: { ...common, cmps: Object.fromEntries(components) } }];
+}
+
+/** The topic of one sensor in the `openhab` form. */
+function sensorTopic(site: string, device: string, name: string, platform = 'sensor'): string {
+  return `homeassistant/${platform}/${objectId(site, device)}/${componentId(name)}/config`;
 }
 
 /** Where gateways publish the latest values of a device. It lies outside `mesh/v1`, so they are not stored again. */
@@ -69,10 +77,11 @@ export function entityStateTopic(site: string, device: string): string {
   return `homeassistant/lattice/${objectId(site, device)}/state`;
 }
 
-/** An example discovery topic for the device, to test whether anyone subscribes to its discovery messages. */
-export function discoveryTopicLike(site: string, device: string, form: DiscoveryForm): string {
-  const id = objectId(site, device);
-  return form === 'openhab' ? `homeassistant/sensor/${id}/value/config` : `homeassistant/device/${id}/config`;
+/** The discovery topic of a numeric metric. The default serves to test whether anyone subscribes to the device's discovery. */
+export function discoveryTopicLike(site: string, device: string, form: DiscoveryForm, metric = 'value'): string {
+  return form === 'openhab'
+    ? sensorTopic(site, device, metric)
+    : `homeassistant/device/${objectId(site, device)}/config`;
 }
 
 /** Filters that match a device's discovery topics in either form, and its latest values. */

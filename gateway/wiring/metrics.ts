@@ -36,12 +36,13 @@ export function createFormulas(
   options: Omit<FormulaTasksOptions, 'state' | 'forget'>,
   metrics: SiteMetrics,
   fleet: FleetParts,
-  { registry }: Readings,
+  { registry, discovery }: Readings,
 ): { formulas: SiteFormulas; tasks: FormulaTasks } {
   const { site, clock } = options;
   const state = fleet.state as FleetState;
   const forget = (device: string, metric: string): void => {
-    registry.find(site, device)?.forgetMetric(metric);
+    const live = registry.find(site, device);
+    if (live !== undefined) discovery.forgetMetric(live, metric);
     state.forgetMetric(site, device, metric);
   };
   const tasks = new FormulaTasks({ ...options, state, forget });

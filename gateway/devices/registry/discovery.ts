@@ -42,6 +42,8 @@ export class Discovery {
   /** Devices whose announcement is deferred until its topic has a subscriber. Each round rechecks some of them. */
   readonly #deferred = new DeviceQueue('deferred');
   readonly #removed: LiveDevice[] = [];
+  /** Metrics whose sensors the next announcement removes. */
+  readonly #forgotten = new WeakMap<LiveDevice, string[]>();
   readonly #states: EntityStates;
   readonly #timer: OnDemandTimer;
 
@@ -60,6 +62,13 @@ export class Discovery {
     if (!isAnnounced(device) || this.#deferred.has(device)) return;
     (this.#isWanted(device) ? this.#pending : this.#deferred).add(device);
     this.#timer.arm();
+  }
+
+  /** Removes a numeric metric and its sensor. */
+  forgetMetric(device: LiveDevice, metric: string): void {
+    device.forgetMetric(metric);
+    this.#forgotten.set(device, [...(this.#forgotten.get(device) ?? []), metric]);
+    this.noteDescribed(device);
   }
 
   noteToggle(device: LiveDevice): void {
@@ -110,14 +119,23 @@ export class Discovery {
   }
 
   async #announce(device: LiveDevice): Promise<void> {
-    const { publish, shared } = this.#options;
+    const { publish, shared, form } = this.#options;
+    const { row } = device;
+    const forgotten = this.#forgotten.get(device);
     // A device without a metric has nothing to show yet.
-    if (device.row.isDeleted || Object.keys(device.samples()).length === 0) return;
-    const known = shared?.get(device.row.site, device.row.device);
+    if (row.isDeleted || (forgotten ?? Object.keys(device.samples())).length === 0) return;
+    const known = shared?.get(row.site, row.device);
     if (known !== undefined) device.restore(known);
-    await Promise.all(
-      this.#messages(device, known).map(({ topic, payload }) => publish(topic, JSON.stringify(payload), true)),
-    );
+    const removed = forgotten?.filter((metric) => !Object.hasOwn(device.samples(), metric)) ?? [];
+    const cleared = form === 'openhab' ? removed : [];
+    await Promise.all([
+      ...this.#messages(device, known, removed).map(({ topic, payload }) =>
+        publish(topic, JSON.stringify(payload), true),
+      ),
+      ...cleared.map((metric) => publish(discoveryTopicLike(row.site, row.device, form, metric), '', true)),
+    ]);
+    // Home Assistant expects a further message without the removed sensors.
+    if (forgotten === this.#forgotten.get(device) && this.#forgotten.delete(device)) this.noteDescribed(device);
     this.#states.schedule(device, true);
   }
 
@@ -128,7 +146,7 @@ export class Discovery {
     await publish(entityStateTopic(device.row.site, device.row.device), '', true);
   }
 
-  #messages(device: LiveDevice, known?: DeviceEntry): ReturnType<typeof discoveryMessages> {
+  #messages(device: LiveDevice, known?: DeviceEntry, removed?: string[]): ReturnType<typeof discoveryMessages> {
     const { softwareVersion, form } = this.#options;
     return discoveryMessages(
       {
@@ -139,6 +157,7 @@ export class Discovery {
         units: known?.units,
         labels: known?.labels,
         settings: known?.settings,
+        removed,
         ownName: this.#options.ownName?.(device.row.device),
         hasAvailability: device.availability !== undefined,
         softwareVersion,

@@ -5,7 +5,7 @@ import { liveRegistry } from './live-registry.ts';
 
 const STATE = 'homeassistant/lattice/lattice_home_d1/state';
 
-function setUp(isInUse?: (topic: string) => boolean) {
+function setUp(isInUse?: (topic: string) => boolean, form: 'home-assistant' | 'openhab' = 'home-assistant') {
   const clock = new VirtualClock();
   const published: { topic: string; payload: Record<string, unknown> }[] = [];
   const states: [values: unknown, retain: boolean][] = [];
@@ -19,12 +19,12 @@ function setUp(isInUse?: (topic: string) => boolean) {
     clock,
     registry,
     softwareVersion: '1.2.3',
-    form: 'home-assistant',
+    form,
     isInUse,
     publish: async (topic, payload, retain) => {
       if (failures-- > 0) throw new Error('not connected');
       if (topic === STATE) states.push([JSON.parse(payload), retain]);
-      else published.push({ topic, payload: JSON.parse(payload) });
+      else published.push({ topic, payload: payload && JSON.parse(payload) });
     },
   });
   stop = () => discovery.stop();
@@ -70,6 +70,26 @@ describe('Discovery', () => {
     note({ co2: 400 });
     await round();
     expect(published).toHaveLength(2);
+  });
+
+  it("removes a forgotten metric's sensor, also after a failed publish, and then leaves it out", async () => {
+    const { note, registry, discovery, published, round, failNext } = setUp();
+    note({ temperature: 20, dew: 9 });
+    await round();
+    discovery.forgetMetric(registry.find('home', 'd1')!, 'dew');
+    failNext(1);
+    for (let rounds = 0; rounds < 4; rounds++) await round();
+    const sensors = published.map(({ payload }) => (payload['cmps'] as Record<string, unknown>)['dew']);
+    expect(sensors).toEqual([expect.objectContaining({ name: 'dew' }), { p: 'sensor' }, undefined]);
+  });
+
+  it("clears the openHAB topic of a forgotten metric, even the device's last", async () => {
+    const { note, registry, discovery, published, round } = setUp(undefined, 'openhab');
+    note({ dew: 9 });
+    await round();
+    discovery.forgetMetric(registry.find('home', 'd1')!, 'dew');
+    await round();
+    expect(published.slice(1)).toEqual([{ topic: published[0]?.topic, payload: '' }]);
   });
 
   it('also announces metrics that arrive during an announcement', async () => {
