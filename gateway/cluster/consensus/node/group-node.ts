@@ -47,6 +47,8 @@ export class GroupNode extends EventEmitter<GroupEvents> implements Group {
 
   constructor(options: GroupNodeOptions, deps: GroupNodeDeps) {
     super();
+    // More than ten parts of a gateway follow the members, which Node.js would report as a leak.
+    this.setMaxListeners(32);
     this.#options = options;
     this.#deps = deps;
     this.#raftTransport = new RaftTransport({
