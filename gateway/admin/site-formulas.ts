@@ -1,7 +1,7 @@
 import { duration } from '../../core/command/output.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { type ExpressionNode, referenceText, type Value } from '../../core/expression/index.ts';
-import type { AddRequest, MetricChanged, MetricView } from '../../core/operations/metrics.ts';
+import type { AddRequest, MetricChanged, MetricView, SetRequest } from '../../core/operations/metrics.ts';
 import { decodeMessage, deviceKey, isMetricName, isProbe, meshTopic } from '../../core/protocol/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import {
@@ -74,16 +74,24 @@ export class SiteFormulas {
     if (formula === undefined)
       refuse(`${metric} of ${device} has no formula. \`lattice data delete\` deletes stored values.`);
     const isOwn = state.samples.find(formula.collision) !== undefined;
-    const reads = (other: Formula): boolean =>
-      other.inputs.some((input) => input.key === key && input.metric === metric);
-    const readers = [...state.formulas.all()].filter(
-      (other) => !isOwn && reads(other) && !state.formulas.cycleOf(other),
-    );
+    const readers = this.#readersOf(formula.output).filter((other) => !isOwn && !state.formulas.cycleOf(other));
     if (readers.length > 0)
       refuse(`First remove or change ${readers.map(({ output }) => nameOf(output)).join(', ')}, which read it.`);
     const changed = await metrics.change(device, metric, CLEAR_ALL, audit);
     forget(formula);
     return changed;
+  }
+
+  /** Warns of the totals that will step because an input's calibration has changed. */
+  withReaders(changed: MetricChanged, { scale, offset }: SetRequest): MetricChanged {
+    if (scale === undefined && offset === undefined) return changed;
+    const warnings = this.#readersOf({ key: deviceKey(this.#options.site, changed.device), metric: changed.metric })
+      .filter(
+        ({ output, setting }) =>
+          setting.counter ?? this.#options.device(deviceOf(output))?.roles?.[output.metric] === 'counter',
+      )
+      .map(({ output }) => `${nameOf(output)} reads this metric, so its consumption may include the step once.`);
+    return { ...changed, warnings: [...changed.warnings, ...warnings] };
   }
 
   /** Adds the reason why a formula gives no value, if it gives none. */
@@ -133,6 +141,11 @@ export class SiteFormulas {
       [...state.formulas.all()].length >= FORMULAS_MAX.site;
     if (isFull && !state.formulas.get(output))
       refuse(`The limits are ${FORMULAS_MAX.device} formulas per device and ${FORMULAS_MAX.site} per site.`);
+  }
+
+  #readersOf({ key, metric }: Pick<Input, 'key' | 'metric'>): Formula[] {
+    const all = [...this.#options.state.formulas.all()];
+    return all.filter(({ inputs }) => inputs.some((input) => input.key === key && input.metric === metric));
   }
 
   #seed(input: Input): void {

@@ -24,11 +24,12 @@ export function metricRoutes(
     return params.device;
   };
   route(METRIC_SETTINGS.list, ({ query }) => metrics.list(query.device).map((view) => formulas.explain(view)));
-  route(METRIC_SETTINGS.set, ({ params, body }, request) =>
-    metrics.set(deviceOf(params), body, (change) =>
+  route(METRIC_SETTINGS.set, async ({ params, body }, request) => {
+    const changed = await metrics.set(deviceOf(params), body, (change) =>
       auditedRequest(parts, request, { ...params, ...(body as Act['details']) }, change),
-    ),
-  );
+    );
+    return formulas.withReaders(changed, body);
+  });
   route(METRIC_SETTINGS.add, ({ params, body }, request) =>
     formulas.add(deviceOf(params), body, (change) => auditedRequest(parts, request, { ...params, ...body }, change)),
   );

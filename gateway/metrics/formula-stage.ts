@@ -141,6 +141,8 @@ function programOf(shape: Shape, period: Period | undefined, book: FormulaBook):
   const formulas = book.of(key, period);
   const names = shape.series.slice(0, shape.metricCount).map(({ name }) => name);
   const [slots, steps, kept] = [new Map<string, Slot>(), [] as Step[], [] as Slot[]];
+  // A virtual device reports only its formulas' results, so another name shows that a real device has taken its name.
+  const isReal = names.some((name) => !period?.sinceMs.has(name) && !book.get({ key, metric: name }));
   const slotOf = (metric: string): Slot => {
     const known = slots.get(metric);
     if (known !== undefined) return known;
@@ -149,7 +151,7 @@ function programOf(shape: Shape, period: Period | undefined, book: FormulaBook):
     const slot: Slot = { input: inputOf(key, metric), field, isPresent, value: undefined };
     slots.set(metric, slot);
     const formula = formulas.get(metric);
-    if (formula === undefined || formula.setting.virtual) return slot;
+    if (formula === undefined || (formula.setting.virtual && !(isPresent && isReal))) return slot;
     if (isPresent) kept.push({ input: formula.collision, field: NONE, isPresent, value: undefined });
     else {
       const own = formula.inputs.map((input) => (input.key === key ? slotOf(input.metric) : undefined));

@@ -49,7 +49,9 @@ export class FormulaTasks {
     const before = this.#published;
     this.#published = new Map();
     for (const [key, formulas] of state.formulas.latest) {
-      const virtual = [...formulas.values()].filter(({ setting }) => setting.virtual);
+      const virtual = [...formulas.values()].filter(
+        (each) => each.setting.virtual && !state.samples.find(each.collision),
+      );
       if (virtual.length === 0 || !key.startsWith(`${site}/`)) continue;
       this.#timer.arm();
       const device = key.slice(site.length + 1);

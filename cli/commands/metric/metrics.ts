@@ -9,6 +9,7 @@ import {
   type MetricView,
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
+import { deviceId } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';
 import { SETTABLE } from './settable.ts';
@@ -21,7 +22,9 @@ interface Options extends Record<string, unknown> {
 const HEADINGS = ['DEVICE', 'METRIC', 'VALUE', 'RAW', 'OUT OF RANGE', 'SINCE', 'SETTINGS'];
 
 export async function listMetrics(device: string | undefined, options: Options): Promise<number> {
-  const views = await callSite(options, METRIC_SETTINGS.list, { query: device === undefined ? {} : { device } });
+  const views = await callSite(options, METRIC_SETTINGS.list, {
+    query: device === undefined ? {} : { device: deviceId(device) },
+  });
   const text =
     views.length === 0 ? 'No metrics yet: they appear with the first reading.' : table(HEADINGS, views.map(rowOf));
   process.stdout.write(`${options.json ? JSON.stringify(views) : text}\n`);
@@ -39,15 +42,21 @@ export function clearMetric(device: string, metric: string, options: Options): P
 }
 
 async function change(device: string, body: SetRequest, options: Options): Promise<number> {
-  const { site } = loadEndpoints(resolve(options.data));
-  return printChanged(await callSite(options, METRIC_SETTINGS.set, { params: { site, device }, body }), options);
+  return printChanged(
+    await callSite(options, METRIC_SETTINGS.set, { params: paramsOf(device, options), body }),
+    options,
+  );
+}
+
+/** A device may be named as in its topic, such as `Cold room`. */
+function paramsOf(name: string, { data }: Options): { site: string; device: string } {
+  return { site: loadEndpoints(resolve(data)).site, device: deviceId(name) };
 }
 
 export async function addMetric(device: string, metric: string, options: Options): Promise<number> {
-  const { site } = loadEndpoints(resolve(options.data));
   const { formula, maxAge: maxAgeMs, unit, label } = options;
   const body = { metric, formula, maxAgeMs, unit, label } as AddRequest;
-  const added = await callSite(options, METRIC_SETTINGS.add, { params: { site, device }, body });
+  const added = await callSite(options, METRIC_SETTINGS.add, { params: paramsOf(device, options), body });
   const now = added.value === null ? `has no value now: ${added.problem}` : `is now ${valueText(added)}`;
   const when = added.settings.virtual
     ? `${device} is a virtual device: it reports whenever its inputs do.`
@@ -56,8 +65,10 @@ export async function addMetric(device: string, metric: string, options: Options
 }
 
 export async function removeMetric(device: string, metric: string, options: Options): Promise<number> {
-  const { site } = loadEndpoints(resolve(options.data));
-  const removed = await callSite(options, METRIC_SETTINGS.remove, { params: { site, device }, body: { metric } });
+  const removed = await callSite(options, METRIC_SETTINGS.remove, {
+    params: paramsOf(device, options),
+    body: { metric },
+  });
   return printChanged(removed, options, `Removed ${metric} of ${device}. Its stored values stay.`);
 }
 

@@ -64,7 +64,8 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
     add: async (name: string, metric: string, formula: string, more: Partial<AddRequest> = {}) =>
       formulas.add(name, METRIC_SETTINGS.add.body.parse({ metric, formula, ...more }), applied),
     remove: (name: string, metric: string) => formulas.remove(name, metric, applied),
-    set: (name: string, request: Parameters<SiteMetrics['set']>[1]) => metrics.set(name, request, applied),
+    set: async (name: string, request: Parameters<SiteMetrics['set']>[1]) =>
+      formulas.withReaders(await metrics.set(name, request, applied), request),
     view: (name: string, metric: string) => formulas.explain(metrics.view(name, metric)),
     /** Ingests a reading `afterMs` later, saves the samples as a gateway soon would, and returns the stored fields. */
     send(name: string, values: object, afterMs = 10_000, kind = 'state') {

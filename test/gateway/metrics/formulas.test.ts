@@ -233,6 +233,29 @@ test('a virtual device reports when an input does, and once when it loses one', 
   expect(await tick()).toEqual([{ total: 160, kw: 0.16 }]);
 });
 
+test("a real device that takes a virtual device's name stops the formulas whose names it reports", async () => {
+  const { add, send, tick, view } = await site();
+  await add('house', 'temperature', 'temperature@out');
+  await add('house', 'twice', 'temperature@out * 2');
+  expect(await tick()).toEqual([{ temperature: 5, twice: 10 }]);
+  expect(send('house', { temperature: 21, battery: 80 })).toEqual({ temperature: 21, battery: 80 });
+  send('out', { temperature: 6 });
+  expect(await tick()).toEqual([{ twice: 12 }]);
+  expect(view('house', 'temperature')).toMatchObject({ value: 21, problem: 'the device now reports this name itself' });
+});
+
+test("calibrating a total's input warns that the total will step", async () => {
+  const { add, send, set } = await site();
+  send('meter', { pulses: 100 });
+  await add('meter', 'litres', 'pulses / 2');
+  await add('meter', 'high', 'pulses > 2');
+  await set('meter', { metric: 'litres', counter: true });
+  expect((await set('meter', { metric: 'pulses', label: 'Pulses' })).warnings).toEqual([]);
+  expect((await set('meter', { metric: 'pulses', offset: 50 })).warnings).toEqual([
+    'litres@meter reads this metric, so its consumption may include the step once.',
+  ]);
+});
+
 test('a virtual device publishes a new formula only once it applies', async () => {
   const { add, tick, state } = await site();
   await add('house', 'a', 'temperature@out');
