@@ -13,6 +13,7 @@ export const metricSettingSchema = z
     unit: text.max(32, 'must be at most 32 characters'),
     label: text,
     counter: z.boolean().describe('Whether the metric is a running total. Default: from its device or name.'),
+    optional: z.boolean().describe('Alert rules do not report the metric as missing.'),
     formula: z.string(),
     maxAgeMs: z
       .int()

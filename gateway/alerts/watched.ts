@@ -1,14 +1,23 @@
 import { type DeviceEntry, liveValue } from '../devices/registry/index.ts';
 import { Column, type ReadingBatch, Shape } from '../series/index.ts';
-import { Cadence, type DeviceRules, keyOf, quantityOf, type RuleIndex, type Sample } from './core/index.ts';
+import { Cadence, type DeviceRules, keyOf, own, quantityOf, type RuleIndex, type Sample } from './core/index.ts';
 
 /** A user may change a field's unit, and a declared role reaches the live state late, so quantities are looked up again. */
 const RECHECK_MS = 10_000;
 const ABSENT = -1;
 const UNAVAILABLE = -2;
 
-/** For each of `fields`, its index in the shape, or ABSENT or UNAVAILABLE. */
-const PLANS = new Column<Shape, { fields: readonly Field[]; slots: number[] }>(Shape);
+const isClimate = (field: string): boolean => /^(?:temperature|humidity|co2)$/.test(quantityOf(field)?.name ?? '');
+
+interface Plan {
+  fields: readonly Field[];
+  /** For each of `fields`, its index in the shape, or ABSENT or UNAVAILABLE. */
+  slots: number[];
+  /** The message is of the kind that has all of a device's climate metrics. */
+  hasClimate: boolean;
+}
+
+const PLANS = new Column<Shape, Plan>(Shape);
 
 /** A device's field that rules read. */
 export class Field extends Cadence {
@@ -23,10 +32,15 @@ export class Field extends Cadence {
   high = Infinity;
   /** Text is often an event, such as a button's `action`, and is then null or absent most of the time. */
   isExpected = false;
+  /** It last came in a message of its own. */
+  isSentAlone = false;
+  /** Its value in the live state, if it was found there before any reading here had it. */
+  stored: number | undefined;
 
   constructor(device: string, name: string) {
     super();
     this.name = name;
+    this.isClimate = isClimate(name);
     this.key = keyOf({ device, metric: name });
     this.missingKey = keyOf({ device, metric: name, isMissing: true });
   }
@@ -76,6 +90,15 @@ export class Watched {
   setRules(index: RuleIndex, rules: DeviceRules): void {
     [this.index, this.rules] = [index, rules];
     this.assign([]);
+    // Expects the metrics from before a restart, a failover or a new rule.
+    const metrics = rules.thresholds.length === 0 ? {} : (this.#entryOf(this.device)?.metrics ?? {});
+    const names = Object.keys(metrics).filter((name) => typeof metrics[name] === 'number' && isClimate(name));
+    if (names.length > 0) this.assign(names);
+    for (const field of this.fields) {
+      if (field.value !== undefined || !names.includes(field.name)) continue;
+      field.stored ??= own(metrics, field.name) as number;
+      field.isExpected = true;
+    }
   }
 
   /** Applies a reading. Returns true if it cannot cause a breach, which spares most readings the evaluation. */
@@ -88,18 +111,19 @@ export class Watched {
     if (this.rules.thresholds.length === 0) return true;
     if (takenMs > this.#recheckMs) this.recheck();
     const known = PLANS.get(shape);
-    const { fields, slots } = known?.fields === this.fields ? known : this.#plan(shape);
+    const { fields, slots, hasClimate } = known?.fields === this.fields ? known : this.#plan(shape);
     let isQuiet = true;
     for (let at = 0; at < fields.length; at++) {
       const [field, slot] = [fields[at] as Field, slots[at] as number];
       if (slot < 0) {
         if (slot === UNAVAILABLE) field.isUnavailable = true;
-        else field.skip(afterMs);
+        else field.skip(afterMs, hasClimate && !field.isSentAlone);
         isQuiet &&= !field.isMissing;
         continue;
       }
       const value = shape.kinds[slot] === 'boolean' ? liveValue(batch, index, slot) : batch.value(index, slot);
       field.arrive(value, takenMs, isBundled);
+      field.isSentAlone = shape.metricCount === 1;
       field.isExpected = shape.kinds[slot] !== 'string';
       isQuiet &&= typeof value === 'number' && value > field.low && value < field.high;
     }
@@ -141,7 +165,7 @@ export class Watched {
     this.fields = fields;
   }
 
-  #plan(shape: Shape): { fields: readonly Field[]; slots: number[] } {
+  #plan(shape: Shape): Plan {
     const names = shape.series.slice(0, shape.metricCount).map(({ name }) => name);
     const { fields } = this;
     this.assign([...names, ...(shape.unavailable ?? [])]);
@@ -150,6 +174,8 @@ export class Watched {
     const slots = this.fields.map(({ name }) =>
       shape.unavailable?.includes(name) ? UNAVAILABLE : names.includes(name) ? names.indexOf(name) : ABSENT,
     );
-    return PLANS.set(shape, { fields: this.fields, slots });
+    // Firmware with a topic for each metric has them on different shards, which other gateways may own.
+    const hasClimate = names.some(isClimate) && (names.length > 1 || this.#entryOf(this.device)?.input === undefined);
+    return PLANS.set(shape, { fields: this.fields, slots, hasClimate });
   }
 }

@@ -9,6 +9,7 @@ import {
   causeText,
   hysteresisOf,
   type Input,
+  isOptional,
   keyOf,
   type Latest,
   type Observation,
@@ -247,7 +248,7 @@ export class Watcher {
     for (const field of watched.fields) {
       const isFresh = Object.hasOwn(metrics, field.name) && !field.isUnavailable;
       const reads = (rule: Rule): boolean => field.groups.some(({ rules }) => rules.includes(rule));
-      if (field.isMissing && !this.#options.hasOldPeer()) {
+      if (field.isMissing && !this.#options.hasOldPeer() && this.#isAwaited(device, field)) {
         const missing = {
           device: field.missingKey,
           level: 'breach',
@@ -270,6 +271,13 @@ export class Watcher {
       }
     }
     for (const rule of ofDevice) this.#check(rule, watched, device, (input) => this.#latest(watched, input), moment);
+  }
+
+  #isAwaited(device: string, { name, value, stored, isUnavailable }: Field): boolean {
+    const entry = this.#entryOf(device);
+    // A value that changes without a reading here arrives at another gateway.
+    const isElsewhere = value === undefined && !isUnavailable && own(entry?.metrics, name) !== stored;
+    return !isElsewhere && !isOptional(entry, name);
   }
 
   #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
@@ -303,11 +311,14 @@ export class Watcher {
         metric === (isQuantity ? field.quantity?.name : field.name),
     );
     const seen = fields.flatMap((field) => field.samples(isQuantity));
-    if (fields.length > 0 && (!isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX)) return seen;
+    const isUsable = ({ metric, isStale }: Sample): boolean =>
+      !isStale || !isOptional(this.#entryOf(watched.device), metric);
+    if (fields.length > 0 && (!isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX))
+      return seen.filter(isUsable);
     const stored = samplesIn(this.#entryOf(watched.device), input).filter(
       (sample) => !fields.some(({ name }) => name === sample.metric),
     );
-    return [...seen, ...stored.map((sample) => ({ ...sample, isStale: fields.length > 0 }))];
+    return [...seen, ...stored.map((sample) => ({ ...sample, isStale: fields.length > 0 }))].filter(isUsable);
   }
 
   #entryOf(device: string): DeviceEntry | undefined {

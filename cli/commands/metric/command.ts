@@ -35,6 +35,7 @@ export function addMetricCommands(program: Command): void {
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .addOption(new Option('--counter', 'the metric is a running total, such as a meter reading'))
     .addOption(new Option('--no-counter', 'the metric is not a running total, despite its name'))
+    .option('--optional', 'do not alert when it is missing, as for a probe that was removed')
     .addHelpText(
       'after',
       `

@@ -5,45 +5,65 @@ import type { MetricValue } from '../../../core/protocol/index.ts';
  * its own, at its own rate, or only on change; so a metric is overdue only by its own longest gap, and only on this evidence.
  */
 
-/** For each arrival: with an unchanged value, with the same other metrics as the previous message, or after a similar gap. */
-const EVIDENCE = { repeated: 10, bundled: 2, regular: 0.5, needed: 12, max: 100, afterIrregular: -30 };
+/** For each arrival: with an unchanged value, with the same other metrics as the previous message, or turning after a similar gap. */
+const EVIDENCE = { repeated: 10, bundled: 2, regular: 1, needed: 12, max: 100, afterIrregular: -30 };
 const GAPS_OVERDUE = 2.5;
 /** One outage raises the longest gap to at most this, or doubles it. */
 const OUTAGE_MS = 3_600_000;
+/** Without a known period, a climate metric is overdue after this many regular messages that should have had it, or this long. */
+const UNLEARNED = { messages: 20, absentMs: 86_400_000 };
+
+const isSimilar = (aMs: number, bMs: number): boolean => aMs < 1.5 * bMs && bMs < 1.5 * aMs;
 
 export class Cadence {
   value: MetricValue | undefined;
   /** The metric was `null` or out of range after that value. */
   isUnavailable = false;
+  /** The metric never stays the same for long, so even firmware that sends on change must send it. */
+  isClimate = false;
   #atMs = Number.NaN;
   #gapMs = 0;
   #longestMs = 0;
   #absentMs = 0;
   #evidence = 0;
+  #change = 0;
+  #misses = 0;
+  #missedAtMs = 0;
+  #missGapMs = 0;
 
   get isOverdue(): boolean {
-    return this.#evidence >= EVIDENCE.needed && this.#absentMs > GAPS_OVERDUE * this.#longestMs;
+    if (this.#absentMs <= GAPS_OVERDUE * this.#longestMs) return false;
+    const isLeftOut = this.#evidence >= 0 && this.#misses >= UNLEARNED.messages;
+    return this.#evidence >= EVIDENCE.needed || (this.isClimate && (isLeftOut || this.#absentMs > UNLEARNED.absentMs));
   }
 
   arrive(value: MetricValue, atMs: number, isBundled: boolean): void {
     const gapMs = Math.max(1, atMs - this.#atMs);
     if (gapMs > 0) {
-      const isRegular = this.#gapMs === 0 || (gapMs < 1.5 * this.#gapMs && this.#gapMs < 1.5 * gapMs);
+      const isRegular = this.#gapMs === 0 || isSimilar(gapMs, this.#gapMs);
+      // A steady ramp gives equal gaps with firmware that sends on change, too.
+      const change = typeof value === 'number' && typeof this.value === 'number' ? value - this.value : 0;
+      const turn = change * this.#change < 0 ? EVIDENCE.regular : 0;
+      this.#change = change;
       const gain = (value === this.value ? EVIDENCE.repeated : 0) + (isBundled ? EVIDENCE.bundled : 0);
-      if (gain > 0 || isRegular) this.#evidence = Math.min(EVIDENCE.max, this.#evidence + (gain || EVIDENCE.regular));
+      if (gain > 0 || isRegular) this.#evidence = Math.min(EVIDENCE.max, this.#evidence + (gain || turn));
       else this.#evidence = this.isOverdue || this.isUnavailable ? 0 : EVIDENCE.afterIrregular;
       const limitMs = this.#longestMs === 0 ? gapMs : Math.max(2 * this.#longestMs, OUTAGE_MS);
       this.#longestMs = Math.max(this.#longestMs - gapMs / 10, Math.min(gapMs, limitMs));
       this.#gapMs = gapMs;
     }
     this.#atMs = atMs;
-    this.#absentMs = 0;
+    this.#absentMs = this.#misses = 0;
     this.value = value;
     this.isUnavailable = false;
   }
 
   /** Notes a message without the metric, `afterMs` after the previous one. A silence of the whole device counts as one gap. */
-  skip(afterMs: number): void {
-    this.#absentMs += Math.min(afterMs, this.#longestMs);
+  skip(afterMs: number, isItsMessage: boolean): void {
+    this.#absentMs += Math.min(afterMs, this.#evidence >= EVIDENCE.needed ? this.#longestMs : OUTAGE_MS);
+    if (!isItsMessage || this.#misses >= UNLEARNED.messages) return;
+    const gapMs = this.#absentMs - this.#missedAtMs;
+    this.#misses = isSimilar(gapMs, this.#missGapMs) ? this.#misses + 1 : 0;
+    [this.#missedAtMs, this.#missGapMs] = [this.#absentMs, gapMs];
   }
 }

@@ -10,7 +10,7 @@ export {
   step,
   type Transition,
 } from './machine.ts';
-export { own, quantityOf } from './quantity.ts';
+export { isOptional, own, quantityOf } from './quantity.ts';
 export {
   CLOCK_STEP_MS,
   hysteresisOf,

@@ -1,10 +1,12 @@
 import { z } from 'zod';
 import { heartbeatCallsSchema } from '../../../core/protocol/heartbeat.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { type Level, levelOf } from './comparison.ts';
 import type { Alerts, Observation } from './machine.ts';
+import { isOptional } from './quantity.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
-import { subjectOf } from './subject.ts';
+import { keyOf, subjectOf } from './subject.ts';
 
 /* Evaluates the conditions that no reading triggers, such as `silent` and `node down`, from the site's state on the leader. */
 
@@ -34,7 +36,11 @@ export type Report = z.infer<typeof reportSchema>;
 export const isOld = ({ role }: Report): boolean => role === undefined;
 
 export interface SiteView {
-  directory: { isLoaded: boolean; locationOf(device: string): string | undefined };
+  directory: {
+    isLoaded: boolean;
+    locationOf(device: string): string | undefined;
+    entryOf(device: string): DeviceEntry | undefined;
+  };
   gateways: readonly string[];
   /** Reports from the gateways that are up. */
   reports: readonly Report[];
@@ -68,8 +74,13 @@ export function siteLevels(
   const isNodeDown = rule.condition.kind === 'node down';
   if (isNodeDown) nodes?.set('site', site.alone ? { level: 'breach', detail: site.alone.cause } : { level: 'clear' });
   const observations: Observation[] = [];
+  /** Ends both alerts of a missing probe, since its last value would keep the other one firing. */
+  const isGivenUp = (device: string, metric: string | undefined): boolean => {
+    const missing = metric === undefined ? undefined : alerts.get(keyOf({ device, metric, isMissing: true }));
+    return missing?.phase === 'firing' && isOptional(site.directory.entryOf(device), metric as string);
+  };
   for (const [key, { phase, lastMs }] of alerts) {
-    const { device } = subjectOf(key);
+    const { device, metric } = subjectOf(key);
     // Waits before marking a device as gone, since a new device's first alert can reach the leader before its registry entry.
     if (
       phase === 'over' ||
@@ -77,7 +88,10 @@ export function siteLevels(
     )
       continue;
     if (!(nodes ?? site.seenMs).has(device)) observations.push({ device: key, level: 'gone', atMs: nowMs });
-    else if (nodes === undefined && site.directory.isLoaded && !covers(rule, site, device))
+    else if (
+      (nodes === undefined && site.directory.isLoaded && !covers(rule, site, device)) ||
+      isGivenUp(device, metric)
+    )
       observations.push({ device: key, level: 'gone', atMs: nowMs, detail: 'is no longer watched' });
   }
   for (const [device, { level, ...rest }] of nodes ?? []) {

@@ -168,6 +168,55 @@ describe('a missing metric', () => {
     ]);
   });
 
+  it.each([
+    ['its first reading', async () => {}],
+    ['a failover', () => site.kill('gateway-1')],
+  ])('notifies if it vanishes after %s', async (_, between) => {
+    await site.add({ when: FROST });
+    await repeat(1, { [A]: 9, [B]: 8 });
+    await between();
+    await repeat(28, { [A]: 9 });
+    expect(site.sent).toMatchObject([{ state: 'firing', metric: B, isMissing: true }]);
+  });
+
+  it('notifies after a day if its period is unknown, unless it is a state or arrives at another gateway', async () => {
+    await site.add({ when: `${FROST} or door == 1` });
+    await report({ [B]: 8, [A]: 8 });
+    await site.kill('gateway-1');
+    await report({ door: 0 });
+    site.devices.get('barn')!.metrics[A] = 7;
+    for (let hour = 1; hour <= 25; hour++) {
+      expect(site.sent).toEqual([]);
+      site.clock.advance(3_600 * S);
+      await report({ uptime: hour }, S / 4);
+    }
+    await site.pass(25 * S);
+    expect(site.sent).toMatchObject([{ metric: B, isMissing: true }]);
+  });
+
+  it('ends with its threshold alert once it is optional, and is watched again if it returns', async () => {
+    await site.add({ when: FROST });
+    await repeat(3, { [A]: 9, [B]: -3 });
+    await repeat(8, { [A]: 9 });
+    site.devices.get('barn')!.settings = { [B]: { optional: true } };
+    await repeat(6, { [A]: 9 });
+    expect(site.summaries.slice(2)).toEqual(
+      Array(2).fill('resolved: barn: DS18B20-2 temperature is no longer watched'),
+    );
+    await repeat(1, { [A]: 9, [B]: -4 });
+    expect(site.sent.slice(4)).toMatchObject([{ state: 'firing', value: -4 }]);
+  });
+
+  it.each([
+    ['is not assumed after a steady ramp', (at: number) => 5 + at / 2, 0],
+    ['is learned from noise at equal gaps', (at: number) => 5 + (at % 2), 1],
+  ])('%s', async (_, valueAt, notifications) => {
+    await site.add({ when: FROST });
+    for (let at = 0; at < 30; at++) await report({ temperature: valueAt(at) }, S);
+    await repeat(9, { uptime: 1 });
+    expect(site.sent).toHaveLength(notifications);
+  });
+
   it('is not assumed at a slower rate, on change only, or after an outage (seed cadence)', async () => {
     const random = seededRandom('cadence');
     await site.add({ when: FROST });
