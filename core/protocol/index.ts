@@ -255,6 +255,7 @@ export {
   isStreamFilter,
   isStreamTopic,
   isVia,
+  originalTopic,
   STREAM_ROOT,
   type StreamVia,
   streamSources,

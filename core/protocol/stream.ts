@@ -33,3 +33,11 @@ export function streamSources(topic: string): { state: string; decoded: string }
 export function isVia(payload: Buffer | string, via: StreamVia | '' = ''): boolean {
   return payload.includes(`"_via":"${via}`);
 }
+
+/** The topic that a renamed device's stream message would have had, from the `_original` name that ends its payload. */
+export function originalTopic(topic: string, payload: Buffer | string = ''): string | undefined {
+  const key = ',"_original":"';
+  const at = payload.lastIndexOf(key);
+  if (at < 0) return undefined;
+  return streamTopic(topic.split('/')[1], payload.slice(at + key.length, -'"}'.length).toString());
+}

@@ -19,6 +19,8 @@ export interface ReadingStreamOptions {
   isSubscribed: () => boolean | undefined;
   /** False if this device's readings are certainly not needed. */
   isWanted: (site: string, topic: string) => boolean;
+  /** The name in a device's login and topics, which a rename does not change. */
+  ownName: (site: string, device: string) => string;
   /** QoS 1; resolves once the broker has the message. */
   publish: (topic: string, payload: string) => Promise<void>;
 }
@@ -62,7 +64,7 @@ export class ReadingStream {
       const { device } = batch.shapes[index] as Shape;
       const topic = streamTopic(device.site, device.device);
       if (device.isProbe || !this.#options.isWanted(device.site, topic)) continue;
-      const payload = payloadOf(batch, index);
+      const payload = payloadOf(batch, index, this.#options.ownName(device.site, device.device));
       if (isRetry(batch, index, payload)) continue;
       if (this.#chars + payload.length > QUEUE_CHARS_MAX) {
         this.#counts.dropped++;
@@ -103,8 +105,8 @@ export class ReadingStream {
   }
 }
 
-function payloadOf(batch: ReadingBatch, index: number): string {
-  const { series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
+function payloadOf(batch: ReadingBatch, index: number, ownName: string): string {
+  const { device, series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
   const json: Record<string, unknown> = { ts: batch.tsMs[index] };
   if (batch.seq[index] !== NONE) json['seq'] = batch.seq[index];
   if (batch.boot[index] !== NONE) json['boot'] = batch.strings[batch.boot[index] as number];
@@ -112,6 +114,8 @@ function payloadOf(batch: ReadingBatch, index: number): string {
   for (let field = 0; field < metricCount; field++) json[series[field]!.name] = batch.value(index, field);
   for (const name of unavailable) json[name] = null;
   json['_via'] = viaOf(batch, index);
+  // Must be last: brokers read it from there to apply ACLs.
+  if (ownName !== device.device) json['_original'] = ownName;
   return JSON.stringify(json);
 }
 

@@ -247,7 +247,7 @@ export class EditParts {
         this.#state.correctValue(site, device, metric, value);
       }
       const message = JSON.stringify({ readings: 0, values: Object.fromEntries(values) });
-      if (values.length > 0) publish(meshTopic(site, device, 'decoded'), Buffer.from(message));
+      if (values.length > 0) publish(meshTopic(site, fleet.names.ownName(device), 'decoded'), Buffer.from(message));
       this.#announce(device);
     }
   }

@@ -173,8 +173,11 @@ export class Readings {
       config: config.anomalies,
       publish: (topic, payload) => publish(topic, payload, false),
     });
+    const ownName = (site: string, device: string): string =>
+      (site === config.site ? devices.names?.ownName(device) : undefined) ?? device;
     this.#decoded = new DecodedPublisher({
       clock,
+      ownName,
       deviceOf: (site, device) => devices.state?.devices.get(site, device),
       // Ignores a failed publish, since a live view catches up with the device's next reading.
       publish: (topic, payload) => void publish(topic, payload, false, 0).catch(() => {}),
@@ -182,6 +185,7 @@ export class Readings {
     const { feedClient, isInUse } = options;
     this.stream = new ReadingStream({
       clock,
+      ownName,
       isSubscribed: () => feedClient.isStreamed,
       // A linked site stores the same readings, so each site publishes only its own.
       isWanted: (site, topic) => (site === config.site || !feedClient.sites.has(site)) && isInUse?.(topic) !== false,

@@ -6,7 +6,14 @@ import {
   ROLES,
   viewerOf,
 } from '../../../core/auth/index.ts';
-import { filterCovers, isStreamTopic, isVia, parseShareFilter, streamSources } from '../../../core/protocol/index.ts';
+import {
+  filterCovers,
+  isStreamTopic,
+  isVia,
+  originalTopic,
+  parseShareFilter,
+  streamSources,
+} from '../../../core/protocol/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
 import { isOfflineFilter } from '../shared-subscriptions/index.ts';
@@ -136,18 +143,21 @@ function allows({ allow, deny }: AccessList, topic: string): boolean {
 
 /**
  * The readings stream shows a client only what it can read elsewhere: a device's `state` topic or, for a reading of third-party
- * firmware, its `decoded` topic. The stream can also be granted and denied by its own name.
+ * firmware, its `decoded` topic. The stream can also be granted and denied by its own name. A rename changes no ACL, so the rules
+ * for a device's original name apply too.
  */
 function allowsStream(list: AccessList, topic: string, payload?: Buffer | string): boolean {
-  const { state, decoded } = streamSources(topic);
-  if (list.deny.some((entry) => entry.matches(topic) || entry.matches(state))) return false;
   if (isUnrestricted(list)) return true;
-  const sources = payload === undefined ? [state, decoded] : [isVia(payload, 'decoder') ? decoded : state];
-  return sources.some(
-    (source) =>
-      !list.deny.some((entry) => entry.matches(source)) &&
-      list.allow.some((entry) => entry.matches(source) || entry.matches(topic)),
-  );
+  const original = originalTopic(topic, payload);
+  const topics = original === undefined ? [topic] : [topic, original];
+  const kinds: ('state' | 'decoded')[] =
+    payload === undefined ? ['state', 'decoded'] : [isVia(payload, 'decoder') ? 'decoded' : 'state'];
+  const covers = (entries: AccessList['allow'], kind: 'state' | 'decoded'): boolean =>
+    topics.some((each) => {
+      const source = streamSources(each)[kind];
+      return entries.some((entry) => entry.matches(each) || entry.matches(source));
+    });
+  return !covers(list.deny, 'state') && kinds.some((kind) => !covers(list.deny, kind) && covers(list.allow, kind));
 }
 
 /** A grant of `#` excludes `decoded` as a control topic, but without a deny it covers the firmware's own messages. */

@@ -142,7 +142,7 @@ export class MessageRouter {
     const clean = [
       ...this.#cleanReceivers(this.clean.match(topic), topic, false),
       ...this.#cleanReceivers(inShard(this.clean), sharded?.topic ?? topic, true),
-    ].filter(({ sender }) => sender.session.mayRead(topic));
+    ].filter(({ sender }) => isStreamTopic(topic) || sender.session.mayRead(topic));
     return { clean, hasPersistent: index.match(topic).length + inShard(index).length > 0 };
   }
 

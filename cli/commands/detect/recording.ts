@@ -100,9 +100,9 @@ function* readingsOf(
   if (isNestedDeeper(message)) return report.skip('a message that is nested too deeply', line);
   const recordedMs = parseTimestamp(timeOf(message), decoding.timeZone);
   const json = typeof payload === 'string' ? payload : JSON.stringify(payload);
-  // Apart from `_via`, a message of the readings stream is a `state` message.
+  // Apart from `_via` and `_original`, a message of the readings stream is a `state` message.
   const [source, body] = isStreamTopic(topic)
-    ? [streamSources(topic).state, json.replace(/,"_via":"\w+"/, '')]
+    ? [streamSources(topic).state, json.replace(/,"_(via|original)":"[^"]+"/g, '')]
     : [topic, json];
   const updates = decodeMessage(
     { topic: source, payload: Buffer.from(body), receivedMs: recordedMs ?? Date.now(), account: '' },

@@ -165,7 +165,7 @@ export class MeshModel {
           this.#state(topic, payload, now, count);
           return;
         case 'decoded':
-          this.devices.decoded(parsed.device, decodedSchema.parse(decodeJson(payload)), now);
+          this.devices.decoded(this.devices.nameOf(parsed.device), decodedSchema.parse(decodeJson(payload)), now);
           return;
         case 'meta':
           this.devices.meta(this.devices.nameOf(parsed.device), deviceMetaSchema.parse(decodeJson(payload)), now);

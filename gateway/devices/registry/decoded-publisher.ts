@@ -15,6 +15,8 @@ const NO_TIME = TIME_QUALITIES.indexOf('none');
 export interface DecodedPublisherOptions {
   clock: Clock;
   deviceOf: (site: string, device: string) => Pick<DeviceEntry, 'availability' | 'meta' | 'settings'> | undefined;
+  /** A renamed device keeps its topics, and thereby the ACLs on them. */
+  ownName: (site: string, device: string) => string;
   /** QoS 0; never throws. */
   publish: (topic: string, payload: string) => void;
 }
@@ -73,7 +75,7 @@ export class DecodedPublisher {
   }
 
   #flush(): void {
-    const { deviceOf, publish } = this.#options;
+    const { deviceOf, ownName, publish } = this.#options;
     let left = FLUSH_MAX;
     for (const [device, pending] of this.#pending) {
       if (left-- === 0) break;
@@ -84,7 +86,7 @@ export class DecodedPublisher {
       const { availability, meta } = entry;
       const settings = pending.isAdjusted ? (entry.settings ?? {}) : undefined;
       const message = { ...messageOf(device, pending), availability, meta, settings };
-      publish(meshTopic(site, name, 'decoded'), JSON.stringify(message));
+      publish(meshTopic(site, ownName(site, name), 'decoded'), JSON.stringify(message));
     }
     if (this.#pending.size > 0) this.#timer.arm();
   }

@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { originalTopic } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { ReadingStream } from '../../../gateway/pipeline/stream.ts';
 import { DeviceRow, ReadingBatch } from '../../../gateway/series/index.ts';
@@ -63,7 +64,13 @@ it('stores readings that the broker has not taken, and publishes them after a re
 it('counts what it drops at its limit, and after three attempts', async () => {
   const clock = new VirtualClock();
   const publish = () => Promise.reject(new Error('disk full'));
-  const stream = new ReadingStream({ clock, publish, isSubscribed: () => true, isWanted: () => true });
+  const stream = new ReadingStream({
+    clock,
+    publish,
+    isSubscribed: () => true,
+    isWanted: () => true,
+    ownName: () => 'd1',
+  });
   const metrics = { note: 'x'.repeat(4_000_000) };
   const [batch, shape] = [new ReadingBatch(), new DeviceRow('home', 'd1').shapeOf(metrics)];
   for (let n = 0; n < 5; n++)
@@ -75,4 +82,27 @@ it('counts what it drops at its limit, and after three attempts', async () => {
     clock.advance(250);
   }
   expect([stream.status(), stream.position]).toEqual([{ published: 0, queued: 0, dropped: 5 }, Infinity]);
+});
+
+it("gives brokers a renamed device's original name, which a device's text cannot imitate", async () => {
+  const seen: unknown[] = [];
+  const stream = new ReadingStream({
+    clock: new VirtualClock(),
+    publish: async (topic, payload) => void seen.push(originalTopic(topic, Buffer.from(payload))),
+    isSubscribed: () => true,
+    isWanted: () => true,
+    ownName: (_, device) => (device === 'freezer' ? 'tasmota_A1' : device),
+  });
+  const [batch, metrics] = [new ReadingBatch(), { note: ',"_original":"x"}' }];
+  for (const device of ['freezer', 'bed'])
+    batch.append(new DeviceRow('home', device).shapeOf(metrics), {
+      site: 'home',
+      device,
+      tsMs: TS,
+      timeQuality: 'est',
+      metrics,
+    });
+  stream.note(batch, 0, 2, 9);
+  await stream.stop();
+  expect(seen).toEqual(['$readings/home/tasmota_A1', undefined]);
 });

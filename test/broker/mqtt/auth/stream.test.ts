@@ -44,6 +44,26 @@ it.each<[Role, Partial<Grants>, string, boolean]>([
   expect(permissions.maySubscribe('$share/g/$readings/home/+')).toBe(mayShare);
 });
 
+/** Reads b, renamed to c: as a Lattice device, and as one of other firmware. */
+it.each<[Role, Partial<Grants>, string]>([
+  ['reader', {}, 'yy'],
+  ['reader', { deny: ['mesh/v1/home/b/#'] }, 'nn'],
+  ['reader', { deny: ['$readings/home/b'] }, 'nn'],
+  ['reader', { deny: ['$readings/home/c'] }, 'nn'],
+  ['reader', { deny: ['mesh/v1/home/b/decoded'] }, 'yn'],
+  ['client', { subscribe: ['mesh/v1/home/b/#'] }, 'yy'],
+  ['client', { subscribe: ['$readings/home/b'] }, 'yy'],
+  ['client', { subscribe: ['$readings/home/c'] }, 'yy'],
+  ['client', { subscribe: ['$readings/home/c'], deny: ['mesh/v1/home/b/#'] }, 'nn'],
+  ['device', {}, 'nn'],
+])('a %s with %j reads %s of a renamed device', (role, grants, reads) => {
+  const permissions = permissionsOf(role, grants);
+  const read = ['{"ts":1,"_original":"b"}', '{"ts":1,"_via":"decoder","_original":"b"}'].map((payload) =>
+    permissions.mayRead('$readings/home/c', Buffer.from(payload)),
+  );
+  expect(read.map((may) => (may ? 'y' : 'n')).join('')).toBe(reads);
+});
+
 it('lets only gateways publish the stream, whatever is granted', () => {
   const roles: Role[] = ['gateway', 'operator', 'reader', 'device', 'client', 'console', 'store'];
   const grants = { publish: ['#', '$readings/#', '$readings/home/a'] };

@@ -10,7 +10,11 @@ it('merges the decoded readings since the last message, and serves a large fleet
   const decoded = new DecodedPublisher({
     clock,
     deviceOf: () => ({ availability: 'online', meta: undefined }),
-    publish: (_, payload) => void published.push(JSON.parse(payload)),
+    ownName: (_, device) => `own-${device}`,
+    publish: (topic, payload) => {
+      expect(topic).toMatch(/^mesh\/v1\/home\/own-\w+\/decoded$/);
+      published.push(JSON.parse(payload));
+    },
   });
   const { note } = liveRegistry({ onNewest: (device, _, batch, index) => decoded.noteReading(device, batch, index) });
   const flush = (): unknown[] => {
