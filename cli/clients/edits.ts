@@ -21,7 +21,7 @@ export async function confirm(question: string, yes: boolean): Promise<void> {
   const prompter = new TerminalPrompter();
   const answer = process.stdin.isTTY ? await prompter.ask(`${question} [y/N] `).finally(() => prompter.close()) : '';
   if (!/^y(es)?$/i.test(answer))
-    throw new LatticeError('REFUSED_FOR_SAFETY', 'Nothing was changed; confirm with --yes.');
+    throw new LatticeError('REFUSED_FOR_SAFETY', 'Nothing was changed.', { remedy: 'Confirm with --yes.' });
 }
 
 /** Shows an edit's progress until it is done, or waits for something that is offline. */

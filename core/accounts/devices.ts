@@ -1,4 +1,5 @@
 import type { Grants } from '../auth/index.ts';
+import { LatticeError } from '../errors/index.ts';
 import { discoveryFilters, MESH_ROOT, meshTopic } from '../protocol/index.ts';
 import { type Clock, delay } from '../time/index.ts';
 import type { AccountEditor } from './editor.ts';
@@ -26,9 +27,12 @@ function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, d
 export function addDevice<C extends Certificate>(
   editor: AccountEditor,
   device: string,
-  options: IssueOptions<C> & { acl: Grants },
+  options: IssueOptions<C> & { acl: Grants; ownName?: string },
 ) {
   editor.assertAvailable(device);
+  // The two would share one history, and commands for this name would go to the renamed device's login.
+  if ((options.ownName ?? device) !== device)
+    throw new LatticeError('ACCOUNT_EXISTS', `${options.ownName} has been renamed to ${device}.`);
   const { records, lockOuts } = editor.directory;
   const issue = Math.max(nowS(editor.clock), records.get(device)?.issuedSince ?? 0, lockOuts.get(device) ?? 0);
   return issueCredentials(editor, device, { issue, acl: options.acl }, options);

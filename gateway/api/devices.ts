@@ -55,6 +55,7 @@ export function deviceRoutes(
     const options = {
       acl: mergeGrants(kind ? kindGrants(kind, device) : {}),
       audit: auditOf(request, kind && { kind }),
+      ownName: names.ownName(device),
     };
     const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));
     return credentials(device, issue, kind);

@@ -107,7 +107,7 @@ export class SiteEdits {
     const devices = await this.#devices([from], who);
     const own = names.ownName(from);
     if (devices.includes(to) || (to !== own && who.roleOf(to) === 'device' && (names.nameOf(to) ?? to) === to)) {
-      const advice = `If it replaces ${from}, join their histories: lattice device merge ${from} ${to}`;
+      const advice = `If it replaces ${from}, join their histories with \`lattice device merge ${from} ${to}\`.`;
       throw new LatticeError('ACCOUNT_EXISTS', `There is already a device named ${to}. ${advice}`);
     }
     if (who.roleOf(to) === 'user') throw new LatticeError('ACCOUNT_EXISTS', `There is a user named ${to}.`);
@@ -132,7 +132,7 @@ export class SiteEdits {
     if (overlap !== undefined) {
       const [start, end] = overlap.map((ms) => new Date(ms).toISOString());
       const both = `Both devices have history from ${start} to ${end}.`;
-      const advice = `Keep the readings of both with --interleave, or delete one's first: lattice data delete --device ${old} --from ${start}`;
+      const advice = `Keep the readings of both with --interleave, or delete one's first with \`lattice data delete --device ${old} --from ${start}\`.`;
       if (!interleave) throw new LatticeError('REFUSED_FOR_SAFETY', `${both} ${advice}`);
       notes.push(
         `${both} Their readings are mixed there. Where those have expired, the rollup with more readings is kept.`,

@@ -24,7 +24,12 @@ export function deviceAdd(
   const acl = validGrants(options, kind ? kindGrants(kind, device) : {});
   return AccountAdmin.run(options, async (admin) => {
     const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
-    const issued = await addDevice(admin, device, { acl, ...issueOptions(admin, device, options, audited, act) });
+    const own = await ownName(options, device);
+    const issued = await addDevice(admin, device, {
+      acl,
+      ownName: own,
+      ...issueOptions(admin, device, options, audited, act),
+    });
     return credentials(admin, `Added the device ${device}.${grantLines(acl)}`, { device, kind, ...issued });
   });
 }
