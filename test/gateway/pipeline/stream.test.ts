@@ -99,6 +99,8 @@ it("gives brokers a renamed device's original name, which a device's text cannot
       site: 'home',
       device,
       tsMs: TS,
+      boot: 'b',
+      seq: 1,
       timeQuality: 'est',
       metrics,
     });
