@@ -192,6 +192,8 @@ export class EditParts {
       changes.set(metric, { ...setting, offset: null, scale: null });
     for (const [metric, setting] of this.#settingsOf(successor))
       changes.set(metric, { ...changes.get(metric), ...setting });
+    if (successor === move.from)
+      this.#state.settings.copyCalibrations(deviceKey(site, move.from), deviceKey(site, move.to));
     await this.#state.settings.change(
       [...changes].map(([metric, change]) => [deviceKey(site, move.to), metric, change]),
     );
