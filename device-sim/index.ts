@@ -1,4 +1,3 @@
-export { DIALECTS } from './dialects.ts';
 export { type DryReading, dryRun } from './dry-run.ts';
 export { createFleet, type Fleet, type FleetDeps } from './fleet.ts';
 export { deviceIds } from './fleet-shape.ts';

@@ -414,6 +414,7 @@ class Gateway {
       admin,
       (device) => this.#fleet.device(site, device, registry.get(site, device)) !== undefined,
       this.#fleet.names,
+      () => this.#fleet.devices(registry.entries()),
     );
     this.#edits = new EditParts({
       config: this.#config,

@@ -31,6 +31,13 @@ export const DEVICES = {
     ...ofAccount,
     audit: 'device.remove',
   }),
+  removeSimulated: operation('POST /simulated-devices/remove', 'Remove the devices that `lattice sim` left behind.', {
+    ...ofAccount,
+    audit: 'device.remove',
+    timeoutMs: 600_000,
+    body: z.strictObject({ dryRun: z.boolean().default(false).describe('Only list them.') }),
+    response: z.object({ site: z.string(), devices: z.array(z.string()) }),
+  }),
   rotate: operation('POST /devices/:site/:device/rotate', 'Issue a new password and revoke the earlier ones.', {
     ...ofAccount,
     audit: 'device.rotate',

@@ -1,23 +1,35 @@
 import { randomUUID } from 'node:crypto';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { type Audit, addDevice, assertName, removeDevice, rotateDevice } from '../../core/accounts/index.ts';
+import {
+  type Audit,
+  addDevice,
+  assertName,
+  forgetDevice,
+  removeDevice,
+  rotateDevice,
+} from '../../core/accounts/index.ts';
 import { type AccountDirectory, issuedPassword, mergeGrants } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Convention } from '../../core/inputs/index.ts';
 import { isLoopback } from '../../core/net/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
+import { SIMULATOR } from '../../core/protocol/index.ts';
 import { callThroughBroker, changeLabel, deviceSettings, editDevices, kindGrants, readLabels } from '../admin/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { DeviceNames } from '../edits/index.ts';
 import type { AdminApi } from './admin.ts';
 import { adminAccess } from './admin-access.ts';
 import { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 import { router } from './router.ts';
 
+const RUNNING_MS = 60_000;
+
 export function deviceRoutes(
   app: FastifyInstance,
   api: AdminApi,
   isLive: (device: string) => boolean,
   names: DeviceNames,
+  liveDevices: () => DeviceEntry[],
 ): void {
   const { config, authenticator, agreement, clock } = api;
   const { site, siteKey } = config;
@@ -79,6 +91,28 @@ export function deviceRoutes(
       return { site, device: params.device, isRemoved: true };
     });
   });
+  // Revokes no password, so that the simulator can use the names again.
+  route(DEVICES.removeSimulated, ({ body }, request) =>
+    editDevices(accountSite(), clock, async (editor) => {
+      const found = liveDevices().filter((each) => {
+        const record = editor.directory.records.get(names.ownName(each.device));
+        return each.site === site && each.meta?.manufacturer === SIMULATOR && record?.isRemoved !== false;
+      });
+      // A running device would come back with its next reading, but without its mark.
+      if (found.some((each) => each.availability === 'online' && clock.wallMs() - (each.lastSeenMs ?? 0) < RUNNING_MS))
+        throw new LatticeError('REFUSED_FOR_SAFETY', 'Simulated devices are online; stop the simulator first.');
+      if (!body.dryRun)
+        await auditOf(request, { simulated: found.length })({ site }, async () => {
+          for (const { device, input } of found) {
+            const own = names.ownName(device);
+            if (input === 'tasmota') await editor.publish(`tele/${own}/LWT`, '', true);
+            if (input === 'zigbee2mqtt') await editor.publish(`zigbee2mqtt/${own}/availability`, '', true);
+            await forgetDevice(editor, own);
+          }
+        });
+      return { site, devices: found.map(({ device }) => device).sort() };
+    }),
+  );
   route(DEVICES.call, async ({ params, body: { method, id = randomUUID(), ...body } }, request) => {
     const device = ownNameOf(params);
     // Omits the call's arguments from the audit entry: they may hold a secret, and read-only users can read the audit log.

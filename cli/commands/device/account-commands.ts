@@ -97,7 +97,7 @@ Examples:
           throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
         if (options.deleteHistory && !options.simulated)
           throw new LatticeError('USAGE', '--delete-history needs --simulated; see `lattice data delete`.');
-        if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options, audited);
+        if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options);
         return (await import('./accounts.ts')).deviceRemove(name, options, audited);
       }),
     );

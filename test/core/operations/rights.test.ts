@@ -22,6 +22,7 @@ GET /devices reader console
 GET /devices/:site/:device reader console
 POST /devices/:site/:device admin console device.add
 DELETE /devices/:site/:device admin console device.remove
+POST /simulated-devices/remove admin console device.remove
 POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call
 POST /devices/:site/:device/label operator console device.set

@@ -1,5 +1,7 @@
+import { useState } from 'preact/hooks';
 import { DEVICE_SORTS } from '../../../model/types.ts';
-import { Ago, Card, Empty, Page, Pager, Segmented, Spark, Table } from '../../components/index.ts';
+import { gateway } from '../../api.ts';
+import { Ago, Card, Empty, FormDialog, Page, Pager, Segmented, Spark, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useDebounced } from '../../hooks.ts';
 import { useDevices, useOverview } from '../../live.ts';
@@ -31,10 +33,18 @@ export function DeviceList() {
   const { rows, matched, isLoading } = useDevices({ query, show, sort, order, offset, limit: PAGE_ROWS });
   const change = (changes: Parameters<typeof setParams>[0]): void =>
     setParams({ offset: undefined, ...changes }, { replace: true });
-  const addLink = isOperator && (
-    <a class="primary" href={ADD_DEVICE_URL}>
-      Add a device
-    </a>
+  const [isRemoving, setRemoving] = useState(false);
+  const actions = isOperator && (
+    <>
+      {rows.some(({ isSimulated }) => isSimulated) && (
+        <button type="button" class="quiet" onClick={() => setRemoving(true)}>
+          Remove simulated devices
+        </button>
+      )}
+      <a class="primary" href={ADD_DEVICE_URL}>
+        Add a device
+      </a>
+    </>
   );
   const empty =
     counts?.total === 0 ? (
@@ -45,7 +55,18 @@ export function DeviceList() {
       <Empty title={isLoading ? 'Loading…' : 'No device matches.'} />
     );
   return (
-    <Page title="Devices" actions={addLink}>
+    <Page title="Devices" actions={actions}>
+      {isRemoving && (
+        <FormDialog
+          title="Remove all simulated devices?"
+          submitLabel="Remove devices"
+          isDanger
+          onSubmit={() => gateway('/simulated-devices/remove', { body: {} })}
+          onClose={() => setRemoving(false)}
+        >
+          <p>Their history is kept.</p>
+        </FormDialog>
+      )}
       <Card id="devices">
         <div class="card-head device-search">
           <input
