@@ -8,7 +8,7 @@ const bash = (command: string, ...args: string[]): string =>
 
 it.each([
   ['st', 'status store'],
-  ['device r', 'rotate remove'],
+  ['device r', 'rotate remove rename'],
   ['time --w', '--watch'],
   ['completion ', 'bash zsh fish'],
   ['user add grafana --role ', 'reader operator client'],
