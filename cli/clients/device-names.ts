@@ -4,7 +4,7 @@ import { callGateways } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 
-/** The present names of renamed devices, by their own names. Empty if no gateway can say. */
+/** The present names of renamed devices, by their original names. Empty if no gateway responds. */
 export async function renamedDevices(endpoints: Endpoints): Promise<Map<string, string>> {
   const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.list, { at }));
   return new Map((await Promise.any(requests).catch(() => undefined))?.renamed);

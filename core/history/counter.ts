@@ -106,7 +106,7 @@ export class Counter {
     return true;
   }
 
-  /** Decides that the break is permanent. The counter stood still from there to `level`. */
+  /** Decides that the break is permanent. The counter did not move from there to `level`. */
   #settle(level = this.#level): void {
     if (this.#break === undefined || level === undefined) return;
     const { from, to } = this.#break;

@@ -11,7 +11,7 @@ export interface Scan extends TimeRange {
   level?: RollupLevel | undefined;
 }
 
-/** A page has about this many values, which bounds an export's memory and how long it blocks the event loop. */
+/** A page has about this many values, which limits an export's memory and how long it blocks the event loop. */
 export const PAGE_VALUES = 2_000;
 export const READING = MEASUREMENTS.reading;
 

@@ -36,7 +36,7 @@ export function csvCell(value: string | number | null): string {
   return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
-/** `time_utc` has the milliseconds, and tells apart the hour that daylight saving repeats. */
+/** `time_utc` has the milliseconds, and disambiguates the hour that daylight saving repeats. */
 export function csvEncoder(start: ExportStart, columns = columnsOf(start)): Encoder {
   const line = ([timeMs, ...cells]: ExportRow): string =>
     `${localTime(timeMs, start.timeZone)},${cells.map(csvCell).join(',')},${isoOf(timeMs)}\n`;

@@ -11,7 +11,7 @@ import type { Target } from './records.ts';
 const WAIT_MS = { peers: 60_000, clock: 300_000 };
 /** A peer's uptime is as old as its last report. */
 const START_SLACK_MS = 2_000;
-/** A rule about readings has its destinations told of an outage this long, since nothing was watched meanwhile. */
+/** The destinations of a rule about readings are notified of an outage this long, since nothing was watched meanwhile. */
 const UNWATCHED_MS = 300_000;
 const HISTORY_MS_MIN = 10_000;
 

@@ -38,7 +38,7 @@ import { Watcher } from './watcher.ts';
 const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, fullRound: 1_000, probe: 2_000, save: 5_000 };
 /** After a start, other gateways and the devices need this long to connect. */
 const WARM_UP_MS = 15_000;
-/** For this long, the leader waits for a gateway that may have changes to merge, which spares most duplicates. */
+/** For this long, the leader waits for a gateway that may have changes to merge, which avoids most duplicates. */
 const MERGE_WAIT_MS = 8_000;
 /** Nodes that are found down within this time of losing the KV store count as down since that loss. */
 const BACKDATE_MS = 20_000;
@@ -162,7 +162,7 @@ export class Engine {
     return this.#stopped.signal;
   }
 
-  /** Whether the KV store is unavailable to this gateway, for want of a quorum or of disk space. */
+  /** Whether the KV store is unavailable to this gateway, for lack of a quorum or of disk space. */
   get isAlone(): boolean {
     return this.#fallback.mode !== 'shared';
   }

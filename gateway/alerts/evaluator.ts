@@ -56,7 +56,10 @@ export interface EvaluatorOptions {
   isMine: (rule: Rule, device: string) => boolean;
 }
 
-/** Runs on the leader, or on a gateway that is on its own: advances each rule's alerts, and commits the new state together with the resulting notifications. */
+/**
+ * Runs on the leader, or on a gateway that is on its own: advances each rule's alerts, and commits the new state together with the
+ * resulting notifications.
+ */
 export class Evaluator {
   /** Counts the breaches that were ignored because their rule already had ALERTS_PER_RULE_MAX alerts. */
   untracked = 0;

@@ -56,7 +56,7 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     const { disk, mirror } = this.#options;
     const saved = await disk.load();
     this.#savedText = saved && JSON.stringify(saved);
-    // The saved rules serve for the backlog that arrives before the KV store answers. They do not count as loaded.
+    // The saved rules apply to the backlog that arrives before the KV store responds. They do not count as loaded.
     mirror.load(saved?.records ?? [], 0);
     this.#options.onChange();
     if (saved?.base === undefined) this.#follow(signal);

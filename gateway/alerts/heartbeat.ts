@@ -113,7 +113,7 @@ export class Heartbeat {
   }
 }
 
-/** healthchecks.io, and older versions of Uptime Kuma, answer a ping that they ignore with status 200. */
+/** healthchecks.io, and older versions of Uptime Kuma, respond with status 200 even to a ping that they ignore. */
 function statusIn(body: string): number | undefined {
   if (body.startsWith('OK (rate limited)')) return 429;
   return body.startsWith('OK (not found)') || body.startsWith('{"ok":false') ? 404 : undefined;

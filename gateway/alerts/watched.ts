@@ -101,7 +101,7 @@ export class Watched {
     }
   }
 
-  /** Applies a reading. Returns true if it cannot cause a breach, which spares most readings the evaluation. */
+  /** Applies a reading. Returns true if it cannot cause a breach, so that most readings skip the evaluation. */
   track(batch: ReadingBatch, index: number, takenMs: number): boolean {
     const shape = batch.shapes[index] as Shape;
     const isBundled = shape === this.#shape && shape.metricCount > 1;

@@ -61,7 +61,7 @@ async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator
   const timeoutMs = Math.max(store.timeoutMs, QUERY_TIMEOUT_MS);
   const readers = [...urls].map((url) => createReader({ ...store, url, timeoutMs }, { clock }));
   let current = 0;
-  // Any store of a group can answer for all, so an export outlives the one that it started with.
+  // Any store of a group can serve the whole query, so an export survives the failure of the one that it started with.
   const query = async (text: string, attempts = readers.length): Promise<Series[]> => {
     try {
       return (await readers[current]?.query?.(text)) ?? [];

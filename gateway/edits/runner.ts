@@ -4,7 +4,7 @@ import type { Clock } from '../../core/time/index.ts';
 import type { Edit, EditLog, Move } from './log.ts';
 import { type EditedStore, limitOf } from './stores.ts';
 
-/** How long a connected gateway may take to report, before the edit starts without it. One of 0.2.0 never reports. */
+/** How long a connected gateway may take to report, before the edit starts without it. A 0.2.0 gateway never reports. */
 const REPORT_WAIT_MS = 10_000;
 const CATCH_UP_MS = 60_000;
 const PROGRESS_MS = 1_000;

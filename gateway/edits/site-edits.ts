@@ -24,7 +24,7 @@ export interface SiteEditsOptions {
   start: (move: Omit<Move, 'id'>, add: () => Promise<string>) => Promise<string>;
 }
 
-/** Who asks. `audit` records the request, and runs it. */
+/** The requesting user. `audit` records the request, and runs it. */
 export interface Requester {
   user: string;
   audit: (action: () => Promise<string>) => Promise<string>;

@@ -17,7 +17,7 @@ export interface FormulaTasksOptions {
 }
 
 /**
- * The formulas' work that no reading triggers. A virtual device has no readings to add results to, so its shard's owner publishes them
+ * Formula tasks that no reading triggers. A virtual device has no readings to add results to, so its shard's owner publishes them
  * as a device would; the broker then journals and counts them like any others. The timer runs only while there is work.
  */
 export class FormulaTasks {

@@ -89,7 +89,7 @@ export class ReadingStream {
     do {
       const isWanted = isSubscribed();
       const window = isWanted === undefined ? [] : this.#queue.slice(0, WINDOW);
-      // Publishes nothing unasked: an older broker disconnects a client that publishes to the stream.
+      // Publishes only at the broker's request: an older broker disconnects a client that publishes to the stream.
       const results = await Promise.allSettled(window.map(({ topic, payload }) => isWanted && publish(topic, payload)));
       const again = window.filter((entry, at) => {
         const isFailed = results[at]?.status === 'rejected';
@@ -125,7 +125,7 @@ function viaOf(batch: ReadingBatch, index: number): StreamVia | undefined {
   return batch.has(index, FLAGS.history) ? 'backfill' : 'metric';
 }
 
-/** A retry with a timestamp but no boot id is not dropped at ingestion: it overwrites its own point, which is no new reading. */
+/** A retry with a timestamp but no boot id is not dropped at ingestion: it overwrites its own point, which is not a new reading. */
 function isRetry(batch: ReadingBatch, index: number, payload: string): boolean {
   if (batch.tieBreak[index] !== NONE || batch.boot[index] !== NONE) return false;
   const { device } = batch.shapes[index] as Shape;

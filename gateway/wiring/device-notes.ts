@@ -95,7 +95,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       }
       const all = issuesWithRanges(reading);
       const settings = all && devices.state?.settings.at(deviceKey(site, device), receivedMs)?.settings;
-      // An implausible raw value is no issue once the user has calibrated or limited the metric.
+      // An implausible raw value is not reported once the user has calibrated or limited the metric.
       const issues = settings
         ? all?.filter((issue) => reading.issues?.includes(issue) || !isCorrecting(settings.get(issue.field)))
         : all;

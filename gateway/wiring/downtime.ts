@@ -13,7 +13,7 @@ import type { SiteParts } from './site.ts';
 const CHECK_MS = 2_000;
 const PLAIN = { isPlain: true };
 const lastRunSchema = z.object({ atMs: z.number(), isStopped: z.boolean(), boot: z.string(), process: z.string() });
-/** A gateway restarts within its process when the site's nodes or keys change, which is no outage. */
+/** A gateway restarts within its process when the site's nodes or keys change, which is not an outage. */
 const PROCESS = `${process.pid}-${performance.timeOrigin}`;
 
 /**

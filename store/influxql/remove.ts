@@ -33,7 +33,7 @@ async function remove(statement: Removal, context: QueryContext): Promise<void> 
   const names = new Set(refsOf(rest).map(({ name }) => name));
   for (const policy of database.policies) {
     for (const { measurement, series } of seriesByMeasurement(statement, context, policy)) {
-      // The counts of earlier deletions go only when they are named, or those would show as losses.
+      // Deletes the counts of earlier deletions only if the statement names them; otherwise those deletions would show as losses.
       if (
         measurement.name === MEASUREMENTS.deletion &&
         !statement.sources.some(({ match }) => match === measurement.name)

@@ -7,7 +7,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { BACKUPS, type BackupsChange, type BackupsView } from '../../../core/operations/backups.ts';
 import { isContext } from '../../clients/contexts.ts';
 
-/** Shows the backup schedule, after any change. Exit code 1 if it only shows, and backups are failing or overdue. */
+/** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */
 export async function backups(
   options: BackupsChange & { data: string; json: boolean; node?: string },
 ): Promise<number> {

@@ -51,7 +51,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
   const output = options.output === '-' ? undefined : options.output;
   const format = formatOf({ ...options, output });
   if (counter !== undefined && every === undefined) throw new LatticeError('USAGE', '--counter needs --every.');
-  // By default, V8 would answer this stream of short-lived rows by growing its heap severalfold.
+  // By default, V8 would grow its heap severalfold for this stream of short-lived rows.
   for (const flag of ['--semi-space-growth-factor=1', '--heap-growing-percent=30']) setFlagsFromString(flag);
   const endpoints = loadEndpoints(resolve(options.data));
   // Find a gateway that responds, because the export itself has no time limit.
@@ -69,7 +69,7 @@ export async function exportData(options: ExportOptions): Promise<number> {
     return EXIT.ok;
   } catch (error) {
     await sink.abandon(INCOMPLETE[format]);
-    // The reader of a closed pipe has what it wants, as in `| head`.
+    // A closed pipe is not an error, as in `| head`.
     if (errnoOf(sink.fault) === 'EPIPE') return EXIT.ok;
     if (!signal.aborted || sink.fault !== undefined) throw error;
     process.stderr.write('The export was interrupted.\n');
@@ -91,7 +91,7 @@ async function writeExport(events: AsyncIterable<history.ExportEvent>, format: F
   const intervalMs = process.stderr.isTTY ? PROGRESS_MS.terminal : PROGRESS_MS.log;
   let [rows, devices, shownMs] = [0, 0, systemClock.monotonicMs()];
   let encoder: history.Encoder<string | Uint8Array> | undefined;
-  // The head waits for the first row, so that a selection that matches nothing writes nothing.
+  // The header waits for the first row, so that a selection that matches nothing writes nothing.
   const begin = async (): Promise<void> => {
     if (rows > 0 || encoder === undefined) return;
     if (format === 'csv' && sink.isFile) await sink.write(history.BYTE_ORDER_MARK);

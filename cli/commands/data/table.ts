@@ -4,7 +4,7 @@ import { type Encoder, type ExportRow, type ExportStart, localTime } from '../..
 const number = (value: unknown): string =>
   typeof value === 'number' ? String(Number(Math.abs(value) < 1 ? value.toPrecision(3) : value.toFixed(3))) : '';
 
-/** For people: a table for each device and metric. Its columns have a fixed width, so that it needs no buffer. */
+/** A human-readable table for each device and metric. Its columns have a fixed width, so that it needs no buffer. */
 export function tableEncoder({ timeZone, everyMs = 0 }: ExportStart): Encoder {
   const timeLength = everyMs >= 86_400_000 ? 10 : everyMs >= 60_000 ? 16 : 19;
   const line = (time: string, cells: string[], note: unknown = ''): string =>

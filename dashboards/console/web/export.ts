@@ -2,7 +2,7 @@ import { type ExportEvent, readEvents } from '../../../core/history/events.ts';
 import type { ExportRequest } from '../../../core/history/export.ts';
 import { ApiError, request } from './api.ts';
 
-/** Runs an export at a gateway, and resolves with its warnings. Rejects with ApiError, also if it breaks off. */
+/** Runs an export at a gateway, and resolves with its warnings. Rejects with ApiError, also if it is cut short. */
 export async function runExport(
   body: ExportRequest,
   onEvent: (event: ExportEvent) => void,

@@ -88,7 +88,7 @@ function classify(
   return convert && { name, convert };
 }
 
-/** Whether a metric's absence is no fault: the user has said so, or it was deleted, as with its formula. */
+/** Whether a metric's absence is expected: it is marked optional, or it was deleted, as with its formula. */
 export function isOptional(entry: Pick<DeviceEntry, 'metrics' | 'settings'> | undefined, metric: string): boolean {
   return (
     entry !== undefined && (own(entry.settings, metric)?.optional === true || !Object.hasOwn(entry.metrics, metric))

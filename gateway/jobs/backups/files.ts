@@ -24,7 +24,7 @@ export function backupCommand(meshDir: string): WriteBackup {
   };
 }
 
-/** Checks that backups can be written to the folder. Only the default one is ever created. Throws USAGE. */
+/** Checks that backups can be written to the folder. Only the default folder is created if it is missing. Throws USAGE. */
 export async function checkFolder(folder: string, meshDir: string): Promise<{ isMounted: boolean }> {
   const refuse = (reason: string): never => {
     throw new LatticeError('USAGE', `Cannot use the folder ${folder}: ${reason}.`);

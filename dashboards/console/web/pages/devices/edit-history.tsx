@@ -31,7 +31,7 @@ export function DeleteDataDialog({ name, onClose }: Props) {
     onInput: (value: string) => setForm((old) => ({ ...old, [key]: value })),
   });
   const text = (key: string): string | undefined => form[key]?.trim() || undefined;
-  // Text that is no number is sent as it is, so that the gateway refuses it.
+  // Non-numeric text is sent unchanged, so that the gateway refuses it.
   const number = (key: string) => text(key) && (Number.isFinite(Number(text(key))) ? Number(text(key)) : text(key));
   const limits = { value: number('value'), above: number('above'), below: number('below') };
   const body = {
