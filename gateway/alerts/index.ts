@@ -2,3 +2,4 @@ export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { ruleKey as alertRuleKey } from './records.ts';
 export { AlertService, type AlertServiceOptions } from './service.ts';
+export { deviceWarnings } from './warnings.ts';

@@ -37,7 +37,10 @@ export function warningsOf(rule: Rule, sources: WarningSources): string[] {
   return [`No broker or gateway matches ${selectionText({ ...rule, ...rule.selector })}. Names: ${listed(nodes)}.`];
 }
 
-function deviceWarnings(rule: Rule, { devices, locationOf, detector, reports }: WarningSources): string[] {
+export function deviceWarnings(
+  rule: Pick<Rule, 'name' | 'when' | 'device' | 'selector' | 'condition'>,
+  { devices, locationOf, detector, reports }: Omit<WarningSources, 'gateways'>,
+): string[] {
   const { condition, selector } = rule;
   if (condition.kind === 'anomaly' && detector === undefined)
     return ['Anomaly detection is disabled (anomalies.enabled).'];
@@ -109,7 +112,7 @@ function deviceWarnings(rule: Rule, { devices, locationOf, detector, reports }: 
 
 /** Warns of the fields that measure the same quantity as one of the rule's metrics, but that the rule does not read. */
 function missedFields(
-  { name, when }: Rule,
+  { name, when }: Pick<Rule, 'name' | 'when'>,
   { inputs, isSimple }: Threshold,
   entries: readonly DeviceEntry[],
 ): string[] {

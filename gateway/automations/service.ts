@@ -6,7 +6,15 @@ import type * as api from '../../core/protocol/automations.ts';
 import { AUTOMATIONS_MAX } from '../../core/protocol/automations.ts';
 import { type GatewayStatus, parseValue } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { clarifiedWhen, movedSelector, movedWhen, type Selector, samplesIn } from '../alerts/core/index.ts';
+import {
+  clarifiedWhen,
+  movedSelector,
+  movedWhen,
+  parseSelector,
+  type Selector,
+  selectorText,
+} from '../alerts/core/index.ts';
+import { deviceWarnings } from '../alerts/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
 import { checkRule, conflictOf } from './checks.ts';
@@ -47,9 +55,9 @@ export class AutomationService {
   }
 
   view(): api.AutomationsView {
-    const { engine, timeZone, directory } = this.#options;
+    const { engine, timeZone } = this.#options;
     if (!engine.isLoaded) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The automations cannot be read yet.');
-    const entries = engine.rules.size === 0 ? [] : [...directory.entries()];
+    const entries = engine.rules.size === 0 ? undefined : this.#entries();
     return {
       timeZone,
       actor: engine.election.actor(engine.nowMs()),
@@ -101,6 +109,7 @@ export class AutomationService {
             ? `The automation ${rule.name} exists. Add --replace to change it.`
             : conflictOf(rule, others, directory);
         if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
+        rule.isPaused = rules.some(({ name, isPaused }) => name === rule.name && isPaused);
         return others.length < AUTOMATIONS_MAX
           ? rule
           : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);
@@ -113,7 +122,7 @@ export class AutomationService {
     const { book, engine } = this.#options;
     const rule = existing(await book.rules(), name);
     await book.change(name, { act: AUTOMATIONS.remove.audit, details: { by } }, (rules) => void existing(rules, name));
-    await this.#until(() => engine.table.outputs.get(keyOf(rule))?.mode !== 'rule');
+    await this.#until(() => this.#hasLeft(rule));
     return ruleView(engine, rule, []);
   }
 
@@ -229,20 +238,36 @@ export class AutomationService {
     const move = <T extends object>(part: T): T =>
       'device' in part && part.device === from ? { ...part, device: to } : part;
     const distinct = ({ devices, exclude }: Selector) => ({ devices: [...new Set(devices)], exclude });
-    const movedRule = (rule: Rule): Rule => ({
+    const movedTarget = (rule: Rule, rules: Rule[]): Target | undefined => {
+      const target = rule.target && move(rule.target);
+      if (target?.device !== to || target.ownName === directory.ownName(to)) return target;
+      // The switch was replaced. Its successor may run other firmware, with another name for its only output.
+      const others = rules.filter(({ name }) => name !== rule.name);
+      for (const channel of /^(relay|state)$/.test(target.output) ? [target.output, undefined] : [target.output]) {
+        try {
+          const next = this.#targetOf(to, channel, rule.createdBy);
+          return conflictOf({ ...rule, target: next }, others, directory) === undefined ? next : target;
+        } catch {
+          // `list` warns of a rule that still drives the old switch.
+        }
+      }
+      return target;
+    };
+    const movedRule = (rule: Rule, rules: Rule[]): Rule => ({
       ...rule,
       ...distinct(movedSelector(rule, from, to, isMerge)),
       ...(rule.when !== undefined && { when: movedWhen(rule.when, from, to) }),
-      ...(rule.target && { target: move(rule.target) }),
+      target: movedTarget(rule, rules),
       onEnter: rule.onEnter.map(move),
       onLeave: rule.onLeave.map(move),
     });
-    for (const rule of await book.rules()) {
-      if (JSON.stringify(movedRule(rule)) === JSON.stringify(rule) && inputsFrom(rule, from, directory).length === 0)
-        continue;
+    const all = await book.rules();
+    for (const rule of all) {
+      const isSame = JSON.stringify(movedRule(rule, all)) === JSON.stringify(rule);
+      if (isSame && inputsFrom(rule, from, directory).length === 0) continue;
       await book.change(rule.name, { act: 'automation.move', details: { from, to } }, (rules) => {
         const known = rules.find(({ name }) => name === rule.name);
-        return known && { ...movedRule(known), moved: { from, to } };
+        return known && { ...movedRule(known, rules), moved: { from, to } };
       });
     }
   }
@@ -271,27 +296,43 @@ export class AutomationService {
   }
 
   async #applied(rule: Rule): Promise<api.Automation> {
-    const { engine, directory } = this.#options;
-    await this.#until(() => engine.table.outputs.get(keyOf(rule))?.rule?.id === rule.id);
-    return this.#viewOf(rule, [...directory.entries()]);
+    const { outputs } = this.#options.engine.table;
+    await this.#until(() => outputs.get(keyOf(rule))?.rule?.id === rule.id && (!rule.isPaused || this.#hasLeft(rule)));
+    return this.#viewOf(rule, this.#entries());
   }
 
-  #viewOf(rule: Rule, entries: readonly DeviceEntry[]): api.Automation {
+  /** Whether a paused or removed rule has let go of its switch, and the switch has confirmed that. */
+  #hasLeft(rule: Rule): boolean {
+    const { engine } = this.#options;
+    const { state, reported = rule.target ? undefined : state } = ruleView(engine, rule, []);
+    return engine.table.outputs.get(keyOf(rule))?.mode !== 'rule' && reported === state;
+  }
+
+  #entries(): Map<string, DeviceEntry> {
+    return new Map([...this.#options.directory.entries()].map((entry) => [entry.device, entry]));
+  }
+
+  #viewOf(rule: Rule, devices = new Map<string, DeviceEntry>()): api.Automation {
     const { engine, tap, directory } = this.#options;
-    const missing = new Set(thresholdOf(rule)?.inputs);
-    const warnings: string[] = [];
-    for (const entry of entries) {
-      const inputs = inputsFrom(rule, entry.device, directory);
-      for (const input of inputs) if (samplesIn(entry, input).length > 0) missing.delete(input);
-      if (inputs.length > 0 && tap.lagging.has(entry.device))
+    const { name, when = '', target } = rule;
+    const threshold = thresholdOf(rule);
+    const device = selectorText(rule);
+    // The advice for a simple condition is an alert's command.
+    const warnings = threshold
+      ? deviceWarnings(
+          { name, when, device, selector: parseSelector(device), condition: { ...threshold, isSimple: false } },
+          { devices, locationOf: directory.locationOf, detector: undefined, reports: [] },
+        )
+      : [];
+    for (const late of tap.lagging)
+      if (inputsFrom(rule, late, directory).length > 0)
         warnings.push(
-          `The readings of ${entry.device} are over ${AGE_MS_MAX / 1_000} s old when they arrive, and are ignored; check its clock.`,
+          `The readings of ${late} are over ${AGE_MS_MAX / 1_000} s old when they arrive, and are ignored; check its clock.`,
         );
-      if (entry.device === rule.target?.device && entry.availability === 'offline')
-        warnings.push(`${entry.device} is offline.`);
-    }
-    for (const { metric, device = rule.devices.join(', ') } of missing)
-      warnings.push(`There is no value of ${metric} from ${device}.`);
+    if (target && directory.nameOf(target.ownName) !== target.device)
+      warnings.push(`It still drives the switch that ${target.device} replaced. Add it again with --replace.`);
+    else if (target && devices.get(target.device)?.availability === 'offline')
+      warnings.push(`${target.device} is offline.`);
     if (engine.table.inputs.evicted > 0)
       warnings.push(`Automations watch over ${INPUT_DEVICES_MAX} devices, so values are being dropped.`);
     if (engine.election.actor(engine.nowMs()) === undefined) warnings.push('No gateway is acting at present.');

@@ -116,7 +116,9 @@ export class Tap {
     const { rules, table } = engine;
     const inputs = isProbe(device) ? [] : [...rules.values()].flatMap((rule) => inputsFrom(rule, device, directory));
     const owners = [...rules.values(), ...table.outputs.values(), ...table.overrides.values()];
-    const outputs = owners.flatMap(({ target }) => (target?.device === device ? target.output : []));
+    const outputs = owners.flatMap(({ target }) =>
+      target && directory.nameOf(target.ownName) === device ? target.output : [],
+    );
     const names = new Set([...inputs.map(({ metric }) => metric), ...outputs]);
     const isAll = inputs.some(({ isQuantity }) => isQuantity);
     const watched = names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), ageMs: 0 };

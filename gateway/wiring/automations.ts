@@ -41,6 +41,7 @@ export async function startAutomations(options: AutomationPartsOptions): Promise
     entries: () => fleet.devices(registry.entries()).filter((entry) => entry.site === config.site),
     locationOf: (device: string) => alerts?.engine.directory.locationOf(device),
     ownName: (device: string) => fleet.names.ownName(device),
+    nameOf: (ownName: string) => fleet.names.nameOf(ownName) ?? ownName,
   };
   const effects = new MeshEffects({
     site: config.site,

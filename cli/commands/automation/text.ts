@@ -16,20 +16,23 @@ export function addedText(automation: api.Automation): string {
     `Added the automation ${name}: ${target === undefined ? 'it' : target} is on ${triggerText(automation)}.`,
     when !== undefined && `It acts on readings from now on. Without one for ${span(staleMs)}, it is ${safe}.`,
     state !== undefined && `It is ${state} now (${reasonText(automation)}).`,
+    automation.isPaused && `It stays paused until: lattice automation resume ${name}`,
     ...warnings.map((warning) => `Warning: ${warning}`),
     target !== undefined && 'This is no safety system: give the device a timeout of its own (docs/automations.md).',
   );
 }
 
 export function changedText(verb: 'pause' | 'resume' | 'remove', automation: api.Automation): string {
-  const { name, switch: target, state, safe, overrideUntilMs, problem } = automation;
+  const { name, switch: target, state, reported, safe, overrideUntilMs, problem } = automation;
   const isSafe = verb !== 'resume' && overrideUntilMs === undefined;
   return lines(
     `${{ pause: 'Paused', resume: 'Resumed', remove: 'Removed' }[verb]} the automation ${name}.`,
     target !== undefined &&
-      (isSafe && state === safe
-        ? `${target} was switched to its safe state, ${safe}, and is now left alone.`
-        : `${target} is ${state ?? 'unchanged'} (${reasonText(automation)}).`),
+      (isSafe && state !== undefined && reported !== state
+        ? `Warning: ${target} has not confirmed that it is ${state}; check it.`
+        : isSafe && state === safe
+          ? `${target} was switched to its safe state, ${safe}, and is now left alone.`
+          : `${target} is ${state ?? 'unchanged'} (${reasonText(automation)}).`),
     problem && `Problem: ${problem}.`,
   );
 }

@@ -28,6 +28,6 @@ export { matches, movedSelector, parseSelector, type Selector, selectorText, sel
 export { isOld, nodeLevels, type Report, reportSchema, type SiteView, siteLevels } from './site-levels.ts';
 export { keyOf, subjectOf } from './subject.ts';
 export { type Names, notificationOf } from './summary.ts';
-export { type Input, parseThreshold, type Threshold } from './threshold.ts';
+export { defaultHysteresis, type Input, parseThreshold, type Threshold } from './threshold.ts';
 export { type Latest, type Sample, samplesIn, type Verdict, verdictOf } from './verdict.ts';
 export { amount, causeText, metricLabel, unitOf } from './wording.ts';

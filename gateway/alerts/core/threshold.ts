@@ -127,9 +127,12 @@ function checkOf(node: ExpressionNode, isNegated: boolean, references: Input[]):
   if (first === undefined) return refuse('A comparison needs a metric.');
   if (inputs.filter((input) => input.isQuantity).length > 1) refuse('A comparison can have one `any`.');
   const limit = left.type === 'reference' && right.type === 'literal' ? right.value : undefined;
-  const hasUnit = left.type === 'reference' && !isEquality(operator);
-  const hysteresis = hasUnit ? (HYSTERESIS.get(quantityOf(first.metric)?.name ?? '') ?? 0) : 0;
+  const hysteresis = left.type === 'reference' ? defaultHysteresis(first.metric, operator) : 0;
   return { operator, left, right, inputs, limit, hysteresis, isForAll: isNegated && inputs.some((i) => i.isQuantity) };
+}
+
+export function defaultHysteresis(metric: string, operator: Operator): number {
+  return isEquality(operator) ? 0 : (HYSTERESIS.get(quantityOf(metric)?.name ?? '') ?? 0);
 }
 
 function indexesIn(node: ExpressionNode): number[] {

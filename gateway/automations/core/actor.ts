@@ -39,11 +39,13 @@ export class Actor {
     const { outputs, overrides, inputs } = this.#table;
     const { nowMs, wallMs } = now;
     const round: Round = { changed: [], commands: [], actions: [] };
-    for (const key of new Set([...rules.keys(), ...outputs.keys(), ...overrides.keys()])) {
+    // A rule that moves to another switch must leave the old one first, or its leave actions would undo its enter actions.
+    const unruled = [...outputs.keys(), ...overrides.keys()].filter((key) => !rules.has(key));
+    for (const key of new Set([...unruled, ...rules.keys()])) {
       const before = outputs.get(key) ?? { ...NEW_CONTROL, version: 0, history: [] };
       const [rule, override] = [rules.get(key), overrides.get(key)];
       if (!rule && before.mode === 'idle' && (override?.serial ?? 0) <= before.serial) continue;
-      const target = rule?.target ?? override?.target ?? before.target;
+      const target = inputs.named(rule?.target ?? override?.target ?? before.target);
       const report = target && inputs.reportOf(target, nowMs);
       const samples = rule === undefined ? [] : inputs.freshFor(rule, nowMs);
       const { control, actions } = step(before, {
@@ -55,22 +57,22 @@ export class Actor {
         reported: report?.isOn,
         isSettled: this.#relays.get(key)?.relay.isSettled ?? false,
       });
-      let output: Output = { ...before, ...control };
+      let output: Output = { ...before, ...control, target };
       const { isOn, reason, mode, serial } = output;
       if (isOn !== undefined && (isOn !== before.isOn || (reason !== before.reason && !PASSING.test(reason)))) {
         const values = PASSING.test(reason) ? ` (${oneLine(samples.map(sampleText).join(', '))})` : '';
         output = logged(output, onOff(isOn), reason + values, wallMs);
       }
-      if (target === undefined || isOn === undefined || mode === 'idle') {
-        this.#relays.delete(key);
-        output.fault &&= undefined;
-      } else {
+      // A fault is about one command.
+      if (mode === 'idle' || isOn !== before.isOn) output.fault &&= undefined;
+      if (target === undefined || isOn === undefined || mode === 'idle') this.#relays.delete(key);
+      else {
         const known = this.#relays.get(key);
         const relay = known?.relay.isOn === isOn && known.serial === serial ? known.relay : new Relay(isOn, nowMs);
         this.#relays.set(key, { relay, serial });
         if (relay.poll(report, nowMs)) round.commands.push({ target, isOn });
         const state = report?.isOn === undefined ? 'reports no state' : `reports ${onOff(report.isOn)}`;
-        const fault = `${switchName(target)} does not obey: it was switched ${onOff(isOn)}, but ${state}`;
+        const fault = `${switchName(target)} does not obey: it was switched ${onOff(isOn)}, but ${report?.isOffline ? 'is offline' : state}`;
         if (relay.isFaulty && !output.fault) output = logged({ ...output, fault }, 'fault', fault, wallMs);
         else if (relay.isFaulty === false && output.fault)
           output = logged({ ...output, fault: undefined }, 'recovered', 'the switch obeys again', wallMs);

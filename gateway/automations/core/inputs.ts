@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
+  defaultHysteresis,
   type Level,
   levelOf,
   parseCondition,
@@ -22,6 +23,8 @@ type Described = Pick<Rule, 'when' | 'devices' | 'exclude' | 'locations'>;
 export interface Directory {
   entry(device: string): DeviceEntry | undefined;
   locationOf(device: string): string | undefined;
+  /** The present name of the device that has this name in its topics. */
+  nameOf(ownName: string): string;
 }
 
 const THRESHOLDS = new WeakMap<Described, Threshold>();
@@ -29,9 +32,14 @@ const THRESHOLDS = new WeakMap<Described, Threshold>();
 /** Throws ALERT_RULE_INVALID or AUTOMATION_INVALID. */
 export function thresholdOf(rule: Described): Threshold | undefined {
   if (rule.when === undefined) return undefined;
-  const condition = THRESHOLDS.get(rule) ?? parseCondition(rule.when);
+  const known = THRESHOLDS.get(rule);
+  if (known !== undefined) return known;
+  const condition = parseCondition(rule.when);
   if (condition.kind !== 'threshold')
     throw new LatticeError('AUTOMATION_INVALID', "An automation's condition compares metrics, as in temperature > 30.");
+  // A lone `air.temperature > 30` has no hysteresis as an alert, for compatibility. A relay would chatter.
+  for (const check of condition.isSimple ? condition.checks : [])
+    check.hysteresis = defaultHysteresis(check.inputs[0]?.metric ?? '', check.operator);
   THRESHOLDS.set(rule, condition);
   return condition;
 }
@@ -102,11 +110,17 @@ export class Inputs {
     return levels;
   }
 
+  /** A switch under its present name. One that was replaced has lost its name, and its reports, to its successor. */
+  named(target: Target | undefined): Target | undefined {
+    return target && { ...target, device: this.#directory.nameOf(target.ownName) };
+  }
+
   /** Without a recent sample it uses the device's stored state, since a switch is not watched all the time. */
   reportOf({ device, output, commands }: Target, nowMs: number): Report {
     const { value, atMs = Number.NEGATIVE_INFINITY } = this.#devices.get(device)?.get(output) ?? {};
-    const stored = commands && nowMs - atMs > RECENT_MS ? this.#directory.entry(device)?.metrics[output] : undefined;
-    const known = stored ?? value ?? undefined;
+    const entry = nowMs - atMs > RECENT_MS ? this.#directory.entry(device) : undefined;
+    if (entry?.availability === 'offline') return { isOn: undefined, atMs, isOffline: true };
+    const known = (commands && entry?.metrics[output]) ?? value ?? undefined;
     const level = known === undefined ? undefined : levelOf({ operator: '>', limit: 0 }, 0, known);
     return { isOn: level && level === 'breach', atMs };
   }

@@ -7,6 +7,7 @@ const SLACK_MS = 50;
 export interface Report {
   isOn: boolean | undefined;
   atMs: number;
+  isOffline?: boolean;
 }
 
 /**

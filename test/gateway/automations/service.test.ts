@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import { changedText } from '../../../cli/commands/automation/text.ts';
 import type { SwitchRequest } from '../../../core/protocol/automations.ts';
 import { FLAGS } from '../../../gateway/series/index.ts';
 import { Site } from './site.ts';
@@ -26,6 +27,27 @@ describe('conditions', () => {
     expect(site.service.history({ name: 'fan', limit: 1 })).toMatchObject([
       { event: 'off', reason: 'the condition does not hold (temperature@greenhouse is 29.4)' },
     ]);
+  });
+
+  test("have their quantity's hysteresis under any field name", async () => {
+    await start({ when: 'DS18B20-1.temperature > 30' });
+    for (const value of [30.1, 29.9, 30.1, 29.4]) {
+      site.send('greenhouse', { 'DS18B20-1.temperature': value });
+      await site.pass(250);
+    }
+    expect(site.toggles).toEqual([true, false]);
+  });
+
+  test('warn of the fields and devices that they miss', async () => {
+    await start();
+    site.describe('bed-1', { temperature: 20 });
+    site.describe('bed-2', { 'air.temperature': 35 });
+    const warnings = async (rule: object) => (await site.add({ ...rule, replace: true })).warnings.join(' ');
+    expect(await warnings({ devices: ['bed-*'] })).toMatch(/not watch bed-2 \(air.temperature\).*`any temperature`/);
+    expect(await warnings({ devices: ['bed-2'] })).toMatch(/They report: air.temperature/);
+    expect(await warnings({ devices: ['bde-2'] })).toBe('No device that has reported matches bde-2.');
+    expect(await warnings({ devices: ['bed-*'], when: 'any temperature > 30' })).toBe('');
+    expect(await warnings({ devices: [], when: 'temperature@greenhouse > 30' })).toBe('');
   });
 
   test('must hold for the stated time', async () => {
@@ -115,6 +137,31 @@ describe('the safe state', () => {
   });
 });
 
+describe('a pause', () => {
+  const pause = async () => changedText('pause', await site.settle(site.service.setPaused('fan', true, 'ada')));
+
+  test('says whether the switch confirmed it, and outlasts a replacement', async () => {
+    await start({});
+    await site.hold(35);
+    expect(await pause()).toContain('was switched to its safe state');
+    await site.add({ hysteresis: 2, replace: true });
+    await site.hold(35);
+    expect(site.toggles).toEqual([true, false]);
+    await site.settle(site.service.setPaused('fan', false, 'ada'));
+    await site.hold(35);
+    site.isLost = () => true;
+    expect(await pause()).toContain('plug:relay has not confirmed that it is off');
+  });
+
+  test('ends the fault of the previous command', async () => {
+    await start({});
+    site.isLost = () => true;
+    await site.hold(35, 10_000);
+    expect(site.service.problems()).toHaveLength(1);
+    expect(await pause()).not.toContain('Problem');
+  });
+});
+
 describe('the maximum run time', () => {
   test('locks out until the condition clears, which a dead sensor does not do', async () => {
     await start({ maxRunMs: 20_000, staleMs: 5_000 });
@@ -191,6 +238,20 @@ describe('a switch', () => {
     await site.hold(35, 11_000);
     expect(site.service.history({ limit: 3 }).map(({ event }) => event)).toEqual(['recovered', 'fault', 'on']);
     expect(site.service.problems()).toEqual([]);
+  });
+
+  test('that is offline is a problem, whatever it reported last', async () => {
+    await start({});
+    await site.hold(35);
+    site.isLost = () => true;
+    Object.assign(site.devices.get('plug') ?? {}, { availability: 'offline' });
+    await site.hold(35, 45_000);
+    expect(site.service.problems()[0]?.reason).toMatch(/switched on, but is offline/);
+    expect((await byHand({ state: 'on' })).problem).toMatch(/not confirmed/);
+    site.isLost = () => false;
+    site.setRelay(false);
+    await site.hold(35, 15_000);
+    expect([site.isOn, site.service.problems()]).toEqual([true, []]);
   });
 
   test('can be overridden for a time, also through a failover, or until `auto`', async () => {
@@ -332,9 +393,37 @@ describe('rules', () => {
     expect(site.toggles).toEqual([]);
   });
 
+  test.each([
+    ['the new name', 'plug', 'spare'],
+    ['the old name', 'spare', 'plug'],
+  ])('drive a successor that is merged under %s, and switch the old plug off', async (_, from, to) => {
+    await start({ onEnter: ['publish vent OPEN'], onLeave: ['publish vent CLOSE'] });
+    await site.hold(35);
+    site.names.set('plug', 'plug-replaced').set('spare', to);
+    site.describe(to, { state: true }, 'zigbee2mqtt');
+    await site.settle(site.service.moveDevice(from, to, true));
+    await site.hold(35, 20_000);
+    expect([site.isOn, [...site.others]]).toEqual([false, [['zigbee2mqtt/spare/set', true]]]);
+    expect([fan()?.switch, fan()?.warnings, site.service.problems()]).toEqual([`${to}:state`, [], []]);
+    expect(site.actions.at(-1)).toBe('publish vent OPEN');
+  });
+
+  test('warn if a successor cannot take over', async () => {
+    await start({});
+    site.describe('spare', { relay: false }, 'tasmota');
+    await site.add({ name: 'other', switch: 'spare' });
+    site.names.set('plug', 'plug-replaced');
+    await site.settle(site.service.moveDevice('plug', 'spare', true));
+    expect(site.service.view().automations.map(({ warnings }) => warnings)).toEqual([
+      [expect.stringMatching(/still drives the switch that spare replaced/)],
+      [],
+    ]);
+  });
+
   test('follow renamed devices without a toggle', async () => {
     await start({});
     await site.hold(35);
+    site.names.set('plug', 'plug-renamed');
     for (const name of ['greenhouse', 'plug', 'plug'])
       await site.settle(site.service.moveDevice(name, `${name}-renamed`));
     await site.pass(2_000);

@@ -36,6 +36,10 @@ export class Site {
   readonly commands: { isOn: boolean; atMs: number; by: string }[] = [];
   readonly actions: string[] = [];
   readonly errors: string[] = [];
+  /** The present names of moved devices, by their own names. */
+  readonly names = new Map<string, string>();
+  /** The last command for each switch but the plug, by topic. */
+  readonly others = new Map<string | undefined, boolean>();
   /** The plug's changes of state. */
   readonly toggles: boolean[] = [];
   isOn = false;
@@ -117,8 +121,9 @@ export class Site {
     this.isOn = isOn;
     this.clock.setTimer(10, () => {
       if (this.isLost()) return;
-      this.describe('plug', { relay: isOn, power: 0 }, 'tasmota');
-      this.send('plug', { relay: isOn });
+      const name = this.names.get('plug') ?? 'plug';
+      this.describe(name, { relay: isOn, power: 0 }, 'tasmota');
+      this.send(name, { relay: isOn });
     });
   }
 
@@ -188,11 +193,14 @@ export class Site {
       entry: (device: string) => this.devices.get(device),
       entries: () => this.devices.values(),
       locationOf: (device: string) => (device.startsWith('bed') ? 'Tunnel' : undefined),
-      ownName: (device: string) => device.replace('-renamed', ''),
+      ownName: (device: string) =>
+        [...this.names].find(([, name]) => name === device)?.[0] ?? device.replace('-renamed', ''),
+      nameOf: (own: string) => this.names.get(own) ?? own,
     };
     const effects: ConstructorParameters<typeof Engine>[0]['effects'] = {
       use: (isNeeded) => isNeeded,
-      switch: async ({ ownName }, isOn) => {
+      switch: async ({ ownName, commands }, isOn) => {
+        if (ownName !== 'plug') this.others.set(commands?.on.topic, isOn);
         if (ownName !== 'plug' || (this.partition?.plug ?? name) !== name) return undefined;
         this.commands.push({ isOn, atMs: this.nowMs, by: name });
         if (!this.isLost()) this.setRelay(isOn);
