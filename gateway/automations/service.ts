@@ -11,6 +11,7 @@ import {
   movedSelector,
   movedWhen,
   parseSelector,
+  quantityOf,
   type Selector,
   selectorText,
 } from '../alerts/core/index.ts';
@@ -21,7 +22,16 @@ import { checkRule, conflictOf } from './checks.ts';
 import { Actor, sampleText } from './core/actor.ts';
 import { NEW_CONTROL, step } from './core/controller.ts';
 import { type Directory, INPUT_DEVICES_MAX, inputsFrom, thresholdOf } from './core/inputs.ts';
-import { type Action, keyOf, onOff, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
+import {
+  type Action,
+  keyOf,
+  onOff,
+  type Request,
+  type Rule,
+  type Sample,
+  switchKey,
+  type Target,
+} from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
 import type { Effects, Engine } from './engine.ts';
 import type { RuleBook } from './rule-book.ts';
@@ -138,7 +148,7 @@ export class AutomationService {
     values: [string, string][],
     run: 'enter' | 'leave' | undefined,
   ): Promise<api.AutomationTest> {
-    const { engine, effects, timeZone } = this.#options;
+    const { engine, effects, timeZone, directory } = this.#options;
     const { inputs } = engine.table;
     const rule = { ...existing([...engine.rules.values()], name), isPaused: false, forMs: 0 };
     const now = engine.now();
@@ -150,7 +160,13 @@ export class AutomationService {
         refuse(`The condition does not use ${metric}.`);
       return { device, metric, value: parseValue(text), atMs: now.nowMs };
     });
-    const samples = [...live.filter(({ metric }) => !assumed.some((each) => each.metric === metric)), ...assumed];
+    // A value for a quantity stands for all of its fields.
+    const quantities = thresholdOf(rule)?.inputs.flatMap(({ metric, isQuantity }) => (isQuantity ? metric : [])) ?? [];
+    const isAssumed = ({ metric, device }: Sample): boolean => {
+      const quantity = quantities.find((each) => each === quantityOf(metric, directory.entry(device))?.name);
+      return assumed.some((each) => each.metric === metric || each.metric === quantity);
+    };
+    const samples = [...live.filter((each) => !isAssumed(each)), ...assumed];
     const situation = {
       rule,
       nowMs: now.nowMs,

@@ -383,6 +383,13 @@ describe('rules', () => {
     expect(faults).toMatchObject([{ reason: 'the webhook action failed: HTTP 500' }]);
   });
 
+  test('are tested with a value in place of every field of its quantity', async () => {
+    await start({ when: 'any temperature > 30' });
+    site.send('greenhouse', { 'air.temperature': 35 });
+    await site.pass(250);
+    expect(await site.service.test('fan', [['temperature', '20']], undefined)).toMatchObject({ state: 'off' });
+  });
+
   test('are tested without switching', async () => {
     await start({});
     expect(await site.service.test('fan', [['temperature', '35']], undefined)).toMatchObject({
