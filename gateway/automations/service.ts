@@ -41,7 +41,7 @@ import { problemOf, ruleView, switchView } from './views.ts';
 
 const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
 /** How long a request waits for its effect. */
-const SETTLE_MS = { poll: 25, max: 5_000 };
+const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
 
 export interface AutomationServiceOptions {
   engine: Engine;
@@ -132,7 +132,8 @@ export class AutomationService {
     const { book, engine } = this.#options;
     const rule = existing(await book.rules(), name);
     await book.change(name, { act: AUTOMATIONS.remove.audit, details: { by } }, (rules) => void existing(rules, name));
-    await this.#until(() => this.#hasLeft(rule));
+    await this.#until(() => engine.table.outputs.get(keyOf(rule))?.mode !== 'rule');
+    await this.#confirmed(rule);
     return ruleView(engine, rule, []);
   }
 
@@ -313,15 +314,17 @@ export class AutomationService {
 
   async #applied(rule: Rule): Promise<api.Automation> {
     const { outputs } = this.#options.engine.table;
-    await this.#until(() => outputs.get(keyOf(rule))?.rule?.id === rule.id && (!rule.isPaused || this.#hasLeft(rule)));
+    await this.#until(() => outputs.get(keyOf(rule))?.rule?.id === rule.id);
+    if (rule.isPaused) await this.#confirmed(rule);
     return this.#viewOf(rule, this.#entries());
   }
 
-  /** Whether a paused or removed rule has let go of its switch, and the switch has confirmed that. */
-  #hasLeft(rule: Rule): boolean {
-    const { engine } = this.#options;
-    const { state, reported = rule.target ? undefined : state } = ruleView(engine, rule, []);
-    return engine.table.outputs.get(keyOf(rule))?.mode !== 'rule' && reported === state;
+  /** Waits briefly for the switch, so that the answer can say whether it reached its safe state. */
+  #confirmed(rule: Rule): Promise<void> {
+    return this.#until(() => {
+      const { state, reported } = ruleView(this.#options.engine, rule, []);
+      return rule.target === undefined || reported === state;
+    }, SETTLE_MS.confirm);
   }
 
   #entries(): Map<string, DeviceEntry> {
@@ -355,9 +358,9 @@ export class AutomationService {
     return ruleView(engine, rule, warnings);
   }
 
-  async #until(isDone: () => boolean): Promise<void> {
+  async #until(isDone: () => boolean, maxMs = SETTLE_MS.max): Promise<void> {
     const { clock } = this.#options;
-    const endMs = clock.monotonicMs() + SETTLE_MS.max;
+    const endMs = clock.monotonicMs() + maxMs;
     while (!isDone() && clock.monotonicMs() < endMs) await delay(clock, SETTLE_MS.poll);
   }
 }

@@ -29,7 +29,7 @@ export function changedText(verb: 'pause' | 'resume' | 'remove', automation: api
     `${{ pause: 'Paused', resume: 'Resumed', remove: 'Removed' }[verb]} the automation ${name}.`,
     target !== undefined &&
       (isSafe && state !== undefined && reported !== state
-        ? `Warning: ${target} has not confirmed that it is ${state}; check it.`
+        ? `Warning: ${target} has not confirmed that it is ${state} (${automation.reason}); check it.`
         : isSafe && state === safe
           ? `${target} was switched to its safe state, ${safe}, and is now left alone.`
           : `${target} is ${state ?? 'unchanged'} (${reasonText(automation)}).`),

@@ -150,7 +150,7 @@ describe('a pause', () => {
     await site.settle(site.service.setPaused('fan', false, 'ada'));
     await site.hold(35);
     site.isLost = () => true;
-    expect(await pause()).toContain('plug:relay has not confirmed that it is off');
+    expect(await pause()).toContain('plug:relay has not confirmed that it is off (paused: safe state)');
   });
 
   test('ends the fault of the previous command', async () => {
