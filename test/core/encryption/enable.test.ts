@@ -36,7 +36,14 @@ it('does nothing without a key', async () => {
 });
 
 it("rewrites Lattice's files, removes their leftovers, and leaves the user's files alone", async () => {
-  const own = ['secrets.json', 'node/ca.key', 'broker-7/checkpoint', 'gateway-1/consensus/former/snapshot'];
+  const own = [
+    'secrets.json',
+    'node/ca.key',
+    'broker-7/checkpoint',
+    'gateway-1/consensus/former/snapshot',
+    'gateway-1/alerts.json',
+    'gateway-1/automations.json',
+  ];
   const users = ['.vscode/settings.json', 'config/mine.yaml', 'server.key', 'settings.yaml'];
   const dataDir = await folderWith(...own, ...users, 'secrets.json.12-3.tmp', 'broker-1/checkpoint.tmp');
   await useEncryption({ dataDir, encryptionKeyFile: newKeyFile() });
