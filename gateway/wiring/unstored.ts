@@ -84,8 +84,9 @@ export class Unstored {
     this.#options.notices.refused(refusal);
   }
 
-  async rejectedByStore(rejected: readonly RejectedRecord[], store: string): Promise<void> {
-    this.#options.watch.rejected(store, rejected);
+  async rejectedByStore(all: readonly RejectedRecord[], store: string): Promise<void> {
+    this.#options.watch.rejected(store, all);
+    const rejected = all.filter((one) => !isExpiredHealth(one));
     const atMs = this.#nowMs();
     await this.#keep(rejected.map((one) => ({ ...one, atMs, store })));
     for (const { record, reason } of rejected) {
@@ -143,4 +144,12 @@ export class Unstored {
   #nowMs(): number {
     return Math.round(this.#options.meshClock.wallMs());
   }
+}
+
+/**
+ * A node's retained health report is delivered again after each restart, and is beyond retention after a long outage or a boot in
+ * 1970. It could never be replayed, so it is only counted, among the store's rejections.
+ */
+function isExpiredHealth({ record, reason }: RejectedRecord): boolean {
+  return record.type === 'health' && /(beyond|outside)\b.{0,20}\bretention/i.test(reason);
 }
