@@ -53,6 +53,10 @@ const edit = z.object({
     .describe('`waiting`: done as far as possible; it finishes by itself when `waitingFor` is resolved.'),
   progress: z.string().optional(),
   waitingFor: z.array(z.string()),
+  deletes: z
+    .object({ devices: z.array(z.string()), fromMs: z.number(), toMs: z.number() })
+    .optional()
+    .describe('The device patterns and time range of a deletion.'),
 });
 export type EditView = z.output<typeof edit>;
 

@@ -36,7 +36,12 @@ export function editRoutes(
   );
   route(EDITS.list, () => ({
     edits: log.edits
-      .map(({ id, summary }) => ({ id, summary, ...log.statusOf(id) }))
+      .map((edit) => ({
+        id: edit.id,
+        summary: edit.summary,
+        ...log.statusOf(edit.id),
+        ...(edit.kind === 'delete' && { deletes: { devices: edit.devices, fromMs: edit.fromMs, toMs: edit.toMs } }),
+      }))
       .filter(({ state }, at, all) => state !== 'done' || at >= all.length - 20),
     renamed: names.renamed,
   }));

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'csv-parse/sync';
 import type { MqttClient } from 'mqtt';
@@ -123,6 +123,12 @@ describe("a new user's first month on three nodes", () => {
     expect(await documented(survivor, command, '--dry-run')).toContain('-127');
     expect(await stored(survivor, 'freezer')).toEqual([-18, -127, -18.5]);
     await documented(survivor, command, '--yes');
+    expect(await stored(survivor, 'freezer')).toEqual([-18, -18.5]);
+    // The deletion waits for the dead node, and will run again.
+    const file = join(survivor.dataDir, 'freezer.csv');
+    writeFileSync(file, `time,device,temperature\n${new Date(todayMs - DAY_MS).toISOString()},freezer,-127\n`);
+    const refused = await lattice('store', 'import', file, '--data', survivor.dataDir);
+    expect(refused.stderr).toContain('an unfinished deletion covers readings of freezer');
     expect(await stored(survivor, 'freezer')).toEqual([-18, -18.5]);
   });
 

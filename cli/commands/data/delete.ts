@@ -13,7 +13,7 @@ export function dataDelete(options: EditOptions & Omit<DeleteRequest, 'dryRun'>)
     preview,
     nothing: 'Nothing matches.',
     done: 'Deleted.',
-    pending: 'Until then, do not import readings that match the selection: they would be deleted too.',
+    pending: 'Until then, readings of these devices and times cannot be imported.',
   });
 }
 

@@ -4,6 +4,7 @@ import { count, oneLine, table } from '../../../core/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
 import { EXIT } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
 import { csvHistory, type HistoryOptions } from '../../clients/csv-history.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
@@ -93,7 +94,9 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
 async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOptions): Promise<Written> {
   const { withStores } = await import('./remote.ts');
   const { retentionNote, startExternalRollups } = await import('./rollups.ts');
+  const { checkNotDeleted, pendingDeletions } = await import('./pending-deletions.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
+    const deletions = await pendingDeletions(loadEndpoints(resolve(data)));
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
     showProgress('Reading …');
@@ -104,6 +107,7 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
       }
       const { database = db ?? remote.database, policy } = piece.isReadings ? { database: remote.database } : piece;
       if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
+      if (database === remote.database) checkNotDeleted(piece.text, deletions);
       const refusal = await remote.write(piece.text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
       written.lines += piece.lines;
       if (refusal !== undefined && written.refusals.length < REFUSALS_MAX) written.refusals.push(refusal);
