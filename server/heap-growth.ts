@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { bulkWork } from '../core/process/index.ts';
 import { type Clock, repeat, type Timer } from '../core/time/index.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
@@ -16,6 +17,7 @@ export interface HeapGrowthPorts {
   /** Returns the event loop's cumulative active (non-idle) time. */
   activeMs?: () => number;
   heapBytes?: () => number;
+  isBulkWorkRunning?: () => boolean;
   setFlags?: (flags: string) => void;
 }
 
@@ -28,13 +30,15 @@ export function growHeapWhenBusy({
   clock,
   activeMs = () => performance.eventLoopUtilization().active,
   heapBytes = () => getHeapStatistics().used_heap_size,
+  isBulkWorkRunning = () => bulkWork.running > 0,
   setFlags = setFlagsFromString,
 }: HeapGrowthPorts): Timer {
   let last = { atMs: clock.monotonicMs(), activeMs: activeMs(), flags: '' };
   let busyChecks = 0;
   return repeat(clock, CHECK_INTERVAL_MS, () => {
     const now = { atMs: clock.monotonicMs(), activeMs: activeMs() };
-    busyChecks = now.activeMs - last.activeMs >= BUSY_SHARE_MIN * (now.atMs - last.atMs) ? busyChecks + 1 : 0;
+    if (now.activeMs - last.activeMs < BUSY_SHARE_MIN * (now.atMs - last.atMs)) busyChecks = 0;
+    else if (!isBulkWorkRunning()) busyChecks++;
     const isBusy = busyChecks >= BUSY_CHECKS_MIN;
     const percent = Math.max(PERCENT_MIN, Math.round((100 * GROWTH_BYTES[isBusy ? 'busy' : 'quiet']) / heapBytes()));
     const flags = `--semi-space-growth-factor=${isBusy ? 2 : 1} --heap-growing-percent=${percent}`;

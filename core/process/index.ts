@@ -1,3 +1,4 @@
+export { bulkWork } from './bulk-work.ts';
 export { type ChildMessage, hostService, listenError, type Service } from './host.ts';
 export { lastNtpSyncMs } from './ntp-status.ts';
 export {

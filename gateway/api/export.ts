@@ -10,6 +10,7 @@ import {
   metricsQlSource,
 } from '../../core/history/index.ts';
 import { EXPORT } from '../../core/operations/export.ts';
+import { bulkWork } from '../../core/process/index.ts';
 import {
   createReader,
   hasPolicies,
@@ -48,10 +49,13 @@ export function exportRoutes(app: FastifyInstance, api: ExportApi): void {
 
 /** Failures are events too, since most of them come after the response has begun. */
 async function* linesOf(request: ExportRequest, api: ExportApi): AsyncGenerator<string> {
+  bulkWork.running++;
   try {
     for await (const event of eventsOf(request, api)) yield `${JSON.stringify(event)}\n`;
   } catch (error) {
     yield `${JSON.stringify({ type: 'error', ...describeError(error) })}\n`;
+  } finally {
+    bulkWork.running--;
   }
 }
 

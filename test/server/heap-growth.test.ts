@@ -26,3 +26,24 @@ it('allows growth from the fifth busy second in a row to the first quiet one', a
     '9000 --semi-space-growth-factor=1 --heap-growing-percent=8',
   ]);
 });
+
+it('neither starts nor ends growth because of an export', async () => {
+  const clock = new VirtualClock();
+  const flags: string[] = [];
+  const timer = growHeapWhenBusy({
+    clock,
+    activeMs: () => clock.monotonicMs(),
+    heapBytes: () => 48 * 1024 * 1024,
+    isBulkWorkRunning: () => clock.monotonicMs() <= 10_000 || clock.monotonicMs() > 16_000,
+    setFlags: (flag) => flags.push(`${clock.monotonicMs()} ${flag}`),
+  });
+  for (let second = 0; second < 20; second++) {
+    clock.advance(1_000);
+    await setImmediate();
+  }
+  timer.cancel();
+  expect(flags).toEqual([
+    '1000 --semi-space-growth-factor=1 --heap-growing-percent=25',
+    '15000 --semi-space-growth-factor=2 --heap-growing-percent=100',
+  ]);
+});
