@@ -4,10 +4,15 @@ import { callGateways } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 
+/** The edit log of the first gateway that responds; undefined if none does. */
+export function listedEdits(endpoints: Endpoints) {
+  const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.list, { at }));
+  return Promise.any(requests).catch(() => undefined);
+}
+
 /** The present names of renamed devices, by their original names. Empty if no gateway responds. */
 export async function renamedDevices(endpoints: Endpoints): Promise<Map<string, string>> {
-  const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.list, { at }));
-  return new Map((await Promise.any(requests).catch(() => undefined))?.renamed);
+  return new Map((await listedEdits(endpoints))?.renamed);
 }
 
 /** The name in a device's login and topics, which a rename does not change. */

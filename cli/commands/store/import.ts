@@ -94,9 +94,9 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
 async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOptions): Promise<Written> {
   const { withStores } = await import('./remote.ts');
   const { retentionNote, startExternalRollups } = await import('./rollups.ts');
-  const { checkNotDeleted, pendingDeletions } = await import('./pending-deletions.ts');
+  const { checkNotDeleted, unfinishedEdits } = await import('./pending-deletions.ts');
   return withStores(resolve(data), 'import', async ([remote]) => {
-    const deletions = await pendingDeletions(loadEndpoints(resolve(data)));
+    const edits = await unfinishedEdits(loadEndpoints(resolve(data)));
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
     showProgress('Reading …');
@@ -107,7 +107,7 @@ async function store(pieces: AsyncIterable<ImportPiece>, { data, db }: ImportOpt
       }
       const { database = db ?? remote.database, policy } = piece.isReadings ? { database: remote.database } : piece;
       if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
-      if (database === remote.database) checkNotDeleted(piece.text, deletions);
+      if (database === remote.database) checkNotDeleted(piece.text, edits);
       const refusal = await remote.write(piece.text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
       written.lines += piece.lines;
       if (refusal !== undefined && written.refusals.length < REFUSALS_MAX) written.refusals.push(refusal);
