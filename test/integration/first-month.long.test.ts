@@ -177,4 +177,13 @@ describe("a new user's first month on three nodes", () => {
       expect(await stored(leader, NEW_SENSOR)).toEqual([]);
     });
   });
+
+  it('imports into the range of a finished deletion', async () => {
+    await settled(async () => {
+      const file = join(survivor.dataDir, 'freezer.csv');
+      const { code, stderr } = await lattice('store', 'import', file, '--data', survivor.dataDir);
+      expect(code, stderr).toBe(0);
+    });
+    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([-127, -18, -18.5, -19, -20]));
+  });
 });

@@ -1,0 +1,48 @@
+import { once } from 'node:events';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import fastify from 'fastify';
+import { expect, it, onTestFinished } from 'vitest';
+import { bulkWork } from '../../../core/process/index.ts';
+import { storeTargetSchema } from '../../../core/store-client/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { exportRoutes } from '../../../gateway/api/export.ts';
+
+it.each(['ends', 'fails', 'loses its client'])('counts as bulk work until it %s', async (outcome) => {
+  const store = createServer().listen(0, '127.0.0.1');
+  await once(store, 'listening');
+  const app = fastify({ forceCloseConnections: true });
+  onTestFinished(async () => {
+    store.close().closeAllConnections();
+    await app.close();
+  });
+  exportRoutes(app, {
+    site: 'home',
+    timeZone: 'UTC',
+    store: storeTargetSchema.parse({ url: `http://127.0.0.1:${(store.address() as AddressInfo).port}` }),
+    device: () => undefined,
+    calibrations: () => [],
+    clock: systemClock,
+  });
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  const client = new AbortController();
+  const [served, queried] = [once(app.server, 'request'), once(store, 'request')];
+  const request = {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: '{}',
+    signal: client.signal,
+  };
+  const text = fetch(`${url}/data/export`, request).then((response) => response.text(), String);
+  const [[, reply], [, query]] = (await Promise.all([served, queried])) as [ServerResponse[], ServerResponse[]];
+  expect(bulkWork.running).toBe(1);
+
+  if (outcome === 'loses its client') {
+    client.abort();
+    await once(reply!, 'close');
+  }
+  query!.writeHead(outcome === 'fails' ? 400 : 200, { 'content-type': 'application/json' });
+  query!.end(outcome === 'fails' ? '{"error":"no"}' : '{"results":[{"statement_id":0}]}');
+  expect(await text).toContain({ ends: '"type":"end"', fails: '"type":"error"' }[outcome] ?? 'AbortError');
+  await expect.poll(() => bulkWork.running).toBe(0);
+});
