@@ -1,10 +1,16 @@
+import { z } from 'zod';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { type DeviceLabel, deviceLabelsSchema } from '../../../core/protocol/index.ts';
+import { alertsViewSchema, type DeviceLabel, deviceLabelsSchema } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import { DEVICES_MAX, type DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const POLL_MS = 1_000;
+const ALERTS_POLL_MS = 3_000;
+const alertsSchema = z.object({
+  rules: z.array(z.object({ name: z.string(), when: z.string() })),
+  active: alertsViewSchema.shape.active,
+});
 const NO_LABEL: DeviceLabel = {};
 
 export interface RosterOptions {
@@ -14,7 +20,7 @@ export interface RosterOptions {
   clock: Clock;
 }
 
-/** Adds labels, locations and accounts that have not reported yet to the device list. */
+/** Adds labels, locations, `silent` alerts and accounts that have not reported yet to the device list. */
 export class DeviceRoster {
   readonly #options: RosterOptions;
   #labels = new Map<string, DeviceLabel>();
@@ -32,13 +38,35 @@ export class DeviceRoster {
       const name = devices.nameOf(own);
       // Also removes the device here, since the message on its `removed` topic is not retained and may have been missed.
       if (isRemoved && this.#applied.delete(name)) devices.remove(name);
-      else this.#describe(name);
+      else {
+        this.#applied.delete(name);
+        this.#describe(name);
+      }
     });
     for (const name of directory.records.keys()) this.#describe(name);
   }
 
   follow(): Timer {
-    return repeat(this.#options.clock, POLL_MS, () => void this.poll());
+    const { clock } = this.#options;
+    void this.pollAlerts();
+    const timers = [
+      repeat(clock, POLL_MS, () => void this.poll()),
+      repeat(clock, ALERTS_POLL_MS, () => this.pollAlerts()),
+    ];
+    return {
+      cancel() {
+        for (const timer of timers) timer.cancel();
+      },
+    };
+  }
+
+  async pollAlerts(): Promise<void> {
+    const { gateways, devices } = this.#options;
+    const view = alertsSchema.safeParse(await gateways.read('/alerts').catch(() => undefined)).data;
+    if (view === undefined) return;
+    const rules = new Set(view.rules.filter(({ when }) => /^\s*silent\s*$/i.test(when)).map(({ name }) => name));
+    const firing = view.active.filter(({ rule, state }) => state === 'firing' && rules.has(rule));
+    devices.silent(new Map(firing.map(({ device, firedAtMs, sinceMs }) => [device, firedAtMs ?? sinceMs])));
   }
 
   async poll(): Promise<void> {
@@ -69,14 +97,15 @@ export class DeviceRoster {
     const own = [...devices.renamed].find(([, present]) => present === name)?.[0];
     const record = own === undefined && devices.renamed.has(name) ? undefined : directory.records.get(own ?? name);
     const label = this.#labels.get(name) ?? NO_LABEL;
+    const hasAccount = record?.role === 'device' && !record.isRemoved;
     if (devices.revisionOf(name) > 0) {
       if (this.#applied.get(name) === label) return;
     } else {
       this.#applied.delete(name);
       // An account that never reported must not push a live device out of a full list.
-      if (record?.role !== 'device' || record.isRemoved || devices.size >= DEVICES_MAX) return;
+      if (!hasAccount || devices.size >= DEVICES_MAX) return;
     }
     this.#applied.set(name, label);
-    devices.describe(name, label, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+    devices.describe(name, { ...label, hasAccount }, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
   }
 }

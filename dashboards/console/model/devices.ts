@@ -31,6 +31,7 @@ export interface Instant {
 export interface DeviceDetails {
   label?: string | undefined;
   location?: string | undefined;
+  hasAccount?: boolean;
 }
 
 /** A device's last state, as cached by the gateways. */
@@ -62,6 +63,10 @@ interface Device {
   settings?: Decoded['settings'];
   /** A summary of the device's imported history, shown until its first live reading. */
   imported?: ImportedDevice;
+  /** Whether another device's id has this one as its account prefix. */
+  hasMembers: boolean;
+  /** When its `silent` alert fired, in wall ms. It is silent until a later reading. */
+  silentAtMs?: number | undefined;
   sparkMetric: string | undefined;
   spark: Spark;
   text: string;
@@ -75,6 +80,8 @@ export class DeviceTable {
   readonly #devices = new Map<string, Device>();
   #rate = new RateMeter();
   readonly #max: number;
+  readonly #prefixes = new Set<string>();
+  #silent: ReadonlyMap<string, number> = new Map();
   readonly #sorted = new Map<string, Device[]>();
   #revision = 0;
   #forgotten = 0;
@@ -225,6 +232,17 @@ export class DeviceTable {
     this.#renamed(device);
   }
 
+  /** Replaces the devices that have a firing `silent` alert, each with the time at which it fired. */
+  silent(firedAtMs: ReadonlyMap<string, number>): void {
+    for (const id of [...this.#silent.keys(), ...firedAtMs.keys()]) {
+      const device = this.#devices.get(id);
+      if (device === undefined || device.silentAtMs === firedAtMs.get(id)) continue;
+      device.silentAtMs = firedAtMs.get(id);
+      device.revision = ++this.#revision;
+    }
+    this.#silent = firedAtMs;
+  }
+
   availability(id: string, availability: 'online' | 'offline', now: Instant): void {
     const device = this.#device(id, now);
     device.hasLiveReport = true;
@@ -246,7 +264,7 @@ export class DeviceTable {
       (device) =>
         (chosen?.has(device.id) ?? true) &&
         words.every((word) => device.text.includes(word)) &&
-        (show === 'all' || (hasPublished(device) && stateOf(device, now) === show)),
+        (show === 'all' || (hasPublished(device) && !isHub(device) && stateOf(device, now) === show)),
     );
     return { matched: matches.length, rows: matches.slice(offset, offset + limit).map((device) => rowOf(device, now)) };
   }
@@ -258,7 +276,10 @@ export class DeviceTable {
 
   counts(now: Instant): { total: number; online: number; silent: number; offline: number; forgotten: number } {
     const counts = { total: this.#devices.size, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
-    for (const device of this.#devices.values()) if (hasPublished(device)) counts[stateOf(device, now)]++;
+    for (const device of this.#devices.values()) {
+      if (isHub(device)) counts.total--;
+      else if (hasPublished(device)) counts[stateOf(device, now)]++;
+    }
     return counts;
   }
 
@@ -288,17 +309,27 @@ export class DeviceTable {
         hasLiveReport: false,
         values: {},
         lastValues: {},
+        hasMembers: this.#prefixes.has(id),
         sparkMetric: undefined,
         spark: new Spark(),
         text: searchText(id),
         revision: 0,
       };
       this.#devices.set(id, device);
+      this.#notePrefixes(id);
       this.#sorted.clear();
     }
     device.lastMessageMs = now.monotonicMs;
     device.revision = ++this.#revision;
     return device;
+  }
+
+  #notePrefixes(id: string): void {
+    for (let end = id.indexOf('.'); end > 0 && this.#prefixes.size < this.#max; end = id.indexOf('.', end + 1)) {
+      this.#prefixes.add(id.slice(0, end));
+      const hub = this.#devices.get(id.slice(0, end));
+      if (hub?.hasMembers === false) Object.assign(hub, { hasMembers: true, revision: ++this.#revision });
+    }
   }
 
   #forgetOne(): void {
@@ -385,13 +416,19 @@ function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDe
     .toLowerCase();
 }
 
-/** Accounts that never published, such as a hub's, are listed but do not count as silent. */
+function isHub({ hasMembers, seen, imported, availability }: Device): boolean {
+  // A hub whose own will says that it is offline needs attention like any device.
+  return hasMembers && seen === undefined && imported === undefined && availability !== 'offline';
+}
+
+/** Accounts that never published are listed but do not count as silent. */
 function hasPublished({ seen, meta, availability }: Device): boolean {
   return (seen ?? meta ?? availability) !== undefined;
 }
 
 function stateOf(device: Device, now: Instant): DeviceState {
   if (device.availability === 'offline') return 'offline';
+  if ((device.seen?.wallMs ?? 0) < (device.silentAtMs ?? Number.NEGATIVE_INFINITY)) return 'silent';
   const ageMs = now.monotonicMs - (device.seen?.monotonicMs ?? Number.NEGATIVE_INFINITY);
   const { intervalMs } = device;
   const limitMs = intervalMs === undefined ? SILENT_MS_UNKNOWN : Math.max(SILENT_MS_MIN, SILENT_INTERVALS * intervalMs);
@@ -417,6 +454,8 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     model: device.meta?.model ?? null,
     source: device.meta?.source ?? 'unknown',
     ...(device.meta?.manufacturer === SIMULATOR && { isSimulated: true }),
+    ...(device.details.hasAccount && { hasAccount: true }),
+    ...(isHub(device) && { isHub: true }),
     state: stateOf(device, now),
     lastSeenMs: device.seen?.wallMs ?? null,
     tsMs: device.tsMs ?? null,

@@ -174,6 +174,10 @@ export interface DeviceRow {
   source: 'simulated' | 'replay' | 'sensor' | 'unknown';
   /** A device of `lattice sim`. */
   isSimulated?: true;
+  /** It has its own login, from `lattice device add`. */
+  hasAccount?: true;
+  /** An account that only publishes for other devices, such as zigbee2mqtt's. It is in no count of devices. */
+  isHub?: true;
   state: DeviceState;
   lastSeenMs: number | null;
   tsMs: number | null;

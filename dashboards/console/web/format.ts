@@ -68,13 +68,29 @@ export interface ShownValue {
   symbol: string;
 }
 
+/** Words that firmware runs together or that are abbreviations. */
+const WORDS = new Map([
+  ['linkquality', 'link quality'],
+  ...['RSSI', 'SNR', 'LQI', 'CPU', 'RAM', 'MQTT', 'VOC', 'CO2', 'UV', 'Wi-Fi'].map(
+    (word) => [word.toLowerCase().replace('-', ''), word] as const,
+  ),
+]);
+
+/** A metric's name in sentence case, however the device spells it: `energy_today`, `soilMoisture`, `DS18B20-1.temperature`. */
+export function metricLabel(metric: string): string {
+  const row = /[./]/.test(metric.replace(/\.\d+$/, '')) ? undefined : metricOf(metric);
+  if (row !== undefined) return `${row.label} ${/[_.](\d+)$/.exec(metric)?.[1] ?? ''}`.trimEnd();
+  const words = metric.split(/[_./]+|(?<=\p{Ll}{2})(?=\p{Lu})/u).filter(Boolean);
+  const text = words
+    .map((word) => WORDS.get(word.toLowerCase()) ?? (/^\p{Lu}\p{Ll}+$/u.test(word) ? word.toLowerCase() : word))
+    .join(' ');
+  // A first word with capitals of its own, such as pH, keeps its spelling.
+  return text.replace(/^\p{Ll}(?!\p{Lu})/u, (first) => first.toUpperCase()) || metric;
+}
+
 export function shown(metric: string, value: number | boolean | string | null, unit = ''): ShownValue {
   const row: Metric | undefined = metricOf(metric);
-  const suffix = /_(\d+)$/.exec(metric)?.[1];
-  const label =
-    row === undefined || /[./]/.test(metric)
-      ? metric.replaceAll('_', ' ')
-      : `${row.label}${suffix === undefined ? '' : ` ${suffix}`}`;
+  const label = metricLabel(metric);
   if (value === null) return { label, text: 'unavailable', symbol: '' };
   if (metric === 'uptime' && typeof value === 'number') return { label, text: duration(value * 1_000), symbol: '' };
   if (typeof value === 'boolean') return { label, text: value ? 'on' : 'off', symbol: '' };

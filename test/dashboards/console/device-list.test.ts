@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { deviceMetaSchema } from '../../../core/protocol/index.ts';
+import { DeviceRoster } from '../../../dashboards/console/feed/roster.ts';
 import { DeviceTable } from '../../../dashboards/console/model/devices.ts';
 import type { DeviceView } from '../../../dashboards/console/model/types.ts';
 
@@ -52,4 +53,41 @@ it("prefers an operator's label and location to what the device reports, until t
   table.describe('d1', {}, at(4));
   expect(table.row('d1', at(4))).toMatchObject({ name: 'Porch', area: 'Garden' });
   expect(ids({ query: 'attic' })).toBe('');
+});
+
+it.each([
+  ['before', ['hub', 'hub.porch']],
+  ['after', ['hub.porch', 'hub']],
+])('counts no hub as a device, if its account is listed %s its devices', (_, ids) => {
+  const table = new DeviceTable();
+  for (const id of ids) table.availability(id, 'online', at(0));
+  table.decoded('hub.porch', { readings: 1, values: { t: 1 } }, at(0));
+  expect(table.counts(at(1))).toMatchObject({ total: 1, online: 1, silent: 0, offline: 0 });
+  expect(table.row('hub', at(1))?.isHub).toBe(true);
+  expect(table.list({ query: '', show: 'silent', limit: 10 }, at(1)).rows).toEqual([]);
+  table.availability('hub', 'offline', at(1));
+  expect(table.counts(at(1))).toMatchObject({ total: 2, offline: 1 });
+});
+
+it('shows a device with a firing `silent` alert as silent, until its next reading', async () => {
+  const { table } = site();
+  const alert = (rule: string, device: string, state: string) => ({
+    rule,
+    device,
+    state,
+    sinceMs: 2,
+    firedAtMs: 3,
+    isSilenced: false,
+  });
+  const view = {
+    rules: [
+      { name: 'quiet', when: 'silent' },
+      { name: 'hot', when: 'temperature > 30' },
+    ],
+    active: [alert('quiet', 'd1', 'firing'), alert('quiet', 'd2', 'pending'), alert('hot', 'd10', 'firing')],
+  };
+  await new DeviceRoster({ devices: table, gateways: { read: async () => view } } as never).pollAlerts();
+  expect(['d1', 'd2', 'd10'].map((id) => table.row(id, at(4))?.state)).toEqual(['silent', 'online', 'online']);
+  table.decoded('d1', { readings: 1, values: { t: 1 } }, at(5));
+  expect(table.row('d1', at(5))?.state).toBe('online');
 });

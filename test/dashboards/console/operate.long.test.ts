@@ -102,12 +102,20 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await type('Location', 'Cellar');
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: '<b>Freezer</b> 2' }).waitFor();
+    // A device that only publishes readings has no use for a shadow or a call.
+    expect(await page.locator('#shadow, #call').count()).toBe(0);
+    const availability = [...login.map((word) => word.replace(/\/state$/, '/availability')), '-r'];
+    expect(await publish('offline', availability)).toBe(0);
+    const entry = `/api/gateway/devices/${mesh.endpoints.site}/freezer`;
+    await expect.poll(async () => (await api.send('GET', entry)).body.availability, POLL).toBe('offline');
+    await page.reload();
     await press(named('button', 'Edit shadow'));
     await type('Desired state', '{"target": -18}');
     await press(named('button', 'Save'));
     await page.locator('#shadow tr', { hasText: 'target-18Not applied yet' }).waitFor();
     await press(named('button', 'Call'));
-    await page.locator('#call', { hasText: 'DEVICE_UNKNOWN' }).waitFor();
+    await page.locator('#call', { hasText: 'DEVICE_OFFLINE' }).waitFor();
+    expect(await publish('online', availability)).toBe(0);
     await audit('device');
 
     await press(named('link', 'Topics'));
@@ -116,6 +124,9 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await press(stored);
     await page.locator('#topic-message', { hasText: 'temperature-20 °C' }).waitFor();
     await audit('topic');
+    expect(await page.locator('#topic-tree').innerText()).not.toMatch(/health|broker-1/);
+    await press(named('button', "Show Lattice's own topics"));
+    await page.locator('#topic-tree', { hasText: 'broker-1' }).waitFor();
   }, 120_000);
 
   it('fires and recovers once, though the owning gateway is killed while the alert is pending', async () => {

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { AlertDeliveries, AlertEvent, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
-import { count } from '../../format.ts';
+import { count, metricLabel } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { Heartbeat } from './heartbeat.tsx';
@@ -66,7 +66,10 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
               </>
             ),
           },
-          { label: 'Device or component', cell: ({ device, metric }) => (metric ? `${device}: ${metric}` : device) },
+          {
+            label: 'Device or component',
+            cell: ({ device, metric }) => (metric ? `${device}: ${metricLabel(metric)}` : device),
+          },
           { label: 'Condition', cell: ({ rule }) => <code>{conditions.get(rule)}</code> },
           {
             label: 'Value',

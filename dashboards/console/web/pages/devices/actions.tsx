@@ -13,8 +13,8 @@ interface ActionProps {
   kind: Kind;
 }
 
-export function DeviceActions(props: ActionProps) {
-  const { route, name } = props;
+export function DeviceActions(props: ActionProps & { hasLogin: boolean }) {
+  const { route, name, hasLogin } = props;
   const [open, setOpen] = useState<'label' | 'move' | 'delete' | 'rotate' | 'remove'>();
   const [rotated, setRotated] = useState<Credentials>();
   const close = (): void => setOpen(undefined);
@@ -33,9 +33,11 @@ export function DeviceActions(props: ActionProps) {
       <button type="button" class="quiet" onClick={() => setOpen('delete')}>
         Delete data
       </button>
-      <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
-        Rotate password
-      </button>
+      {hasLogin && (
+        <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
+          Rotate password
+        </button>
+      )}
       <button type="button" class="quiet" onClick={() => setOpen('remove')}>
         Remove
       </button>
@@ -46,7 +48,9 @@ export function DeviceActions(props: ActionProps) {
       {open === 'remove' && (
         <FormDialog title={`Remove ${name}?`} submitLabel="Remove device" isDanger onSubmit={remove} onClose={close}>
           <p>
-            Its passwords and certificates are revoked, and its connections are closed. Its history and shadow are kept.
+            {hasLogin
+              ? 'Its passwords and certificates are revoked, and its connections are closed. Its history and shadow are kept.'
+              : 'Its history is kept. It comes back if the account that publishes for it sends another reading.'}
           </p>
         </FormDialog>
       )}

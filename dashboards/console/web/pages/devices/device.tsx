@@ -27,6 +27,7 @@ interface Entry extends Pick<DeviceRow, 'units'> {
   metrics: DeviceRow['values'];
   lastSeenMs?: number;
   input?: string;
+  availability?: string;
   roles?: Record<string, string>;
   settings?: Record<string, { label?: string }>;
 }
@@ -73,11 +74,19 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const labels = Object.fromEntries(
     Object.entries(entry?.settings ?? {}).flatMap(([metric, { label }]) => (label ? [[metric, label]] : [])),
   );
+  // Shadows, calls and passwords derived from the site key exist only on Lattice's own topics. Calls also need availability.
+  const isNative = entry !== undefined && entry.input === undefined;
+  const takesCalls = isNative && entry.availability !== undefined;
+  const hasLogin = isNative || row?.hasAccount === true;
   return (
     <Page
       title={row?.name ?? name}
       hint={row && <StateBadge row={{ ...row, lastSeenMs }} />}
-      actions={isOperator && <DeviceActions route={route} name={name} row={row} kind={kindOf(entry?.input)} />}
+      actions={
+        isOperator && (
+          <DeviceActions route={route} name={name} row={row} kind={kindOf(entry?.input)} hasLogin={hasLogin} />
+        )
+      }
     >
       <Card>
         <div class="card-body device-facts">
@@ -101,8 +110,8 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
       {counters.length > 0 && <ConsumptionCard device={name} counters={counters.sort()} />}
       <Rejections route={route} refreshMs={10_000} />
       <div class="columns">
-        <ShadowCard route={route} />
-        {isOperator && <CallCard route={route} />}
+        <ShadowCard route={route} isSupported={takesCalls} />
+        {isOperator && takesCalls && <CallCard route={route} />}
       </div>
     </Page>
   );

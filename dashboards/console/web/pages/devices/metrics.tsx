@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
 import { ApiError, gateway, queryString } from '../../api.ts';
 import { Card, FormDialog, Loaded, Table, TextField, Time } from '../../components/index.ts';
-import { count } from '../../format.ts';
+import { count, metricLabel } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { FormulaDialog } from './formula.tsx';
@@ -64,7 +64,14 @@ export function MetricsCard({ route, name, onSaved }: { route: string; name: str
             rowKey={({ metric }) => metric}
             pageSize={PAGE_SIZE}
             columns={[
-              { label: 'Metric', cell: ({ metric }) => metric },
+              {
+                label: 'Metric',
+                cell: ({ metric, settings }) => (
+                  <>
+                    {settings.label ?? metricLabel(metric)} <code class="hint">{metric}</code>
+                  </>
+                ),
+              },
               {
                 label: 'Value',
                 cell: ({ value, unit = '', problem }) =>

@@ -3,8 +3,8 @@ import { Badge, Value } from '../../components/index.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
 
-export function StateBadge({ row: { state, lastSeenMs, importedUntilMs, isSimulated } }: { row: DeviceRow }) {
-  const idle = importedUntilMs === undefined ? 'No reading yet' : 'Imported';
+export function StateBadge({ row: { state, lastSeenMs, importedUntilMs, isSimulated, isHub } }: { row: DeviceRow }) {
+  const idle = isHub ? 'Hub' : importedUntilMs === undefined ? 'No reading yet' : 'Imported';
   const [tone, text] = state === 'silent' && lastSeenMs === null ? (['idle', idle] as const) : STATES[state];
   return (
     <>

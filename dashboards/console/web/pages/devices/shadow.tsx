@@ -10,7 +10,8 @@ type Shadow = Pick<ShadowDocument, 'state' | 'version' | 'waiting' | 'conflicts'
 
 const REFRESH_MS = 5_000;
 
-export function ShadowCard({ route }: { route: string }) {
+/** Shows nothing for a device that gives no sign of supporting shadows and has no settings in one. */
+export function ShadowCard({ route, isSupported }: { route: string; isSupported: boolean }) {
   const load = (signal: AbortSignal): Promise<Shadow> =>
     gateway<Shadow>(`${route}/shadow`, { signal }).catch((error: unknown) => {
       if (error instanceof ApiError && error.code === 'SHADOW_UNKNOWN') return { state: {}, version: 0 };
@@ -23,6 +24,8 @@ export function ShadowCard({ route }: { route: string }) {
       Edit shadow
     </button>
   );
+  const { desired, reported } = shadow.data?.state ?? {};
+  if (!isSupported && Object.keys({ ...desired, ...reported }).length === 0) return null;
   return (
     <Card title="Shadow" id="shadow" actions={edit}>
       <Loaded resource={shadow}>{(data) => <Settings shadow={data} />}</Loaded>

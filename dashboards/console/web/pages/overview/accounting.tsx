@@ -47,7 +47,10 @@ export function Accounting({ overview }: { overview: Overview }) {
 
 function Equation({ delivery }: { delivery: DeliveryRow | null }) {
   if (delivery === null) return null;
-  const { counts, unknown } = delivery;
+  const { counts, unknown, hasDeadLetters, openGaps } = delivery;
+  // The counts never fall, so they are red only until an operator has dealt with them.
+  const isOpen = (name: string): boolean =>
+    name === 'rejected' ? hasDeadLetters : name === 'dropped' && counts.dropped > 0 && openGaps.length > 0;
   return (
     <p class="sum">
       <span>
@@ -56,7 +59,7 @@ function Equation({ delivery }: { delivery: DeliveryRow | null }) {
       {TERMS.map((name, index) => (
         <Fragment key={name}>
           <span class="op">{index === 0 ? '=' : '+'}</span>
-          <span class={counts[name] > 0 && (name === 'rejected' || name === 'dropped') ? 'wrong' : undefined}>
+          <span class={isOpen(name) ? 'wrong' : undefined}>
             <b>{count(counts[name])}</b> {name}
           </span>
         </Fragment>
@@ -64,7 +67,7 @@ function Equation({ delivery }: { delivery: DeliveryRow | null }) {
       {unknown && (
         <>
           <span class="op">·</span>
-          <span class="wrong">
+          <span class={openGaps.length > 0 || delivery.unreachable.length > 0 ? 'wrong' : undefined}>
             more <b>unknown</b>
           </span>
         </>

@@ -4,11 +4,12 @@ import { api, queryString } from '../../api.ts';
 import { Card, Empty, Loaded, Page } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
+import { useOverview } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { Branches } from './branches.tsx';
 import { Inputs } from './inputs.tsx';
 import { Message } from './message.tsx';
-import { treeOf } from './tree.ts';
+import { isInternal, treeOf } from './tree.ts';
 
 const REFRESH_MS = 1_000;
 
@@ -28,6 +29,16 @@ export function TopicsPage() {
   );
   const { data } = resource;
   const row = data?.topics.find((each) => each.topic === data.topic);
+  const { brokers = [], gateways = [] } = useOverview() ?? {};
+  const parts = [...brokers, ...gateways].map(({ id }) => id);
+  const showsAll = filter !== '#' || params.has('internal');
+  const topics =
+    data?.topics.filter((each) => showsAll || each.topic === topic || !isInternal(each.topic, parts)) ?? [];
+  const toggle = filter === '#' && (
+    <button type="button" class="quiet" onClick={() => setParams({ internal: showsAll ? undefined : '1' })}>
+      {showsAll ? 'Hide' : 'Show'} Lattice's own topics
+    </button>
+  );
   const detail = useRef<HTMLDivElement>(null);
   const select = (selected: string): void => {
     setParams({ topic: selected }, { replace: true });
@@ -57,7 +68,7 @@ export function TopicsPage() {
     <Page title="Topics" hint="Retained and live messages that your account may read." actions={form}>
       <Inputs hasRules />
       <div class="columns topic-columns">
-        <Card title="Topic tree" id="topic-tree">
+        <Card title="Topic tree" id="topic-tree" actions={toggle}>
           <Loaded resource={resource}>
             {(view) => (
               <div class="card-body">
@@ -66,8 +77,8 @@ export function TopicsPage() {
                     {note}
                   </p>
                 ))}
-                {view.topics.length === 0 && <p class="hint">No message on {filter} yet.</p>}
-                <Branches branches={treeOf(view.topics)} selected={topic} onSelect={select} />
+                {topics.length === 0 && <p class="hint">No message on {filter} yet.</p>}
+                <Branches branches={treeOf(topics)} selected={topic} onSelect={select} />
               </div>
             )}
           </Loaded>

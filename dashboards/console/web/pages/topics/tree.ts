@@ -30,3 +30,22 @@ export function treeOf<Row extends { topic: string }>(rows: readonly Row[], dept
       return { path, name: first.slice(depth, end).join('/'), ...(row && { row }), rows: group, children };
     });
 }
+
+const INTERNAL_KINDS = new Set([
+  'decoded',
+  'health',
+  'linkgap',
+  'access',
+  'removed',
+  'deadletter',
+  'time',
+  'now',
+  'sync',
+]);
+
+/** Whether Lattice publishes a topic for its own use. `parts` are the ids of the brokers and gateways. */
+export function isInternal(topic: string, parts: readonly string[]): boolean {
+  const [root, version, , sender = '', kind = ''] = topic.split('/');
+  if (version !== 'v1') return false;
+  return root === 'lattice' || (root === 'mesh' && (parts.includes(sender) || INTERNAL_KINDS.has(kind)));
+}
