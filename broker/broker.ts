@@ -65,6 +65,8 @@ export interface Broker {
   readonly addresses: BrokerAddresses;
   /** Ids of the other reachable brokers. */
   reachable(): readonly string[];
+  /** Why devices should use another broker now; undefined if this one can acknowledge their messages. Cheap to call. */
+  unavailableReason(): string | undefined;
   /** Replaces `links.peers` without disconnecting clients. Messages that wait for a `removed` broker are discarded. */
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void;
   /** Serves MQTT on a stream from this process, as on a socket. Undefined unless the broker is listening. */
@@ -417,6 +419,11 @@ class RunningBroker implements Broker {
 
   reachable(): readonly string[] {
     return this.#federation.reachable();
+  }
+
+  unavailableReason(): string | undefined {
+    if (this.#balancer.isDraining) return 'it is draining';
+    return this.#store.fault && `it cannot write its journal (${this.#store.fault})`;
   }
 
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void {

@@ -40,7 +40,7 @@ export class Parts {
   readonly #log: Logger;
   readonly #onFatal: (error: unknown) => void;
   readonly #running = new Map<Role, Part>();
-  readonly #accept: AcceptInProcess = (stream) => this.#running.get('broker')?.broker?.acceptInProcess(stream);
+  readonly #accept: AcceptInProcess = (stream) => this.broker?.acceptInProcess(stream);
   #configs: PartConfigs = {};
   #unroute: (() => void) | undefined;
 
@@ -52,6 +52,16 @@ export class Parts {
   /** The gateway's consensus service (Raft or etcd). Undefined if the node has no gateway, or while that restarts. */
   get agreement(): Consensus | undefined {
     return this.#running.get('gateway')?.agreement;
+  }
+
+  /** Undefined if the node has no broker, or while that starts or restarts. */
+  get broker(): Broker | undefined {
+    return this.#running.get('broker')?.broker;
+  }
+
+  /** Why devices should use another node now; undefined if this one can acknowledge their messages. */
+  unavailableReason(): string | undefined {
+    return this.broker === undefined ? 'its broker is not running' : this.broker.unavailableReason();
   }
 
   /** Starts missing parts and restarts those whose configuration changed. New broker peers are applied without a restart. */
@@ -72,7 +82,7 @@ export class Parts {
       );
     }
     started.resolve();
-    const broker = this.#running.get('broker')?.broker;
+    const { broker } = this;
     if (broker === undefined) return;
     const { brokerConfigSchema } = await import('../broker/index.ts');
     broker.setPeers(brokerConfigSchema.parse(configs.broker).links.peers, removedParts(roster, 'broker'));

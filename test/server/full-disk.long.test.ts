@@ -4,6 +4,8 @@ import { appendFileSync, closeSync, mkdtempSync, openSync, rmSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { nodeRequest } from '../../server/client.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin, storedLevels } from './served-node.ts';
@@ -33,6 +35,8 @@ describe.skipIf(!isMounted)(
     let tank: Login;
     let next = 0;
     const status = () => lattice('status', '--data', served.dataDir);
+    const health = () =>
+      nodeRequest(`${served.endpoints.nodes?.[0]?.url}/v1/health`, { rejectUnauthorized: false, schema: z.unknown() });
 
     /** Whether the broker acknowledged a reading; it closes the connection otherwise. */
     async function publish(padding = ''): Promise<boolean> {
@@ -75,9 +79,14 @@ describe.skipIf(!isMounted)(
       await soon(async () =>
         expect(await status()).toMatchObject({ code: 1, stdout: expect.stringContaining('DISK_FULL') }),
       );
+      await soon(async () => {
+        await publish(' '.repeat(50_000));
+        await expect(health()).rejects.toThrow('HTTP 503');
+      });
 
       rmSync(filler);
       await soon(async () => expect(await publish()).toBe(true));
+      expect(await health()).toEqual({ ok: true });
       await soon(async () => expect(await storedLevels(served)).toEqual(acknowledged));
       await soon(async () => {
         const { code, stdout } = await status();
