@@ -11,7 +11,7 @@ export {
   unescapeName,
   unquoteString,
 } from './escape.ts';
-export { createReader, readHistory } from './history.ts';
+export { createReader, readBuckets, readHistory } from './history.ts';
 export {
   type Answer,
   DAMAGE_HEADER,

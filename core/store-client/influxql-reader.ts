@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
-import { MEASUREMENTS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField } from '../protocol/index.ts';
 import { quoteIdentifier } from './escape.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
 import { responseSchema, type Series } from './query.ts';
@@ -46,17 +46,33 @@ export class InfluxQlReader implements EngineReader {
     const field = quoteIdentifier(range.metric);
     const measurement = quoteIdentifier(range.measurement);
     if (level === undefined) {
-      const rows = await this.#numbers(`SELECT mean(${field}), count(${field}) FROM ${measurement} ${rest}`);
-      return rows.map(([startMs = 0, mean = 0, count = 0]) => ({ startMs, mean, count }));
+      const parts = ['mean', 'count', 'min', 'max', 'last'].map((part) => `${part}(${field})`);
+      const rows = await this.#numbers(`SELECT ${parts.join(', ')} FROM ${measurement} ${rest}`);
+      return rows.map(([startMs = 0, mean = 0, count = 0, min = 0, max = 0, last = 0]) => ({
+        startMs,
+        mean,
+        count,
+        min,
+        max,
+        last,
+      }));
     }
-    const sums = (['sum', 'count'] as const).map((part) => `sum(${quoteIdentifier(rollupField(range.metric, part))})`);
+    const parts = ROLLUP_PARTS.map(
+      (part) => `${part === 'count' ? 'sum' : part}(${quoteIdentifier(rollupField(range.metric, part))})`,
+    );
     const source = hasPolicies(this.#target) ? `"${level}".${measurement}` : `"${rollupMeasurement(level)}"`;
-    const rows = await this.#numbers(`SELECT ${sums.join(', ')} FROM ${source} ${rest}`).catch((error: unknown) => {
+    const [series] = await this.query(`SELECT ${parts.join(', ')} FROM ${source} ${rest}`).catch((error: unknown) => {
       // Return no rows if the rollup's retention policy is missing: rollups are off, or have not run yet.
       if (error instanceof LatticeError && /retention policy not found/.test(error.message)) return [];
       throw error;
     });
-    return rows.map(([startMs = 0, sum = 0, count = 1]) => ({ startMs, mean: sum / count, count }));
+    return ((series?.values ?? []) as [number, ...(number | null)[]][]).flatMap(
+      ([startMs, sum, count, min, max, last]) => {
+        if (typeof sum !== 'number' || !count) return [];
+        const mean = sum / count;
+        return { startMs, mean, count, min: min ?? mean, max: max ?? mean, last: last ?? mean, level };
+      },
+    );
   }
 
   async values(range: MetricRange): Promise<number[]> {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
-import { MEASUREMENTS, type RollupLevel, rollupField } from '../protocol/index.ts';
+import { MEASUREMENTS, type RollupLevel, type RollupPart, rollupField } from '../protocol/index.ts';
 import type { Clock } from '../time/index.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
 import {
@@ -58,19 +58,19 @@ export class MetricsQlReader implements EngineReader {
 
   async buckets(range: MetricRange, bucketMs: number, level?: RollupLevel): Promise<Bucket[]> {
     const { measurement, metric, site, device } = range;
-    const of = (rollup: string, name: string): Promise<Map<number, number>> =>
-      this.#perBucket(rollup, this.#selector([name], { site, device }), range, bucketMs);
-    const [counts, values] = await Promise.all(
-      level === undefined
-        ? [of('count', `${measurement}_${metric}`), of('avg', `${measurement}_${metric}`)]
-        : [
-            of('sum', `${rollupMeasurement(level)}_${rollupField(metric, 'count')}`),
-            of('sum', `${rollupMeasurement(level)}_${rollupField(metric, 'sum')}`),
-          ],
-    );
+    const of = (part: RollupPart | 'avg'): Promise<Map<number, number>> => {
+      const name = level
+        ? `${rollupMeasurement(level)}_${rollupField(metric, part === 'avg' ? 'sum' : part)}`
+        : `${measurement}_${metric}`;
+      const rollup = level && (part === 'avg' || part === 'count') ? 'sum' : part;
+      return this.#perBucket(rollup, this.#selector([name], { site, device }), range, bucketMs);
+    };
+    const [values, counts, ...others] = await Promise.all([of('avg'), of('count'), of('min'), of('max'), of('last')]);
     return [...values].map(([startMs, value]) => {
       const count = counts.get(startMs) ?? 1;
-      return { startMs, count, mean: level ? value / count : value };
+      const mean = level ? value / count : value;
+      const [min = mean, max = mean, last = mean] = others.map((each) => each.get(startMs));
+      return { startMs, count, mean, min, max, last, ...(level && { level }) };
     });
   }
 
@@ -171,7 +171,7 @@ export class MetricsQlReader implements EngineReader {
     const lastMs = range.toMs - (range.toMs % bucketMs);
     const shiftMs = Math.max(0, Math.ceil((lastMs - this.#clock.wallMs()) / HOUR_MS) * HOUR_MS) + HOUR_MS;
     const window = `${selector}[${bucketMs}ms] offset -${shiftMs + bucketMs - 1}ms`;
-    const query = `${rollup === 'avg' ? 'avg' : 'sum'}(${rollup}_over_time(${window}))`;
+    const query = `${{ count: 'sum', last: 'max' }[rollup] ?? rollup}(${rollup}_over_time(${window}))`;
     const found = new Map<number, number>();
     const firstMs = Math.ceil(Math.max(range.fromMs - bucketMs + 1, DAY_MS) / bucketMs) * bucketMs;
     for (let startMs = firstMs; startMs <= lastMs; startMs += POINTS_PER_QUERY * bucketMs) {

@@ -20,6 +20,11 @@ export interface Bucket {
   startMs: number;
   mean: number;
   count: number;
+  min: number;
+  max: number;
+  last: number;
+  /** Set if the bucket comes from rollups. */
+  level?: RollupLevel;
 }
 
 export interface ReadingCount {

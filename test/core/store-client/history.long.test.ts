@@ -3,6 +3,7 @@ import {
   createReader,
   type EngineReader,
   hasPolicies,
+  readBuckets,
   readHistory,
   storeTargetSchema,
 } from '../../../core/store-client/index.ts';
@@ -110,6 +111,34 @@ for (const [driver, peers, start, retentionMs] of ENGINES) {
         [today - 10 * DAY, 10],
         [today - 10 * DAY + MINUTE, 30],
       ]);
+    });
+
+    it('keeps the extremes of single readings in a year, from raw readings and from both rollups', async () => {
+      const usesPolicies = hasPolicies(storeTargetSchema.parse({ driver, url: server.url }));
+      const rollup = (level: string, ms: number, sum: number, count: number, min: number, max: number) => {
+        const rest = `site=home,device=o'1 t_sum=${sum},t_count=${count}i,t_min=${min},t_max=${max},t_last=${min}`;
+        return usesPolicies ? write(`reading,${rest}`, ms, level) : write(`rollup_${level},${rest}`, ms);
+      };
+      await rollup('1h', today - 300 * DAY, 90, 9, -40, 20);
+      await rollup('1h', today - 300 * DAY + HOUR, 20, 1, 20, 20);
+      // Of this hour, only the last minute is left.
+      await rollup('1h', today - 10 * DAY, 120, 6, 5, 70);
+      await rollup('1m', today - 10 * DAY + 59 * MINUTE, 20, 2, 5, 15);
+      await rollup('1m', today - 9 * DAY, 30, 2, -1, 31);
+      for (const [at, value] of [2, 85, 3].entries())
+        await write(`reading,site=home,device=o'1 t=${value}`, today - 2 * DAY + at * 1_000);
+      const buckets = async (days: number, bucketMs: number) => {
+        const range = { measurement: 'reading', site: 'home', device: "o'1", metric: 't', toMs: today };
+        const found = await readBuckets(reader, { ...range, fromMs: today - days * DAY }, bucketMs);
+        return found.map(({ min, mean, max, count, last }) => [min, mean, max, count, last]);
+      };
+      const recent = [
+        [5, 20, 70, 6, 5],
+        [-1, 15, 31, 2, -1],
+        [2, 30, 85, 3, 3],
+      ];
+      await expect.poll(() => buckets(365, DAY), { timeout: 10_000 }).toEqual([[-40, 11, 20, 10, 20], ...recent]);
+      expect(await buckets(11, 30 * MINUTE)).toEqual(recent);
     });
   });
 }
