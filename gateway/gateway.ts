@@ -31,6 +31,7 @@ import { type AlertService, fillAlertMetrics } from './alerts/index.ts';
 import {
   adminRoutes,
   automationRoutes,
+  boardRoutes,
   createApi,
   decodeRoutes,
   deviceRoutes,
@@ -416,6 +417,9 @@ class Gateway {
       this.#fleet.names,
       () => this.#fleet.devices(registry.entries()),
     );
+    const boards = boardRoutes(api, admin, this.#fleet.names, (name) =>
+      this.#fleet.device(site, name, registry.get(site, name)),
+    );
     this.#edits = new EditParts({
       config: this.#config,
       deps: this.#deps,
@@ -425,6 +429,7 @@ class Gateway {
       moveHooks: [
         ({ from, to, by, kind }) => this.#alerts?.moveDevice(from, to, by, kind === 'merge'),
         ({ from, to, kind }) => this.#automations?.service.moveDevice(from, to, kind === 'merge'),
+        ({ from, to, by }) => boards?.moveDevice(from, to, by),
       ],
       publish: (topic, payload) => this.#topics.publish(topic, payload),
       owns: (shard) => this.#owns(shard),

@@ -63,7 +63,8 @@ async function issueCredentials<C extends Certificate>(
 /** Revokes the device's access, and clears its retained messages and live state. */
 export async function removeDevice(editor: AccountEditor, device: string): Promise<void> {
   const issue = nextIssue(editor, device);
-  await editor.write(device, { role: 'device', isRemoved: true, certificate: undefined, issue, issuedSince: issue });
+  const issues = { issue, issuedSince: issue, removedIssue: issue };
+  await editor.write(device, { role: 'device', isRemoved: true, certificate: undefined, ...issues });
   await forgetDevice(editor, device);
   await untilIssue(editor.clock, issue);
 }

@@ -28,6 +28,8 @@ export const recordSchema = z.looseObject({
   issuedSince: z.int().optional(),
   /** The creation time (Unix seconds) of the device's newest password. It serves as a generation number for revocation. */
   issue: z.int().optional(),
+  /** The `issue` of the device's last removal, which tells it from an earlier device of the same name. */
+  removedIssue: z.int().optional(),
   certificate: z.string().optional(),
   acl: grantsSchema.optional(),
   /** Whether the account was imported from Mosquitto. */

@@ -441,6 +441,13 @@ export const ERROR_CODES = {
       'See `lattice automation history`. Check that the device is online, and that its account may read its command topic.',
   },
 
+  // boards
+  BOARD_INVALID: {
+    what: 'The board is invalid or full.',
+    remedy: 'Choose another name or board, or remove something.',
+  },
+  BOARD_UNKNOWN: { what: 'The board, pin or link does not exist.', remedy: 'Another operator may have removed it.' },
+
   // scheduled jobs
   JOB_UNKNOWN: {
     what: 'The job does not exist or is disabled.',

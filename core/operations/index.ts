@@ -2,6 +2,7 @@ import type { Operation } from '../gateway-client/index.ts';
 import { ALERTS } from './alerts.ts';
 import { AUTOMATIONS } from './automations.ts';
 import { BACKUPS } from './backups.ts';
+import { BOARDS } from './boards.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
@@ -25,6 +26,7 @@ const AREAS = [
   EXPORT,
   ALERTS,
   AUTOMATIONS,
+  BOARDS,
   ARTIFACTS,
   ROLLOUTS,
   BACKUPS,

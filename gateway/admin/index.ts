@@ -1,4 +1,5 @@
 export { changeAccount, listAccounts, listKeyUse } from './accounts.ts';
+export { Boards } from './boards.ts';
 export { adminConfigSchema } from './config.ts';
 export { describeSite } from './describe.ts';
 export { issueDeviceCertificate } from './device-certificates.ts';

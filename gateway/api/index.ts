@@ -1,5 +1,6 @@
 export { adminRoutes } from './admin.ts';
 export { automationRoutes } from './automations.ts';
+export { boardRoutes } from './boards.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { decodeRoutes } from './decode.ts';
 export { deviceRoutes } from './devices.ts';

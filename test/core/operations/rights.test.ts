@@ -77,6 +77,15 @@ POST /automations/:name/resume operator console automation.resume
 POST /automations/:name/test operator console automation.test
 GET /devices/:site/:device/switch reader console
 POST /devices/:site/:device/switch admin console device.switch
+GET /boards reader console
+POST /boards operator console board.add
+POST /boards/:id operator console board.rename
+DELETE /boards/:id operator console board.remove
+POST /boards/:id/pin operator console board.pin
+POST /boards/:id/unpin operator console board.unpin
+POST /boards/:id/move operator console board.move
+POST /boards/:id/links admin console board.link
+DELETE /boards/:id/links/:hash operator console board.revoke
 GET /artifacts reader console
 GET /artifacts/releases/:name/:version device
 GET /artifacts/chunks/:chunk device

@@ -1,0 +1,49 @@
+import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import { boardListSchema, boardItemSchema as item, boardNameSchema as name } from '../protocol/boards.ts';
+
+const change = { console: true, isSelfAudited: true } as const;
+
+export const BOARDS = {
+  list: operation('GET /boards', 'List boards, with their pins and links.', {
+    console: true,
+    query: z.strictObject({ local: z.stringbool().optional().describe("Read this gateway's copy, without a quorum.") }),
+    response: boardListSchema,
+  }),
+  add: operation('POST /boards', 'Add a board.', {
+    ...change,
+    audit: 'board.add',
+    body: z.strictObject({ name, item: item.optional().describe('Its first pin.') }),
+    response: z.object({ id: z.string() }),
+  }),
+  rename: operation('POST /boards/:id', 'Rename a board.', {
+    ...change,
+    audit: 'board.rename',
+    body: z.strictObject({ name }),
+  }),
+  remove: operation('DELETE /boards/:id', 'Delete a board and its links.', { ...change, audit: 'board.remove' }),
+  pin: operation('POST /boards/:id/pin', 'Pin a tile, a chart or daily bars.', {
+    ...change,
+    audit: 'board.pin',
+    body: z.strictObject({ item }),
+  }),
+  unpin: operation('POST /boards/:id/unpin', 'Remove a pin.', {
+    ...change,
+    audit: 'board.unpin',
+    body: z.strictObject({ item }),
+  }),
+  move: operation('POST /boards/:id/move', 'Move a pin to a position, counted from 0.', {
+    ...change,
+    audit: 'board.move',
+    body: z.strictObject({ item, position: z.int().min(0) }),
+  }),
+  // A link is a credential, so it needs the same access as adding an account.
+  link: operation('POST /boards/:id/links', 'Create a read-only link. Only this response has its secret.', {
+    ...change,
+    access: 'admin',
+    audit: 'board.link',
+    body: z.strictObject({ name }),
+    response: z.object({ secret: z.string() }),
+  }),
+  revoke: operation('DELETE /boards/:id/links/:hash', 'Revoke a link.', { ...change, audit: 'board.revoke' }),
+};

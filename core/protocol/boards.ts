@@ -1,0 +1,39 @@
+import { z } from 'zod';
+import { deviceLabelSchema, isFieldName, isMeshName } from './index.ts';
+
+export const BOARD_LIMITS = { boards: 50, pins: 48, links: 10 };
+
+/** The name of a board or of one of its links. */
+export const boardNameSchema = deviceLabelSchema.shape.label.unwrap().min(1, 'must not be empty');
+
+const device = z.string().refine(isMeshName, 'not a valid device name');
+const metric = z.string().refine(isFieldName, 'not a valid metric name');
+
+export const boardItemSchema = z.discriminatedUnion('kind', [
+  z.strictObject({ kind: z.literal('tile'), device }),
+  z.strictObject({ kind: z.enum(['chart', 'bars']), device, metric }),
+]);
+export type BoardItem = z.infer<typeof boardItemSchema>;
+
+export const boardSchema = z.object({
+  id: z.string(),
+  name: z.string(),
+  pins: z.array(
+    z.object({
+      item: boardItemSchema,
+      isRemoved: z.boolean().describe('The pinned device was removed, even if another now has its name.'),
+    }),
+  ),
+  links: z.array(
+    z.object({
+      hash: z.string().describe('SHA-256 of the secret, in hex.'),
+      name: z.string(),
+      by: z.string(),
+      createdAtMs: z.number(),
+    }),
+  ),
+});
+export type Board = z.infer<typeof boardSchema>;
+
+export const boardListSchema = z.object({ revision: z.int(), boards: z.array(boardSchema) });
+export type BoardList = z.infer<typeof boardListSchema>;

@@ -1,0 +1,57 @@
+import { useState } from 'preact/hooks';
+import type { BoardItem, BoardList } from '../../../../../core/protocol/boards.ts';
+import { gateway } from '../../api.ts';
+import { FormDialog, Loaded, SelectField, TextField } from '../../components/index.ts';
+import { useApi } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+
+/** The board that was last pinned to, which the dialog offers first. */
+let lastId: string | undefined;
+
+export function describeItem(item: BoardItem): string {
+  if (item.kind === 'tile') return item.device;
+  return `${item.kind === 'bars' ? 'daily bars' : 'chart'} of ${item.device} ${item.metric}`;
+}
+
+/** Shown to operators only. */
+export function PinButton({ item }: { item: BoardItem }) {
+  const [isOpen, setOpen] = useState(false);
+  const [isPinned, setPinned] = useState(false);
+  if (!useIsOperator()) return null;
+  return (
+    <>
+      <button type="button" class="quiet pin" onClick={() => setOpen(true)}>
+        <span aria-live="polite">{isPinned ? 'Pinned' : 'Pin'}</span>
+        <span class="visually-hidden"> {describeItem(item)}</span>
+      </button>
+      {isOpen && <PinDialog item={item} onPinned={() => setPinned(true)} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+function PinDialog({ item, onPinned, onClose }: { item: BoardItem; onPinned: () => void; onClose: () => void }) {
+  const list = useApi<BoardList>('/api/gateway/boards');
+  const [chosen, setChosen] = useState<string>();
+  const [name, setName] = useState('');
+  const boards = list.data?.boards ?? [];
+  const id = chosen ?? (boards.find((board) => board.id === lastId) ?? boards[0])?.id ?? '';
+  const options = [...boards.map((board) => [board.id, board.name] as const), ['', 'A new board'] as const];
+  const pin = async (): Promise<void> => {
+    if (list.data === undefined) throw new Error('The boards have not loaded yet.');
+    if (id !== '') await gateway(`/boards/${id}/pin`, { body: { item } });
+    lastId = id || (await gateway<{ id: string }>('/boards', { body: { name, item } })).id;
+    onPinned();
+  };
+  return (
+    <FormDialog title={`Pin ${describeItem(item)}`} submitLabel="Pin" onSubmit={pin} onClose={onClose}>
+      <Loaded resource={list}>
+        {() => (
+          <>
+            {boards.length > 0 && <SelectField label="Board" value={id} options={options} onChange={setChosen} />}
+            {id === '' && <TextField label="Board name" value={name} onInput={setName} required maxLength={100} />}
+          </>
+        )}
+      </Loaded>
+    </FormDialog>
+  );
+}
