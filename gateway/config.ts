@@ -50,6 +50,12 @@ export const gatewayConfigSchema = z.strictObject({
     .refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin')
     .optional()
     .describe("Zone of timestamps that name none; the same on all gateways. Default: the machine's."),
+  machines: z
+    .record(z.string(), z.string())
+    .optional()
+    .describe(
+      'The machine of each broker, gateway and store, so that its failure is one alert. `lattice serve` sets it.',
+    ),
   trustedAccounts: z
     .array(z.string())
     .default([])

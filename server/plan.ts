@@ -17,7 +17,7 @@ import { isTimeZone } from '../core/protocol/index.ts';
 import { type NodeState, ownRecord } from './folder.ts';
 import { brokerLinks, gatewayTls } from './mutual-tls.ts';
 import { ROLES, type Role } from './roles.ts';
-import { activeNodes, type NodeRecord, partId, portsOf, raftMember, removedParts } from './roster.ts';
+import { activeNodes, type NodeRecord, nodeName, partId, portsOf, raftMember, removedParts } from './roster.ts';
 
 /** The replication factor for readings. In a site of up to this many nodes, each has every reading and can work alone. */
 export const STORE_COPIES = 3;
@@ -131,6 +131,13 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
           : { members: (others.length > 0 ? others : [own]).map(raftMember) }),
       },
       membership: { listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
+      machines: Object.fromEntries(
+        activeNodes(nodes).flatMap((node) =>
+          runningRoles(node, setup.settings)
+            .filter((role) => role !== 'console')
+            .map((role) => [partId(node, role), nodeName(node)]),
+        ),
+      ),
       timeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
       // Wait for all online replicas, or this node's disk could hold the only copy of a reading fetched from another node.
       replication: { awaitOnline: true, backoffMsMax: 2_000 },

@@ -1,12 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import { decryptDestinations } from './channels/index.ts';
-import { isSilenced, type Report, type Rule, selects } from './core/index.ts';
+import { isSilenced, type Machines, machineOf, type Report, type Rule, selects } from './core/index.ts';
 
 /** After a broker outage, devices get their `silent` rule's duration to report again, but no longer than this. */
 const GRACE_MS_MAX = 900_000;
 
-/** Suppresses `silent` alerts while every broker is down, if `node down` rules already notify the same destinations. */
+function reportsDown(rule: Rule, part: string, nowMs: number): boolean {
+  return rule.condition.kind === 'node down' && selects(rule.selector, part) && !isSilenced(rule, part, nowMs);
+}
+
+/** Suppresses the `silent` and `store unreachable` alerts whose cause `node down` rules report to the same destinations. */
 export class BrokerOutage {
   readonly #keys: SiteKeyRing;
   #last: { atMs: number; reportedBy: Rule[] } | undefined;
@@ -18,11 +22,7 @@ export class BrokerOutage {
   note(reports: readonly Report[], rules: Iterable<Rule>, nowMs: number): void {
     const brokers = reports.flatMap((report) => report.brokers);
     if (brokers.length === 0 || brokers.some(({ isUp }) => isUp)) return;
-    const reportedBy = [...rules].filter(
-      (rule) =>
-        rule.condition.kind === 'node down' &&
-        brokers.some(({ id }) => selects(rule.selector, id) && !isSilenced(rule, id, nowMs)),
-    );
+    const reportedBy = [...rules].filter((rule) => brokers.some(({ id }) => reportsDown(rule, id, nowMs)));
     this.#last = { atMs: nowMs, reportedBy };
   }
 
@@ -30,6 +30,28 @@ export class BrokerOutage {
   covers(rule: Rule, nowMs: number): boolean {
     const { atMs = 0, reportedBy = [] } = this.#last ?? {};
     if (reportedBy.length === 0 || Math.abs(nowMs - atMs) > Math.min(rule.forMs, GRACE_MS_MAX)) return false;
+    return this.#reaches(rule, reportedBy);
+  }
+
+  /** Whether every unreachable store is on a machine whose failure `node down` rules report to all of the rule's destinations. */
+  coversStores(
+    rule: Rule,
+    site: { machines?: Machines | undefined; reports: readonly Report[] },
+    rules: Rule[],
+    nowMs: number,
+  ): boolean {
+    const { machines = {}, reports } = site;
+    const stores = reports.flatMap(({ isStoreUp, storesDown = [''] }) => (isStoreUp ? [] : storesDown));
+    return stores.every((store) => {
+      const machine = machineOf(machines, store);
+      const gateway = Object.keys(machines).find((part) => machines[part] === machine && part.startsWith('gateway'));
+      if (gateway === undefined || reports.some((report) => report.gateway === gateway)) return false;
+      const reportedBy = rules.filter((each) => reportsDown(each, gateway, nowMs));
+      return reportedBy.length > 0 && this.#reaches(rule, reportedBy);
+    });
+  }
+
+  #reaches(rule: Rule, reportedBy: readonly Rule[]): boolean {
     try {
       const notified = reportedBy.flatMap(({ secret }) => decryptDestinations(secret, this.#keys));
       return decryptDestinations(rule.secret, this.#keys).every((own) =>

@@ -49,6 +49,7 @@ export interface EngineOptions extends Pick<TargetsOptions, 'publish' | 'stores'
   site: string;
   gateway: string;
   timeZone?: string | undefined;
+  machines?: SiteView['machines'];
   storage: HeartbeatOptions['storage'];
   /** Runs from the start, and is awaited at the stop. */
   alongside?: (engine: Engine) => Promise<void>;
@@ -430,7 +431,7 @@ export class Engine {
   }
 
   #siteView(): SiteView {
-    const { site, devices, seenLagMs, clock } = this.#options;
+    const { site, devices, seenLagMs, clock, machines } = this.#options;
     const { rules, states } = this.mirror;
     const isNeeded = [...rules.values()].some(
       ({ name, condition }) => condition.kind === 'silent' || (isAboutDevices(condition) && states.has(name)),
@@ -448,10 +449,23 @@ export class Engine {
     this.#seenMs = seenMs;
     const reports = this.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
-    const isCovered = (rule: Rule): boolean => this.#outage.covers(rule, clock.wallMs());
+    const isCovered = (rule: Rule): boolean =>
+      rule.condition.kind === 'silent'
+        ? this.#outage.covers(rule, nowMs)
+        : this.#outage.coversStores(rule, { machines, reports }, [...rules.values()], nowMs);
     const lostForMs = clock.monotonicMs() - (this.#fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
     const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;
     const alone = this.isAlone ? { cause: this.cause(), downSinceMs } : undefined;
-    return { gateways: this.gateways, reports, seenMs, seenLagMs, isWarm, isCovered, alone, directory: this.directory };
+    return {
+      gateways: this.gateways,
+      machines,
+      reports,
+      seenMs,
+      seenLagMs,
+      isWarm,
+      isCovered,
+      alone,
+      directory: this.directory,
+    };
   }
 }

@@ -18,6 +18,8 @@ const LOW_WEAR_FACTOR = 10;
 const SEEN_SLACK_MS = 2_000;
 const LOSSES_MAX = 32;
 const FULL_PERCENT = 99.9;
+/** Finds the id of a store group's member in its output's name. */
+const EMBEDDED = /^embedded ([^/]+)\//;
 
 export interface AlertPartsOptions extends Pick<AlertServiceOptions, 'publish' | 'stores'> {
   config: GatewayConfig;
@@ -48,6 +50,7 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
     site: config.site,
     gateway: config.id,
     timeZone: config.timeZone,
+    machines: config.machines,
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
     alongside: (engine) => downtime.run(engine),
@@ -77,6 +80,9 @@ export function createAlerts(options: AlertPartsOptions): AlertService | undefin
         currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
         brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
         isStoreUp: readings.replicator.status().every(({ isUp }) => isUp),
+        storesDown: readings.replicator
+          .status()
+          .flatMap(({ name, isUp }) => (isUp ? [] : (EMBEDDED.exec(name)?.[1] ?? name))),
         diskPercent: percent,
         isDiskFull: isDiskFull(),
         ...(await downtime.report()),

@@ -10,6 +10,7 @@ export {
   step,
   type Transition,
 } from './machine.ts';
+export { type Machines, machineOf } from './machines.ts';
 export { isOptional, own, quantityOf } from './quantity.ts';
 export {
   CLOCK_STEP_MS,

@@ -3,6 +3,7 @@ import { heartbeatCallsSchema } from '../../../core/protocol/heartbeat.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { type Level, levelOf } from './comparison.ts';
 import type { Alerts, Observation } from './machine.ts';
+import { byMachine, type Machines } from './machines.ts';
 import { isOptional } from './quantity.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
 import { selects } from './selector.ts';
@@ -17,6 +18,8 @@ export const reportSchema = z.object({
   currentShards: z.array(z.int()),
   brokers: z.array(z.object({ id: z.string(), isUp: z.boolean() })),
   isStoreUp: z.boolean(),
+  /** The names of the unreachable stores; absent in reports from 0.2.0. */
+  storesDown: z.array(z.string()).optional(),
   diskPercent: z.number().optional(),
   /** The latest time at which a node lost readings. */
   losses: z.array(z.object({ node: z.string(), cause: z.string(), atMs: z.number() })),
@@ -42,6 +45,7 @@ export interface SiteView {
     entryOf(device: string): DeviceEntry | undefined;
   };
   gateways: readonly string[];
+  machines?: Machines | undefined;
   /** Reports from the gateways that are up. */
   reports: readonly Report[];
   /** When each device last sent a reading. */
@@ -50,7 +54,7 @@ export interface SiteView {
   seenLagMs: number;
   /** False just after a start, when gateways and devices have yet to connect. */
   isWarm: boolean;
-  /** Whether a `silent` rule is suppressed, because a `node down` rule already reports the broker outage behind the silence. */
+  /** Whether a `silent` or `store unreachable` rule is suppressed, because a `node down` rule already reports the cause. */
   isCovered: (rule: Rule) => boolean;
   /** Present while this gateway is on its own. Noticing that takes time, so nodes count as down since `downSinceMs`. */
   alone?: { cause: string; downSinceMs: number | undefined } | undefined;
@@ -94,12 +98,15 @@ export function siteLevels(
     )
       observations.push({ device: key, level: 'gone', atMs: nowMs, detail: 'is no longer watched' });
   }
-  for (const [device, { level, ...rest }] of nodes ?? []) {
+  if (rule.condition.kind === 'store unreachable' && alerts.get('store')?.phase !== 'firing' && site.isCovered(rule))
+    nodes?.set('store', { level: 'clear' });
+  const watched = new Map([...(nodes ?? [])].filter(([name]) => name === 'site' || selects(rule.selector, name)));
+  const levels = isNodeDown && site.machines ? byMachine(watched, site.machines, alerts) : watched;
+  for (const [device, { level, ...rest }] of levels) {
     const sinceMs = isNodeDown && level === 'breach' ? site.alone?.downSinceMs : undefined;
     const atMs = sinceMs === undefined ? nowMs : Math.max(sinceMs, (alerts.get(device)?.lastMs ?? 0) + 1);
     // Sets `isLate`: node state is only sampled, so it may have changed long ago, for example before a site restart.
-    if (level !== undefined && (device === 'site' || selects(rule.selector, device)))
-      observations.push({ device, level, atMs, isLate: true, ...rest });
+    if (level !== undefined) observations.push({ device, level, atMs, isLate: true, ...rest });
   }
   if (rule.condition.kind !== 'silent') return observations;
   return [...observations, ...silentLevels(rule, alerts, site, nowMs, isSettled)];

@@ -124,7 +124,8 @@ function singleText(
           `${detail}`,
           detail?.includes('quorum') ? 'The gateways have a quorum again' : 'Changes can be saved again',
         );
-      return pick(`${name} is down`, `${name} is up again`);
+      // A machine's alert begins with the machine's name.
+      return pick(detail ?? `${name} is down`, `${detail?.split(' ')[0] ?? name} is up again`);
     case 'disk':
       return pick(`${name}: the disk is ${value}% full`, `${name}: the disk is back at ${end?.value}%`);
     case 'readings dropped':

@@ -64,10 +64,15 @@ export class Site {
   );
   #boots = 0;
   #names = NAMES;
+  #machines: Record<string, string> | undefined;
 
-  static async start(names = NAMES, { hasAuditLog = true } = {}): Promise<Site> {
+  static async start(
+    names = NAMES,
+    { hasAuditLog = true, machines }: { hasAuditLog?: boolean; machines?: Record<string, string> } = {},
+  ): Promise<Site> {
     const site = new Site();
     site.#names = names;
+    site.#machines = machines;
     if (hasAuditLog) await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
     shiftLastSeenOnSteps({
       trust: site.#trust,
@@ -222,6 +227,7 @@ export class Site {
       keys,
       author: selfEnrolling({ group: coordinator, clock: this.clock }, keys, this.#author),
       timeZone: 'UTC',
+      machines: this.#machines,
       storage: () => ({ stored: 0, fault: undefined }),
       seenLagMs: 1_000,
       clock: this.clock,

@@ -1,0 +1,33 @@
+import type { Alerts, Observation } from './machine.ts';
+
+type Reading = Pick<Observation, 'value' | 'detail'> & { level: Observation['level'] | undefined };
+
+/** The name of the node that runs each broker, gateway and store, by the part's id. */
+export type Machines = Readonly<Record<string, string>>;
+
+const CAUSE_SEPARATOR = '. ';
+
+export function machineOf(machines: Machines | undefined, part: string): string | undefined {
+  return machines !== undefined && Object.hasOwn(machines, part) ? machines[part] : undefined;
+}
+
+/**
+ * Reduces the `node down` levels of a machine's parts to one alert, which stays with the part that failed first until all are
+ * back. If the failure also cost the quorum, that alert says so in place of the site's.
+ */
+export function byMachine(levels: Map<string, Reading>, machines: Machines, alerts: Alerts): Map<string, Reading> {
+  const isOpen = (part: string): boolean => (alerts.get(part)?.phase ?? 'over') !== 'over';
+  const cause = levels.get('site')?.detail;
+  const reduced = new Map(levels);
+  for (const [machine, members] of Map.groupBy(levels.keys(), (part) => machineOf(machines, part))) {
+    const down = members.filter((part) => levels.get(part)?.level === 'breach');
+    const chosen = members.find(isOpen) ?? down[0];
+    if (machine === undefined || chosen === undefined || down.length === 0) continue;
+    for (const part of members) if (!isOpen(part)) reduced.delete(part);
+    const detail = `${machine} is down (${chosen} is unreachable)${cause === undefined ? '' : CAUSE_SEPARATOR + cause}`;
+    reduced.set(chosen, { level: 'breach', detail });
+    const notified = isOpen(chosen) ? alerts.get(chosen)?.detail : detail;
+    if (notified?.includes(CAUSE_SEPARATOR) && !isOpen('site')) reduced.delete('site');
+  }
+  return reduced;
+}

@@ -1,0 +1,57 @@
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Site } from './site.ts';
+
+const S = 1_000;
+const machines = Object.fromEntries(
+  [1, 2].flatMap((n) => ['gateway', 'broker', 'store'].map((part) => [`${part}-${n}`, `node-${n}`])),
+);
+const brokers = (down = '') => ['broker-1', 'broker-2'].map((id) => ({ id, isUp: id !== down }));
+let site: Site;
+
+beforeEach(async () => {
+  site = await Site.start(undefined, { machines });
+  site.report = { brokers: brokers() };
+});
+
+afterEach(async () => {
+  await site.stop();
+  expect(site.errors).toEqual([]);
+});
+
+it.each([0, 30 * S])('notifies once of a machine whose parts fail and return one by one (for %i ms)', async (forMs) => {
+  await site.add({ when: 'node down', forMs });
+  await site.add({ name: 'stores', when: 'store unreachable' });
+  await site.pass(20 * S);
+  await site.kill('gateway-2');
+  await site.pass(8 * S);
+  site.report = { brokers: brokers('broker-2'), isStoreUp: false, storesDown: ['store-2'] };
+  await site.pass(100 * S);
+  site.boot('gateway-2');
+  await site.pass(8 * S);
+  expect(site.states).toEqual(['firing']);
+  site.report = { brokers: brokers() };
+  await site.pass(60 * S);
+  expect(site.summaries).toEqual(['firing: node-2 is down (gateway-2 is unreachable)', 'resolved: node-2 is up again']);
+});
+
+it('names the lost quorum in the same notification', async () => {
+  await site.add({ when: 'node down' });
+  await site.pass(20 * S);
+  site.cutOff.add('gateway-2');
+  await site.kill('gateway-1');
+  site.report = { brokers: brokers('broker-1') };
+  await site.pass(100 * S);
+  expect(site.summaries).toEqual([
+    'firing: node-1 is down (gateway-1 is unreachable). The gateways have lost their quorum: gateway-2 cannot reach gateway-1',
+  ]);
+});
+
+it.each([['store-1'], ['influx http://db']])('still reports %s, which is not on the failed machine', async (store) => {
+  await site.add({ when: 'node down' });
+  await site.add({ name: 'stores', when: 'store unreachable' });
+  await site.pass(20 * S);
+  await site.kill('gateway-2');
+  site.report = { brokers: brokers('broker-2'), isStoreUp: false, storesDown: ['store-2', store] };
+  await site.pass(60 * S);
+  expect(site.sent.map(({ when }) => when).sort()).toEqual(['node down', 'store unreachable']);
+});
