@@ -38,6 +38,7 @@ import {
 import { ShareRouter } from './mqtt/shared-subscriptions/index.ts';
 import { type BrokerStore, renewIncarnation } from './persistence/journal/index.ts';
 import type { BatchMessage, Session, ShareTarget, VolatileMessage } from './persistence/state/index.ts';
+import { LostSessions } from './session-failover/index.ts';
 import { clientIdOf } from './session-migration/index.ts';
 import { BrokerBridgePort } from './wiring/bridge-port.ts';
 import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/broker-data.ts';
@@ -102,6 +103,7 @@ class RunningBroker implements Broker {
   readonly #server: MqttServer;
   readonly #roaming: Roaming;
   readonly #offline: OfflineSessions;
+  readonly #lostSessions: LostSessions;
   readonly #federation: LinkFederation;
   readonly #pacer: LinkPacer;
   readonly #feed: Feed;
@@ -192,6 +194,7 @@ class RunningBroker implements Broker {
     });
     this.#offline = offline;
     this.#roaming = new Roaming({ ...moving, offline, cluster: this.#federation });
+    this.#lostSessions = new LostSessions({ config, store, port, cluster: this.#federation, clock, log, graceMs: 0 });
     this.#server = this.#createServer(authenticator, hotPath);
     const bridgePort = new BrokerBridgePort({
       brokerId: config.id,
@@ -428,6 +431,7 @@ class RunningBroker implements Broker {
 
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void {
     this.#federation.setPeers?.(peers, removed);
+    this.#lostSessions.check(removed);
   }
 
   acceptInProcess(stream: Duplex): LocalFeed | undefined {
@@ -473,6 +477,7 @@ class RunningBroker implements Broker {
         this.#counters.rotate();
         this.#balancer.publishHealth();
         this.#linkGaps.flush();
+        this.#lostSessions.check();
       }),
       repeat(clock, SWEEP_INTERVAL_MS, () => this.#sweep()),
     );
@@ -491,6 +496,7 @@ class RunningBroker implements Broker {
     this.#listeners?.refuse();
     this.#roaming.stop();
     this.#offline.stop();
+    this.#lostSessions.stop();
     await this.#metrics?.stop();
     await this.#federation.stop();
     this.#linkGaps.flush();

@@ -221,6 +221,11 @@ export const ERROR_CODES = {
     what: 'A broker command was malformed or unauthorized.',
     remedy: 'Publish it directly to that broker with an operator account, or use `lattice drain`.',
   },
+  SESSIONS_LOST: {
+    what: 'Persistent sessions, with their subscriptions and queued messages, were lost with a removed or wiped node.',
+    remedy:
+      'Check that the clients have subscribed again, then run `lattice gap ack damage` on the node that reports it.',
+  },
   SESSION_QUEUE_FULL: {
     what: "A session's queue is full; its oldest messages were dropped and counted.",
     remedy: 'Reconnect the client, or raise limits.sessionQueueMessagesMax.',

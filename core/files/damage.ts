@@ -12,6 +12,7 @@ import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
 export interface Damage {
   code: ErrorCode;
+  /** Empty if the loss is not that of a file on this node. */
   file: string;
   /** A sentence that describes the loss. */
   lost: string;
@@ -43,7 +44,7 @@ export function damageProblems(dataDir: string): { code: string; reason: string 
   if (unsaved.has(folder)) void save(folder);
   return noticesOf(folder).map(({ code, file, lost }) => ({
     code,
-    reason: `${file} was damaged. ${lost.replace(/\.?$/, '.')} To accept the loss, run on that node: lattice gap ack damage`,
+    reason: `${file && `${file} was damaged. `}${lost.replace(/\.?$/, '.')} To accept the loss, run on that node: lattice gap ack damage`,
   }));
 }
 

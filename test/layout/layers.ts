@@ -24,7 +24,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['config', 'load-balancing', 'session-migration'],
     ['feed'],
     ['mqtt'],
-    ['bridge', 'monitoring'],
+    ['bridge', 'monitoring', 'session-failover'],
     ['wiring'],
   ],
   gateway: [

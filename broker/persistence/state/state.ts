@@ -46,6 +46,7 @@ export class BrokerState {
   position = -1;
   /** Looks up the ACL that applies to a stored session until its client connects. */
   permissionsOf: (session: Session) => Session['permissions'] = () => undefined;
+  onSessionsChanged: () => void = () => {};
 
   constructor(brokerId: string, bounds: StateLimits) {
     this.brokerId = brokerId;
@@ -255,6 +256,7 @@ export class BrokerState {
   #end(session: Session): void {
     for (const filter of [...session.subscriptions.keys()]) this.#unsubscribe(session, filter);
     this.sessions.delete(session.clientId);
+    this.onSessionsChanged();
   }
 
   #enqueueFor(position: number, record: BrokerRecord & { kind: 'enqueue' }, applied: Applied): void {
@@ -273,6 +275,7 @@ export class BrokerState {
     if (session === undefined) {
       session = this.createSession(clientId);
       this.sessions.set(clientId, session);
+      this.onSessionsChanged();
     }
     if (!isApplied(position, session)) change(session);
   }

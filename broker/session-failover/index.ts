@@ -1,0 +1,1 @@
+export { LostSessions } from './lost-sessions.ts';
