@@ -55,11 +55,12 @@ export class Admission {
         await node.merge([{ ...node.own, host: reachedAt, revision: node.own.revision + 1 }]);
       }
       await node.merge([{ number, revision: 0, ...joining, keyPin: keyPinOf(publicKey) }]);
-      const { siteId, nodes } = setup.state;
+      const { siteId, nodes, floating } = setup.state;
       const secrets = readSecrets(setup.dataDir) ?? setup.secrets;
       return {
         siteId,
         nodes,
+        floating,
         own: number,
         cert,
         caKey: authority.caKey,
@@ -90,6 +91,12 @@ export class Admission {
         `${nodeName(own)} is at ${own.host} and the new node at ${joining.host}. Start both with --listen 0.0.0.0.`,
       );
     }
+    const floating = setup.state.floating?.address;
+    if (joining.host === floating) refuse(`${floating} is the site's floating address; give the new node another one.`);
+    if (floating !== undefined && joining.roles.includes('broker') && joining.portBase !== own.portBase)
+      refuse(
+        `A floating address needs the same ports on every node. Use the --port-base of ${nodeName(own)}: ${own.portBase ?? 'none'}.`,
+      );
     const previous = nodes.find((each) => apiAddress(each) === apiAddress(joining));
     if (previous === undefined) return;
     const name = nodeName(previous);

@@ -81,7 +81,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
       if (method !== 'GET' && identity?.role !== 'operator')
         throw new LatticeError('AUTH_FAILED', 'Only an operator may add or remove nodes.');
     });
-    users.get('/v1/nodes', async () => ({ nodes: await node.list() }));
+    users.get('/v1/nodes', async () => ({ nodes: await node.list(), floatingAddress: setup.state.floating?.address }));
     users.post('/v1/tokens', ({ body }) => admission.createToken(tokenRequestSchema.parse(body).ttlMs));
     users.post('/v1/nodes/remove', async ({ body }) => {
       const { names, force } = removeRequestSchema.parse(body);
@@ -108,15 +108,17 @@ async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<
   const caller = state.nodes.find((each) => each.keyPin === keyPin);
   if (caller === undefined)
     throw new LatticeError('AUTH_FAILED', 'A node certificate with a key in the roster is required.');
-  const { siteId, nodes, keys, store } = syncSchema.parse(request.body);
+  const sync = syncSchema.parse(request.body);
+  const { siteId, nodes, keys, store, floating } = sync;
   if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
   if (caller.isRemoved) return { ...node.status(), nodes: [caller] };
-  await node.merge(nodes);
+  await node.merge(nodes, floating);
   // Check membership again after each await, because the caller may be removed meanwhile.
   const isMember = (): boolean => activeNodes(node.setup.state.nodes).some(({ number }) => number === caller?.number);
   if (isMember()) await node.keys.refresh(keys);
   if (isMember()) await node.followStore(store);
-  return { ...node.status(), ...(isMember() && node.secrets()) };
+  if (!isMember()) return node.status();
+  return { ...node.status(), ...node.secrets(), connections: node.floating.connectionsFor(sync) };
 }
 
 /** A dual-stack socket reports IPv4 addresses as ::ffff:a.b.c.d. */

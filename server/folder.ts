@@ -9,6 +9,7 @@ import {
   readMirrored,
   writeMirrored,
 } from '../core/files/index.ts';
+import { floatingSchema } from './floating-setting.ts';
 import { type NodeRecord, nodeSchema } from './roster.ts';
 
 const stateSchema = z
@@ -22,6 +23,7 @@ const stateSchema = z
     joinedWith: z.string().optional(),
     /** The set of stores (see storeSetOf) for which this node's store has finished copying older readings from the others. */
     seededFor: z.string().optional(),
+    floating: floatingSchema.optional(),
   })
   .refine(({ own, nodes }) => nodes.some(({ number }) => number === own), 'this node is not among the nodes');
 export type NodeState = z.infer<typeof stateSchema>;

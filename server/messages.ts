@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { meshKeysSchema, savedEnginesSchema, secretsSchema, storeChoiceSchema } from '../core/local-mesh/index.ts';
+import { floatingSchema } from './floating-setting.ts';
 import { nodeSchema } from './roster.ts';
 
 export const caSchema = z.object({ ca: z.string(), clientAddress: z.string() });
@@ -23,6 +24,7 @@ export const joinResponseSchema = z.object({
   secrets: secretsSchema,
   settings: z.record(z.string(), z.unknown()),
   engines: savedEnginesSchema.optional(),
+  floating: floatingSchema.optional(),
 });
 export type JoinResponse = z.infer<typeof joinResponseSchema>;
 
@@ -41,6 +43,11 @@ export const syncSchema = z.object({
   keys: meshKeysSchema.optional(),
   /** The latest `--store` choice. It may contain credentials, so it too is sent only to active nodes. */
   store: storeChoiceSchema.optional(),
+  floating: floatingSchema.optional(),
+  holdsFloating: z.boolean().optional(),
+  /** The holder's TCP connections, one to a line. It responds with them if the request has another `connectionsHash`. */
+  connections: z.string().optional(),
+  connectionsHash: z.string().optional(),
 });
 export type Sync = z.infer<typeof syncSchema>;
 
@@ -66,6 +73,7 @@ const nodeViewSchema = z.object({
   keyState: z.string().optional(),
   raft: z.enum(['leader', 'voter', 'learner']).optional(),
   history: z.enum(['complete', 'copying']).optional(),
+  holdsFloatingAddress: z.boolean().optional(),
 });
 export type NodeView = z.infer<typeof nodeViewSchema>;
-export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema) });
+export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema), floatingAddress: z.string().optional() });

@@ -15,11 +15,13 @@ import {
   saveNetwork,
   settleNetwork,
 } from '../core/local-mesh/index.ts';
-import { isLoopback } from '../core/net/index.ts';
+import { ipv4Addresses, isLoopback } from '../core/net/index.ts';
+import { systemClock } from '../core/time/index.ts';
 import { checkSettings } from './config-check.ts';
 import type { EngineOptions } from './engines/options.ts';
 import { adoptEngines, withEngineOptions } from './engines/settle.ts';
 import { createSite, joinSite } from './enrol.ts';
+import { chooseFloating } from './floating-setting.ts';
 import { type NodeState, ownRecord, readState, saveState } from './folder.ts';
 import { type NodeSetup, runningRoles, siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
@@ -32,6 +34,8 @@ export interface NodeChoice extends NetworkChoice, EngineOptions {
   portBase?: number | undefined;
   roles?: Role[] | undefined;
   join?: string | undefined;
+  /** An IPv4 address, or `none`. */
+  floatingAddress?: string | undefined;
 }
 
 /** Checks the options, settings and ports, and only then creates a site, joins one, or updates the node's record. */
@@ -46,6 +50,7 @@ export async function prepareNode(
   const network = await settleNetwork(dataDir, { ...choice, listen: choice.listen ?? (token && listenFor(token)) });
   let state = saved === undefined ? firstState(choice, network) : withChoice(saved, choice, network);
   if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state, choice);
+  state = withFloating(state, choice, network);
   const settings = await withEngineOptions(dataDir, loadSettings(dataDir), choice, { siteId: state.siteId });
   await checkSettings({ dataDir, network, settings, state: token ? firstState({}, network) : state });
   const own = ownRecord(state);
@@ -57,6 +62,10 @@ export async function prepareNode(
   if (token !== undefined) state = await joinSite(dataDir, token, own, network, settings.engines);
   else if (saved === undefined) state = await createSite(dataDir, state);
   else if (state !== saved) await saveState(dataDir, state);
+  if (token !== undefined && choice.floatingAddress !== undefined) {
+    state = withFloating(state, choice, network);
+    await saveState(dataDir, state);
+  }
   if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });
   await saveNetwork(dataDir, network);
   await repairSettings(dataDir, { warn: (_, message) => warn(message) });
@@ -110,6 +119,13 @@ function withChoice(state: NodeState, choice: NodeChoice, { bindAddress }: MeshN
   if (roles.join() === own.roles.join() && portBase === own.portBase) return state;
   const changed = { ...own, ...(portBase && { portBase }), roles, revision: own.revision + 1 };
   return { ...state, nodes: mergeRosters(state.nodes, [changed]) };
+}
+
+function withFloating(state: NodeState, { floatingAddress }: NodeChoice, network: MeshNetwork): NodeState {
+  const { floating: saved, nodes } = state;
+  const machine = { network, interfaces: ipv4Addresses(), nowMs: systemClock.wallMs() };
+  const floating = chooseFloating(floatingAddress, { saved, own: ownRecord(state), nodes, ...machine });
+  return floating === saved ? state : { ...state, floating };
 }
 
 /** Builds the first node's state. If `lattice up` ran several brokers or gateways here, the extra ones become removed nodes. */

@@ -80,6 +80,8 @@ export function portsOf({ portBase }: Pick<NodeRecord, 'portBase'>) {
     console,
     api: portBase === undefined ? 7443 : portBase + 8,
     gossip: portBase === undefined ? 8282 : portBase + 9,
+    /** TCP on loopback; gossip has the same number in UDP. */
+    floatingCheck: portBase === undefined ? 8282 : portBase + 9,
   };
 }
 

@@ -16,6 +16,8 @@ import { interfaceAddresses, reachableHosts } from '../core/net/index.ts';
 import { systemClock as clock, delay, waitAtMost } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { VERSION } from '../core/version.ts';
+import { FloatingAddress } from './floating-address.ts';
+import { type FloatingChoice, laterChoice } from './floating-setting.ts';
 import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
 import { NodeKeys } from './keys.ts';
 import type { NodeView, Sync } from './messages.ts';
@@ -47,6 +49,7 @@ export class SiteNode {
   readonly tls: Omit<Credentials, 'caKey'>;
   readonly parts: Parts;
   readonly keys: NodeKeys;
+  readonly floating: FloatingAddress;
   readonly log: Logger;
   readonly #peers: Peers;
   readonly #onFatal: (error: unknown) => void;
@@ -70,13 +73,16 @@ export class SiteNode {
     this.#renewCertificate = certificateRenewer(setup.dataDir);
     this.parts = new Parts(log, onFatal);
     this.keys = new NodeKeys(setup);
+    this.floating = new FloatingAddress(() => setup.state, this.parts, log);
     this.#peers = new Peers({
       tls: this.tls,
       log,
       state: () => setup.state,
       message: () => ({ ...this.status(), ...this.secrets() }),
-      receive: async ({ nodes, keys, store }) => {
-        await this.merge(nodes);
+      receive: async (sync) => {
+        const { nodes, keys, store, floating } = sync;
+        this.floating.inherit(sync);
+        await this.merge(nodes, floating);
         await this.keys.refresh(keys);
         await this.followStore(store);
       },
@@ -102,6 +108,7 @@ export class SiteNode {
       await this.#peers.exchange();
       if (!this.#stopped.signal.aborted) await this.#peers.updateSearch();
     });
+    void this.#loop('serve the floating address', () => this.floating.refresh());
     void this.#loop('read the site key', () => this.keys.refresh());
     void this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
     void this.#loop('change the Raft membership', () => this.#reconcileRaft());
@@ -110,13 +117,17 @@ export class SiteNode {
 
   async stop(): Promise<void> {
     this.#stopped.abort();
+    this.floating.stop();
     await this.#applying(() => this.parts.stop());
     await this.#peers.stop();
   }
 
   /** Resolves once the merged roster is on disk. */
-  merge(nodes: Roster): Promise<void> {
-    return this.#update((state) => ({ ...state, nodes: mergeRosters(state.nodes, nodes) }));
+  merge(nodes: Roster, choice?: FloatingChoice): Promise<void> {
+    return this.#update((state) => {
+      const floating = laterChoice(state.floating, choice);
+      return { ...state, nodes: mergeRosters(state.nodes, nodes), ...(floating && { floating }) };
+    });
   }
 
   /** The site's keys and `--store` credentials. Send them only to active nodes of this site. */
@@ -169,6 +180,7 @@ export class SiteNode {
       settingsHash,
       version: VERSION,
       keyState: this.#appliedKeys,
+      ...this.floating.status(),
       runsWith: this.#applied && storeSetOf(this.#applied),
     };
   }
@@ -178,9 +190,11 @@ export class SiteNode {
     const layout = siteLayout(this.setup);
     // Reread secrets.json, because `lattice user` may have changed passwords in it.
     const secrets = readSecrets(dataDir) ?? this.setup.secrets;
+    const floatingAddress = this.setup.state.floating?.address;
     const nodes = [{ ...this.own, host: layout.host }, ...this.#peers.others];
     return {
       ...endpointsOf(layout, { dataDir, secrets, pidOf: () => process.pid }),
+      ...(floatingAddress && { floatingAddress }),
       nodes: nodes.map((node) => ({ name: nodeName(node), url: `https://${apiAddress(node)}`, keyPin: node.keyPin })),
     };
   }
@@ -208,6 +222,7 @@ export class SiteNode {
         keyState: status?.keyState,
         raft: status && raft?.leader === gateway ? 'leader' : raft?.members.find(({ name }) => name === gateway)?.role,
         history: status && roles.includes('store') ? history : undefined,
+        holdsFloatingAddress: status?.holdsFloating,
       };
     });
   }
@@ -248,9 +263,12 @@ export class SiteNode {
   async #followAddress(): Promise<void> {
     const { own, setup } = this;
     const { advertise, bindAddress } = setup.network;
-    const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaceAddresses()) : [advertise];
+    const floatingAddress = setup.state.floating?.address;
+    // A hand-written keepalived configuration may lack the label by which interfaceAddresses skips the floating address.
+    const interfaces = interfaceAddresses().filter(({ address }) => address !== floatingAddress);
+    const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaces) : [advertise];
     const host = hosts.includes(own.host) ? own.host : (hosts[0] ?? own.host);
-    setup.network = { ...setup.network, deviceHosts: [...new Set([host, ...hosts])] };
+    setup.network = { ...setup.network, floatingAddress, deviceHosts: [...new Set([host, ...hosts])] };
     // Renew the certificate before peers learn of a new address. Only log a failure, so that a full disk does not stop the roster
     // exchange.
     await this.#renewCertificate(setup.network, clock.wallMs()).catch((error: unknown) =>

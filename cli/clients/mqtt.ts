@@ -114,7 +114,7 @@ export function meshOf(url: string, data: string): Endpoints | undefined {
   const hosts = THIS_MACHINE.includes(hostname) ? THIS_MACHINE : [hostname];
   try {
     const mesh = loadEndpoints(resolve(data));
-    const isDeviceHost = mesh.deviceHosts?.includes(hostname) === true;
+    const isDeviceHost = [...(mesh.deviceHosts ?? []), mesh.floatingAddress].includes(hostname);
     const isIt = (broker: Endpoints['brokers'][number]): boolean =>
       (isDeviceHost || hosts.includes(broker.host)) &&
       [broker.port, broker.tlsPort, broker.wsPort].includes(

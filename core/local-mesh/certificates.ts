@@ -9,10 +9,19 @@ const CHECK_INTERVAL_MS = 3_600_000;
 export const siteDirOf = (dataDir: string): string => join(dataDir, 'node');
 
 /** Every name and address at which clients may reach this machine's listeners. */
-function serverHosts({ listen, bindAddress, deviceHosts }: MeshNetwork): string[] {
+function serverHosts({ listen, bindAddress, deviceHosts, floatingAddress }: MeshNetwork): string[] {
   const addresses = isWildcard(bindAddress) ? interfaceAddresses().map(({ address }) => address) : [bindAddress];
   const names = [hostname(), `${hostname().split('.')[0]}.local`].flatMap((name) => parseHost(name) ?? []);
-  const hosts = ['localhost', LOOPBACK, '::1', listen, ...deviceHosts, ...addresses, ...names];
+  const hosts = [
+    'localhost',
+    LOOPBACK,
+    '::1',
+    listen,
+    ...deviceHosts,
+    ...addresses,
+    ...names,
+    floatingAddress ?? LOOPBACK,
+  ];
   return [...new Set(hosts)].filter((host) => !isWildcard(host));
 }
 

@@ -42,6 +42,8 @@ export const endpointsSchema = z.object({
   advertise: z.string().optional(),
   /** Where other machines connect, the likeliest first. */
   deviceHosts: z.array(z.string()).optional(),
+  /** The site's `--floating-address`, which devices and users should prefer to any node's. */
+  floatingAddress: z.ipv4().optional(),
   username: z.string(),
   password: z.string(),
   /** The read-only account. */
@@ -58,16 +60,20 @@ export const endpointsSchema = z.object({
 
 export type Endpoints = z.infer<typeof endpointsSchema>;
 
-/** The URL of each broker as a device should use it; loopback URLs while the mesh is closed to the network. */
+/** The broker URLs for a device: the floating address, if any, then each broker's own; loopback URLs while the mesh is closed to the network. */
 export function deviceBrokerUrls({
   brokers,
   deviceHosts,
+  floatingAddress,
   tlsRequired,
-}: Pick<Endpoints, 'deviceHosts' | 'tlsRequired'> & {
+}: Pick<Endpoints, 'deviceHosts' | 'floatingAddress' | 'tlsRequired'> & {
   brokers: Omit<Endpoints['brokers'][number], 'pid'>[];
 }): string[] {
   const scheme = tlsRequired ? 'mqtts' : 'mqtt';
-  return brokers.map(
+  const floating = brokers
+    .slice(0, 1)
+    .flatMap((first) => (floatingAddress ? { ...first, host: floatingAddress, isRemote: true } : []));
+  return [...floating, ...brokers].map(
     ({ host, port, isRemote }) => `${scheme}://${hostPort(isRemote ? host : (deviceHosts?.[0] ?? host), port)}`,
   );
 }

@@ -22,6 +22,8 @@ export interface MeshNetwork extends NetworkChoice {
   bindAddress: string;
   /** Where devices connect, the likeliest first; never empty. */
   deviceHosts: string[];
+  /** The site's address, which is on this machine only at times. */
+  floatingAddress?: string | undefined;
 }
 
 export interface Machine {

@@ -6,7 +6,16 @@ const { brokers, gateways, store, stores } = endpointsSchema.shape;
 
 /** The addresses of a site, without its secrets. A loopback host stands for the machine that sent the description. */
 export const siteDescriptionSchema = endpointsSchema
-  .pick({ site: true, deviceHosts: true, advertise: true, nodes: true, ca: true, tlsRequired: true, etcd: true })
+  .pick({
+    site: true,
+    deviceHosts: true,
+    floatingAddress: true,
+    advertise: true,
+    nodes: true,
+    ca: true,
+    tlsRequired: true,
+    etcd: true,
+  })
   .extend({
     brokers: z.array(brokers.element.omit({ pid: true, http: true })),
     gateways: z.array(gateways.element.omit({ pid: true })),

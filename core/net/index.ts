@@ -1,4 +1,12 @@
 export { bracketed, hostOf, hostPort, isLoopback, isWildcard, parseHost, withHost } from './hosts.ts';
-export { type InterfaceAddress, interfaceAddresses, reachableHosts } from './interfaces.ts';
+export {
+  FLOATING_LABEL,
+  type InterfaceAddress,
+  type Ipv4Address,
+  interfaceAddresses,
+  ipv4Addresses,
+  reachableHosts,
+  subnetOf,
+} from './interfaces.ts';
 export { allowSlowLinks } from './slow-links.ts';
 export { isTlsUrl, portOf, tlsUrl } from './tls-urls.ts';

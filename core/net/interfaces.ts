@@ -18,14 +18,17 @@ const CONTAINER_BRIDGE = /^(docker\d|br-[\da-f]{12}$|virbr\d|lx[cd]br\d|podman\d
 /** IPv6 link-local addresses are skipped, because they need a zone index, which differs on every machine. */
 const IPV6_LINK_LOCAL = /^fe[89ab][\da-f]:/;
 
-/** The addresses of this machine's active interfaces, except loopback and IPv6 link-local ones. */
+/** keepalived gives the site's floating address this label, which Linux reports in place of the interface's name. */
+export const FLOATING_LABEL = 'lattice:float';
+
+/** The addresses of this machine's active interfaces, except loopback and IPv6 link-local ones and the floating address. */
 export function interfaceAddresses(): InterfaceAddress[] {
   // Fall back to empty results, because only Linux has /proc/net/route, and a sandbox may forbid listing the interfaces.
   const routes = orElse(() => readFileSync('/proc/net/route', 'utf8'), '');
   const defaultRoute = /^(\S+)\t0{8}(?:\t\S+){5}\t0{8}\t/m.exec(routes)?.[1];
   return Object.entries(orElse(networkInterfaces, {})).flatMap(([name, addresses = []]) =>
     addresses
-      .filter(({ address }) => !isLoopback(address) && !IPV6_LINK_LOCAL.test(address))
+      .filter(({ address }) => !isLoopback(address) && !IPV6_LINK_LOCAL.test(address) && name !== FLOATING_LABEL)
       .map(({ address }) => ({ name, address, hasDefaultRoute: name === defaultRoute })),
   );
 }
@@ -42,6 +45,42 @@ export function reachableHosts(listenHost: string, interfaces: readonly Interfac
     (address.startsWith('169.254.') ? 4 : 0) + (isIPv4(address) ? 0 : 2) + (hasDefaultRoute ? 0 : 1);
   const ranked = (external.length > 0 ? external : served).toSorted((a, b) => rank(a) - rank(b));
   return [...new Set(ranked.map(({ address }) => address))];
+}
+
+export interface Ipv4Address {
+  name: string;
+  address: string;
+  /** The address with its prefix length. */
+  cidr: string;
+  isFloating: boolean;
+}
+
+/** This machine's IPv4 addresses except loopback, including the floating address while it is here. */
+export function ipv4Addresses(): Ipv4Address[] {
+  return Object.entries(orElse(networkInterfaces, {})).flatMap(([name, addresses = []]) =>
+    addresses
+      .filter(({ address }) => isIPv4(address) && !isLoopback(address))
+      .map(({ address, cidr }) => ({
+        name,
+        address,
+        cidr: cidr ?? `${address}/32`,
+        isFloating: name === FLOATING_LABEL,
+      })),
+  );
+}
+
+/** The first other address whose subnet contains an IPv4 address. `isReserved` marks the network and broadcast addresses. */
+export function subnetOf(
+  address: string,
+  interfaces: readonly Ipv4Address[],
+): (Ipv4Address & { isReserved: boolean }) | undefined {
+  const numberOf = (text: string): number => text.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0);
+  for (const each of interfaces) {
+    const size = 2 ** (32 - Number(each.cidr.split('/')[1]));
+    const offset = numberOf(address) - Math.floor(numberOf(each.address) / size) * size;
+    if (size > 1 && offset >= 0 && offset < size) return { ...each, isReserved: offset === 0 || offset === size - 1 };
+  }
+  return undefined;
 }
 
 function orElse<T>(read: () => T, fallback: T): T {

@@ -5,7 +5,7 @@ import { hostOf, isLoopback, isTlsUrl, isWildcard, portOf } from '../../core/net
 /** Why a device would not reach the mesh at this broker URL; undefined if no reason is known. Opens no connection. */
 export async function brokerWarning(
   url: string,
-  mesh: Pick<Endpoints, 'brokers' | 'advertise' | 'ca'> | undefined,
+  mesh: Pick<Endpoints, 'brokers' | 'advertise' | 'floatingAddress' | 'ca'> | undefined,
   machine: Machine,
 ): Promise<string | undefined> {
   const host = hostOf(url);
@@ -27,14 +27,14 @@ export async function brokerWarning(
   if (broker === undefined) {
     return warning(`its ports are ${open.map((each) => `${each.port} (mqtt), ${each.wsPort} (ws)`).join(', ')}`);
   }
-  if (host === mesh.advertise) return undefined;
+  if (host === mesh.advertise || host === mesh.floatingAddress) return undefined;
 
   const own = machine.interfaces().map(({ address }) => address);
   const served = own.filter((address) =>
     isWildcard(broker.listen) ? !isIPv4(broker.listen) || isIPv4(address) : address === broker.listen,
   );
   const addresses = isIP(host) === 0 ? await machine.resolve(host) : [host];
-  if (addresses.some((address) => served.includes(address))) return undefined;
+  if (addresses.some((address) => served.includes(address) || address === mesh.floatingAddress)) return undefined;
   const where = served.length > 0 ? `it listens on ${served.join(', ')}` : 'its network interface is down';
   return addresses.every(isLoopback)
     ? `cannot check that the mesh listens at ${url}: ${host} has no network address here; ${where}.`

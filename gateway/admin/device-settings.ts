@@ -5,7 +5,7 @@ import { meshTopic } from '../../core/protocol/index.ts';
 import { kindSetup } from './device-kinds.ts';
 
 export function deviceSettings(
-  endpoints: Pick<SiteDescription, 'site' | 'ca' | 'tlsRequired' | 'brokers' | 'deviceHosts'>,
+  endpoints: Pick<SiteDescription, 'site' | 'ca' | 'tlsRequired' | 'brokers' | 'deviceHosts' | 'floatingAddress'>,
   { device, password, kind }: { device: string; password: string; kind?: Convention | undefined },
 ) {
   const { site, ca, tlsRequired = false } = endpoints;

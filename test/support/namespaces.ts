@@ -40,6 +40,10 @@ export class NamespaceProcess {
     }
   }
 
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
+
   stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<this> {
     this.#child.kill(signal);
     return this.ended;

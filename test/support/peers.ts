@@ -17,6 +17,7 @@ const PEERS = {
   curl: 'curl',
   openssl: 'openssl',
   tcpdump: 'tcpdump',
+  keepalived: 'keepalived',
   chromium: 'chromium',
   chronyd: 'chrony',
   ntpdig: 'ntpsec-ntpdig',

@@ -38,10 +38,11 @@ export function dashboardsOf(language: Language): { uid: string; title: string }
 }
 
 /** The store's query URLs. Non-loopback addresses come first, since they also work from containers and other machines. */
-export function storeUrlsOf({ store, stores = [], deviceHosts = [] }: Endpoints): string[] {
+export function storeUrlsOf({ store, stores = [], deviceHosts = [], floatingAddress }: Endpoints): string[] {
   const own = (store.queryUrl ?? store.url).replace(/\/+$/, '');
   if (store.driver !== undefined) return [own];
   const hosts = isLoopback(hostOf(own)) ? deviceHosts.filter((host) => !isLoopback(host)) : [];
+  if (floatingAddress !== undefined) hosts.unshift(floatingAddress);
   return [...hosts.map((host) => withHost(own, host)), own, ...stores.map(({ url }) => url)].map((url) =>
     url.replace(/\/+$/, ''),
   );

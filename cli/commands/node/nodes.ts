@@ -32,7 +32,7 @@ export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: n
 }
 
 export async function listNodes({ data, json }: Options): Promise<number> {
-  const { nodes } = await askNodes(gatewayNodes(data), '/v1/nodes', { schema: nodeListSchema });
+  const { nodes, floatingAddress } = await askNodes(gatewayNodes(data), '/v1/nodes', { schema: nodeListSchema });
   const rows = nodes.map(({ name, hostname, address, online, raft = '–', history = '–', version = '–', roles }) => [
     name,
     oneLine(hostname),
@@ -46,12 +46,23 @@ export async function listNodes({ data, json }: Options): Promise<number> {
   if (new Set(nodes.flatMap(({ settingsHash }) => settingsHash ?? [])).size > 1) {
     process.stderr.write('The nodes run with different settings.yaml files, so they may treat a device differently.\n');
   }
-  if (json) printJson({ nodes });
+  const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).map(({ name }) => name);
+  if (json) printJson({ nodes, floatingAddress });
   else
     process.stdout.write(
       `${table(['NODE', 'HOSTNAME', 'ADDRESS', 'STATE', 'RAFT', 'HISTORY', 'VERSION', 'ROLES'], rows)}\n`,
     );
+  if (floatingAddress !== undefined && holders.length !== 1)
+    process.stderr.write(holderWarning(floatingAddress, holders));
+  else if (holders[0] && !json)
+    process.stdout.write(`\nThe floating address ${floatingAddress} is on ${holders[0]}.\n`);
   return EXIT.ok;
+}
+
+function holderWarning(address: string, holders: readonly string[]): string {
+  return holders.length === 0
+    ? `No reachable node holds the floating address ${address}, so devices that use it cannot connect. On each node, run \`sudo lattice service install\` and see \`journalctl -u lattice-keepalived\`.\n`
+    : `${holders.join(' and ')} each hold the floating address ${address}. Allow VRRP (IP protocol 112, multicast) between them.\n`;
 }
 
 export async function removeNodes({

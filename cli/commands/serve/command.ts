@@ -17,6 +17,10 @@ export function addServeCommand(program: Command): void {
       'the address or name to give to devices and other nodes (default: last used, else detected)',
     )
     .option(
+      '--floating-address <ip>',
+      "one IPv4 address for the whole site, which keepalived keeps on a working node; `none` removes it (default: the site's)",
+    )
+    .option(
       '--port-base <n>',
       'first of ten consecutive ports (default: last used, else 1883, 8086, 8080 …)',
       whole(1, 65_000),
@@ -40,6 +44,7 @@ ${ENGINES_HELP}
 Examples:
   $ lattice serve --listen 0.0.0.0
   $ lattice serve --listen 0.0.0.0 --store http://db:8428 --etcd http://db1:2379,http://db2:2379,http://db3:2379
+  $ lattice serve --listen 0.0.0.0 --floating-address 192.168.1.50
   $ lattice serve --join TOKEN
   $ lattice serve --join TOKEN --roles broker,gateway
   $ lattice serve --data /var/lib/lattice --port-base 21000 --json`,

@@ -5,7 +5,9 @@ const EXAMPLES = `
 Examples:
   $ sudo lattice service install
   $ sudo lattice service install --data /var/lib/lattice --user lattice --listen 0.0.0.0
-  $ lattice service install --dry-run`;
+  $ lattice service install --dry-run
+  $ sudo lattice service uninstall`;
+const UNIT_FILE = '/etc/systemd/system/lattice.service';
 
 /** `entry` is the script that the service runs. */
 export function addServiceCommands(program: Command, entry: string): void {
@@ -23,15 +25,23 @@ export function addServiceCommands(program: Command, entry: string): void {
       '--encryption-key-file <file>',
       'encrypt the data folder with this key, which systemd passes as a credential (default: last used)',
     )
-    .option('--output <file>', 'unit file to write', '/etc/systemd/system/lattice.service')
-    .option('--force', 'replace a unit file with other content', false)
-    .option('--dry-run', 'print the unit and change nothing', false)
+    .option('--output <file>', 'unit file to write', UNIT_FILE)
+    .option('--force', 'replace files with other content', false)
+    .option('--dry-run', 'print the files and change nothing', false)
     .addHelpText(
       'after',
       `
 Creates the data folder if needed, and prints the commands that start the service. To join a site or choose roles, run
 \`lattice serve\` once beforehand; the data folder remembers both. Install again after moving Lattice or Node.js.
+If the site has a floating address, it also writes a unit, a configuration and a health check for keepalived.
 ${EXAMPLES}`,
     )
     .action(run(async (options) => (await import('./install.ts')).installService({ ...options, entry })));
+  service
+    .command('uninstall')
+    .description('remove the files that `service install` wrote; the data folder stays')
+    .option('--output <file>', 'unit file to remove', UNIT_FILE)
+    .option('--json', 'print JSON', false)
+    .addHelpText('after', EXAMPLES)
+    .action(run(async (options) => (await import('./files.ts')).uninstallService(options)));
 }

@@ -10,9 +10,15 @@ import {
   realpathSync,
   statSync,
 } from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
-import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { basename, dirname, join, resolve } from 'node:path';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { findKeyNote, readKeyFile, requireKey, writeFileAtomic } from '../../../core/files/index.ts';
+import { LOOPBACK, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Ipv4Address, ipv4Addresses, subnetOf } from '../../../core/net/index.ts';
+import { whyCannotHold } from '../../../server/floating-setting.ts';
+import { portsOf } from '../../../server/roster.ts';
+import { onSystemFiles, removeOwn, type ServiceTarget, stopSteps, targetOf } from './files.ts';
+import { keepalivedFiles, keepalivedPaths, type ServiceFile, UNIT_DIR } from './keepalived.ts';
 import { unitText } from './unit.ts';
 
 export interface InstallOptions {
@@ -27,6 +33,8 @@ export interface InstallOptions {
   force: boolean;
   dryRun: boolean;
   json: boolean;
+  /** Default: this machine's. */
+  interfaces?: Ipv4Address[];
 }
 
 interface SystemUser {
@@ -37,24 +45,15 @@ interface SystemUser {
 
 const CREATE_USER = '`sudo useradd --system lattice` creates one';
 
-/** Writes the unit and creates the data folder; it does not call systemctl. Throws USAGE, REFUSED_FOR_SAFETY. */
-export async function installService(options: InstallOptions): Promise<number> {
-  if (process.platform !== 'linux') throw new LatticeError('USAGE', 'systemd services need Linux.');
-  try {
-    await install(options);
-    return EXIT.ok;
-  } catch (cause) {
-    if (cause instanceof LatticeError) throw cause;
-    const advice = /^(EACCES|EPERM)$/.test(errnoOf(cause) ?? '') ? ' Use sudo, or --output with another folder.' : '';
-    throw new LatticeError('USAGE', `${messageOf(cause)}.${advice}`, { cause });
-  }
+/** Writes the units and creates the data folder; it does not call systemctl. Throws USAGE, REFUSED_FOR_SAFETY. */
+export function installService(options: InstallOptions): Promise<number> {
+  return onSystemFiles(() => install(options));
 }
 
 async function install(options: InstallOptions): Promise<void> {
   const { entry, listen, portBase, dryRun } = options;
-  const file = resolve(options.output);
-  if (!/^[\w.-]+\.service$/.test(basename(file)))
-    throw new LatticeError('USAGE', '--output must be a file such as lattice.service.');
+  const target = targetOf(options.output);
+  const { file, service, placeOf } = target;
   const dataDir = existsSync(options.data) ? realpathSync(options.data) : resolve(options.data);
   const user = serviceUser(options.user, dataDir);
   const config = options.config === undefined ? undefined : realpathSync(options.config);
@@ -87,9 +86,16 @@ async function install(options: InstallOptions): Promise<void> {
       ...(config ? [config] : []),
     ],
   });
+  const keepalived = floatingFiles(service, dataDir, options);
+  const files = [{ path: join(UNIT_DIR, basename(file)), text: unit, mode: 0o644 }, ...keepalived];
+  let removed: string[] = [];
   if (!dryRun) {
-    if (!options.force && existsSync(file) && readFileSync(file, 'utf8') !== unit) {
-      throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists with other content; --force replaces it.`);
+    for (const { path, text } of files) {
+      if (!options.force && existsSync(placeOf(path)) && readFileSync(placeOf(path), 'utf8') !== text)
+        throw new LatticeError(
+          'REFUSED_FOR_SAFETY',
+          `${placeOf(path)} exists with other content; --force replaces it.`,
+        );
     }
     accessSync(dirname(file), constants.W_OK);
     if (!existsSync(dataDir)) {
@@ -97,13 +103,38 @@ async function install(options: InstallOptions): Promise<void> {
       chmodSync(dataDir, 0o700);
       chownSync(dataDir, user.uid, user.gid);
     }
-    await writeFileAtomic(file, unit);
-    chmodSync(file, 0o644);
+    for (const { path, text, mode } of files) {
+      // The checks run as `nobody`, whatever the umask.
+      if (mkdirSync(dirname(placeOf(path)), { recursive: true })) chmodSync(dirname(placeOf(path)), 0o755);
+      await writeFileAtomic(placeOf(path), text);
+      chmodSync(placeOf(path), mode);
+    }
+    if (keepalived.length === 0) removed = removeOwn(target, Object.values(keepalivedPaths(service)));
   }
-  const text = dryRun ? unit : nextSteps(file, user.name, dataDir);
-  process.stdout.write(
-    options.json ? `${JSON.stringify({ file, written: !dryRun, user: user.name, dataDir, unit })}\n` : text,
-  );
+  const text = dryRun
+    ? [unit, ...keepalived.map(({ path, text }) => `# ==> ${path} <==\n${text}`)].join('\n')
+    : stopSteps(removed) + nextSteps(target, files, user.name, dataDir);
+  const json = { file, written: !dryRun, user: user.name, dataDir, unit, keepalived };
+  process.stdout.write(options.json ? `${JSON.stringify(json)}\n` : text);
+}
+
+/** keepalived's files; none unless the node's site has a floating address and this node can hold it. */
+function floatingFiles(service: string, dataDir: string, options: InstallOptions): ServiceFile[] {
+  if (!existsSync(join(dataDir, 'mesh.json'))) return [];
+  // The service's user can write mesh.json, and root runs the result. So take only an address and a port, which the schema checks.
+  const { floatingAddress: address, listen = LOOPBACK, brokers } = loadEndpoints(dataDir);
+  const broker = brokers.find(({ isRemote }) => !isRemote);
+  if (address === undefined || broker === undefined) return [];
+  const { interfaces = ipv4Addresses() } = options;
+  const networkInterface = subnetOf(address, interfaces)?.name.replace(/:.*/, '');
+  const fault = whyCannotHold(address, options.listen ?? listen, interfaces);
+  if (fault !== undefined || networkInterface === undefined) {
+    process.stderr.write(`keepalived is left out, because the floating address ${address} ${fault}.\n`);
+    return [];
+  }
+  // Only the default ports have a separate one for TLS.
+  const portBase = options.portBase ?? (broker.tlsPort === broker.port ? broker.port : undefined);
+  return keepalivedFiles({ service, address, networkInterface, checkPort: portsOf({ portBase }).floatingCheck });
 }
 
 /** Folders of shared libraries outside the system's own. conda-forge's Node.js, which the launcher installs, has one. */
@@ -143,16 +174,21 @@ function serviceUser(named: string | undefined, dataDir: string): SystemUser {
   return { name, uid: Number(uid), gid: Number(gid) };
 }
 
-function nextSteps(file: string, user: string, dataDir: string): string {
-  const name = basename(file, '.service');
-  const copy =
-    dirname(file) === '/etc/systemd/system' ? '' : `  sudo cp ${JSON.stringify(file)} /etc/systemd/system/\n`;
-  return `Wrote ${file}. The service runs as ${user}, with its data in ${dataDir}.
+function nextSteps({ service, placeOf }: ServiceTarget, files: ServiceFile[], user: string, dataDir: string): string {
+  const units = files.filter(({ path }) => path.endsWith('.service')).map(({ path }) => basename(path, '.service'));
+  const steps = [
+    ...(units.length > 1 && !existsSync('/usr/sbin/keepalived') ? ['sudo apt install keepalived'] : []),
+    ...files
+      .filter(({ path }) => placeOf(path) !== path)
+      .map(({ path, mode }) => `sudo install -D -m ${mode.toString(8)} ${JSON.stringify(placeOf(path))} ${path}`),
+    'sudo systemctl daemon-reload',
+    `sudo systemctl enable ${units.join(' ')}`,
+    `sudo systemctl restart ${units.join(' ')}`,
+    `journalctl -fu ${service}`,
+  ];
+  return `Wrote ${files.map(({ path }) => placeOf(path)).join(', ')}. The service runs as ${user}, with its data in ${dataDir}.
 Stop any \`lattice serve\` on that folder, then start the service and follow its log:
 
-${copy}  sudo systemctl daemon-reload
-  sudo systemctl enable ${name}
-  sudo systemctl restart ${name}
-  journalctl -fu ${name}
+  ${steps.join('\n  ')}
 `;
 }

@@ -1,6 +1,8 @@
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { KEY_CREDENTIAL } from '../../../core/files/index.ts';
 
+export const WRITTEN_BY = '# Written by `lattice service install`.';
+
 export interface UnitOptions {
   user: string;
   command: readonly string[];
@@ -24,7 +26,7 @@ export function unitText({ user, command, dataDir, keyFile, readOnlyPaths }: Uni
   }
   // LoadCredential= takes the rest of the line as the path, without quotes.
   const credential = keyFile === undefined ? '' : `LoadCredential=${KEY_CREDENTIAL}:${keyFile.replaceAll('%', '%%')}\n`;
-  return `# Written by \`lattice service install\`. Put changes in a drop-in, with \`systemctl edit\`.
+  return `${WRITTEN_BY} Put changes in a drop-in, with \`systemctl edit\`.
 [Unit]
 Description=Lattice node
 Wants=network-online.target

@@ -3,7 +3,8 @@ import { deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/loca
 import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
 
 /** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
-export function banner(endpoints: Endpoints, command = pasteableCommand(endpoints.dataDir)): string {
+export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)): string {
+  const endpoints = atFloatingAddress(all);
   const { brokers, store, stores = [store], console, username, password, reader, site, dataDir, nodes } = endpoints;
   const isTls = endpoints.tlsRequired === true;
   const host = endpoints.deviceHosts?.[0] ?? '127.0.0.1';
@@ -28,7 +29,7 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
   Password     ${password}
   Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for ${store.driver ? 'the console and MQTT' : 'Grafana and other dashboards'})
   Data         ${dataDir}   (logs ${nodes ? 'go to standard error' : 'are in logs/'})
-  Network      ${networkLines(endpoints, command).join('\n               ')}
+  Network      ${networkLines(all, command).join('\n               ')}
 
   Add device:  ${command('device add NAME')}${nodes ? `\n  Add node:    ${command('token create')}` : ''}
   Subscribe:   ${command('sub')}
@@ -36,6 +37,17 @@ export function banner(endpoints: Endpoints, command = pasteableCommand(endpoint
   Check:       ${command('status')}     ${command('doctor')}
   Stop:        Ctrl-C
 `;
+}
+
+/** With a floating address, the banner shows the site as one machine at that address. */
+function atFloatingAddress({ floatingAddress, ...all }: Endpoints): Endpoints {
+  if (floatingAddress === undefined) return all;
+  return {
+    ...all,
+    deviceHosts: [floatingAddress],
+    brokers: all.brokers.slice(0, 1).map((broker) => ({ ...broker, isRemote: false })),
+    stores: all.stores?.slice(0, 1).map((store) => ({ ...store, url: withHost(store.url, floatingAddress) })),
+  };
 }
 
 function tlsLines({ brokers, tlsRequired }: Endpoints, host: string, command: (args: string) => string): string[] {
@@ -51,10 +63,19 @@ function tlsLines({ brokers, tlsRequired }: Endpoints, host: string, command: (a
   ];
 }
 
-function networkLines({ listen, deviceHosts = [], nodes }: Endpoints, command: (args: string) => string): string[] {
+function networkLines(
+  { listen, deviceHosts = [], floatingAddress, nodes }: Endpoints,
+  command: (args: string) => string,
+): string[] {
   const start = nodes ? 'serve' : 'up';
   if (listen === undefined || isLoopback(listen)) {
     return [`This machine only. To accept devices on the LAN: ${command(`${start} --listen 0.0.0.0`)}`];
+  }
+  if (floatingAddress !== undefined) {
+    return [
+      `${floatingAddress} is the site's floating address. This node's own is ${deviceHosts.join(', ')}.`,
+      `It works once keepalived runs; on each node: sudo ${command('service install')}`,
+    ];
   }
   return [
     'Open to other machines.',
