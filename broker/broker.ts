@@ -45,6 +45,7 @@ import { type BrokerData, type BrokerDataDeps, openBrokerData } from './wiring/b
 import { BrokerFederationPort } from './wiring/federation-port.ts';
 import { createFeed, type Feed } from './wiring/feed.ts';
 import { fireOrphanedWills } from './wiring/orphaned-wills.ts';
+import type { BrokerReplication } from './wiring/replication.ts';
 
 export interface BrokerDeps extends BrokerDataDeps {
   /** Default: createFederation. */
@@ -105,6 +106,7 @@ class RunningBroker implements Broker {
   readonly #offline: OfflineSessions;
   readonly #lostSessions: LostSessions;
   readonly #federation: LinkFederation;
+  readonly #replication: BrokerReplication | undefined;
   readonly #pacer: LinkPacer;
   readonly #feed: Feed;
   readonly #watch: DeviceWatch;
@@ -125,7 +127,7 @@ class RunningBroker implements Broker {
   constructor(
     config: BrokerConfig,
     deps: BrokerDeps,
-    { store, authenticator, incarnation, drainMark, wasDraining }: BrokerData,
+    { store, authenticator, incarnation, drainMark, wasDraining, replicate }: BrokerData,
   ) {
     const { clock, log } = deps;
     this.#config = config;
@@ -155,6 +157,7 @@ class RunningBroker implements Broker {
     const { siteKey, links } = config;
     this.#pacer = new LinkPacer({ messageRouter, clock, queueMessagesMax: config.limits.sessionQueueMessagesMax });
     const port = this.#createFederationPort(incarnation, shares);
+    if (replicate !== undefined) port.gate = { onAdvanced: () => {} };
     const federate = deps.federate ?? createFederation;
     this.#federation = federate({
       port,
@@ -164,6 +167,12 @@ class RunningBroker implements Broker {
       random: deps.random,
       log,
       limits: { backlogAgeMsMax: links.backlogAgeMsMax },
+    });
+    this.#replication = replicate?.({
+      federation: this.#federation,
+      port,
+      evictClients: (reason) => this.#server.evictAll(reason),
+      publishHealth: () => this.#listeners && this.#balancer.publishHealth(),
     });
     const dispatch = new ShareDispatch({ store, router: shares, counters: this.#counters, log });
     messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
@@ -359,6 +368,7 @@ class RunningBroker implements Broker {
       isDraining: () => this.#balancer.isDraining,
       problems: () => [...damageProblems(config.dataDir), ...monitor.problems()],
       intake: () => monitor.state(),
+      replication: () => this.#replication?.state(),
       urls: () => clientUrls({ ...this.addresses, advertise: config.listen.advertise, isTls: config.tls?.required }),
       limits: config.limits,
     };
@@ -426,11 +436,14 @@ class RunningBroker implements Broker {
 
   unavailableReason(): string | undefined {
     if (this.#balancer.isDraining) return 'it is draining';
+    const replication = this.#replication?.state();
+    if (replication?.canAcknowledge === false) return `it cannot make a second copy: ${replication.reason}`;
     return this.#store.fault && `it cannot write its journal (${this.#store.fault})`;
   }
 
   setPeers(peers: BrokerConfig['links']['peers'], removed: readonly string[]): void {
     this.#federation.setPeers?.(peers, removed);
+    this.#replication?.setPeers(peers, removed);
     this.#lostSessions.check(removed);
   }
 
@@ -452,6 +465,7 @@ class RunningBroker implements Broker {
     await fireOrphanedWills({ store: this.#store, ingress: this.#ingress, offline: this.#offline, policy });
     try {
       await this.#bridges.start();
+      this.#replication?.start();
       // Start links before accepting clients, so that their messages are queued for the peers.
       await this.#startLinks();
       await this.#metrics?.start();
@@ -498,6 +512,12 @@ class RunningBroker implements Broker {
     this.#offline.stop();
     this.#lostSessions.stop();
     await this.#metrics?.stop();
+    if (this.#replication !== undefined) {
+      // Clients leave while the links are still up, so that none is acknowledged with one copy.
+      await this.#bridges.stop();
+      await this.#server.stop();
+      await this.#replication.stop();
+    }
     await this.#federation.stop();
     this.#linkGaps.flush();
     await this.#bridges.stop();

@@ -202,6 +202,12 @@ export const brokerConfigSchema = z.strictObject({
   tls: tlsSchema,
   inputs: inputsSchema,
   ingest: ingestSchema.prefault({}).describe('Messages that the broker keeps for the gateways.'),
+  ack: z
+    .enum(['local', 'replicated'])
+    .default('local')
+    .describe(
+      '`replicated`: acknowledge a message only once a peer has synced it too. Set it on every broker of the site; nodes use `lattice serve --ack`.',
+    ),
   wear: z
     .enum(['normal', 'low'])
     .default('normal')

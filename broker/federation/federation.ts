@@ -51,6 +51,10 @@ export interface LinkFederation extends Federation {
   wantsStream?(): boolean;
   /** Replaces `config.peers` after the start. Messages that wait for a `removed` broker are discarded. */
   setPeers?(peers: readonly LinkPeer[], removed: readonly string[]): void;
+  /** Closes the link to a peer without waiting for its timeout. */
+  reconnect?(peer: string, reason: string): void;
+  /** Starts a new incarnation, because the peer has records that this journal lacks. */
+  onRollback?(peer: string): void;
   /** The bound address; undefined if not listening. */
   listening(): { host: string; port: number } | undefined;
 }
@@ -142,6 +146,14 @@ class LinkedFederation implements LinkFederation {
     this.#peers = peers;
     this.#node.setAwaited(this.#configured, removed);
     for (const peer of peers) if (!this.#links.has(peer.id)) this.#addLink(peer, this.brokerId < peer.id).start();
+  }
+
+  reconnect(peer: string, reason: string): void {
+    this.#links.get(peer)?.reconnect(reason);
+  }
+
+  onRollback(peer: string): void {
+    this.#node.onRollback(peer);
   }
 
   get #configured(): string[] {

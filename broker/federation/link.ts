@@ -127,11 +127,11 @@ export class Link {
   }
 
   /** Closes the connection so that it is re-established: its handshake named this broker's previous incarnation (journal id). */
-  reconnect(): void {
+  reconnect(reason = 'This broker started a new incarnation.'): void {
     const connection = this.#connection;
     if (connection === undefined) return;
     connection.close();
-    this.#onClosed(connection, new LatticeError('LINK_DOWN', 'This broker started a new incarnation.'));
+    this.#onClosed(connection, new LatticeError('LINK_DOWN', reason));
   }
 
   /** Records that either end refused a connection. Has no effect while another connection of this link is established. */

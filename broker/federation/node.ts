@@ -182,6 +182,11 @@ export class FederationNode {
     this.#streams.outflow.setAwaited(nodes, removed);
   }
 
+  /** Call when `node` has records that this journal lacks, as after a restore. */
+  onRollback(node: string): void {
+    this.#ownIncarnation.renew(node);
+  }
+
   /** Resolves once every received batch has been stored or rejected. */
   async stop(): Promise<void> {
     this.#isStopped = true;

@@ -67,6 +67,8 @@ export interface FederationPort {
    * May be empty.
    */
   unwanted(): { from: number; until: number };
+  /** Present if synced records wait for a second copy. Streams then stop at `unwanted().until`, and are woken through this. */
+  gate?: { onAdvanced: () => void } | undefined;
   onVolatile(callback: (message: FederatedMessage) => void): () => void;
 
   /** Called for each journalled local QoS 0 message: retained ones, and later ones on the same topic. */

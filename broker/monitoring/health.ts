@@ -29,6 +29,7 @@ export interface HealthSources {
   isDraining: () => boolean;
   problems: () => NonNullable<BrokerHealth['problems']>;
   intake: () => BrokerHealth['intake'];
+  replication: () => BrokerHealth['replication'];
   /** Client-facing URLs. */
   urls: () => string[];
   limits: Pick<BrokerLimits, 'connectionsMax' | 'retainedBytesMax' | 'sessionQueueMessagesMax'>;
@@ -46,6 +47,7 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
   const isDraining = sources.isDraining();
   const problems = sources.problems();
   const intake = sources.intake();
+  const replication = sources.replication();
   const commitP99Ms = counters.commitP99Ms();
   const weight = weightOf({
     connections: server.connections,
@@ -77,9 +79,10 @@ export function measureHealth(sources: HealthSources): BrokerHealth {
     ...(store.fault === undefined ? {} : { journalFault: store.fault }),
     ...(problems.length > 0 && { problems }),
     ...(intake && { intake }),
+    ...(replication && { replication }),
     commitP99Ms,
     urls: sources.urls(),
-    weight: isDraining ? 0 : weight,
+    weight: isDraining || replication?.state === 'stopped' ? 0 : weight,
     isDraining,
     links: sources.links(),
     streams: sources.streams(),

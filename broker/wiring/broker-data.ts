@@ -15,6 +15,7 @@ import { BrokerStore, checkCheckpointFormat, openIncarnation } from '../persiste
 import { unknownRecordFormat } from '../persistence/state/index.ts';
 import { clientIdOf, sessionKey } from '../session-migration/index.ts';
 import { AccountCopy } from './account-copy.ts';
+import type { Replicate } from './replication.ts';
 
 export interface BrokerDataDeps {
   clock: Clock;
@@ -38,6 +39,8 @@ export interface BrokerData {
   incarnation: string;
   drainMark: DrainMark;
   wasDraining: boolean;
+  /** Only with `ack: replicated`, so that its code is not loaded otherwise. */
+  replicate: Replicate | undefined;
 }
 
 /** Room for a record's JSON header, where escaping can multiply a topic's length. */
@@ -53,8 +56,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
   await checkCheckpointFormat(config.dataDir);
   await checkLogFormat(directory);
   const accountCopy = new AccountCopy({ ...config, clock, log });
-  const durableLog = await openJournal({
-    directory,
+  const logOptions: Omit<LogOptions, 'directory'> = {
     checkRecord: unknownRecordFormat,
     bytesMax: journal.bytesMax,
     segmentBytes: Math.min(journal.segmentBytes, Math.floor(journal.bytesMax / 8)),
@@ -62,7 +64,8 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     correctsBits: true,
     atBound: 'drop-oldest',
     recordBytesMax: RECORD_BYTES_EXTRA + 2 * PACKET_BYTES_MAX,
-  });
+  };
+  const durableLog = await openJournal({ ...logOptions, directory });
   const { aheadMsMax } = config.clock;
   const hlc = new HlcClock({ clock, aheadMsMax, uncertaintyMs: deps.clockUncertaintyMs });
   hlc.onRefused = ({ peer, aheadMs }) =>
@@ -72,6 +75,18 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     );
   const authenticator = new Authenticator({ ...config, clock });
   let accounts: ReturnType<typeof followRetainedAccounts> | undefined;
+  const bounds = {
+    queueMessagesMax: limits.sessionQueueMessagesMax,
+    queueBytesMax: limits.sessionQueueBytesMax,
+    messagesMax: limits.retainedMessagesMax,
+    bytesMax: limits.retainedBytesMax,
+    tombstonesMax: limits.tombstonesMax,
+    ofSessions: new Map(
+      config.bridges.map(({ id, queueMessagesMax, queueBytesMax }) => {
+        return [`${BRIDGE_SESSION_PREFIX}${id}`, { messagesMax: queueMessagesMax, bytesMax: queueBytesMax }];
+      }),
+    ),
+  };
   const store = await BrokerStore.open({
     beforeReplay: (state) => {
       const scope = { ...config, directory: authenticator.directory, log };
@@ -83,18 +98,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
     brokerId: config.id,
     directory: config.dataDir,
     log: durableLog,
-    bounds: {
-      queueMessagesMax: limits.sessionQueueMessagesMax,
-      queueBytesMax: limits.sessionQueueBytesMax,
-      messagesMax: limits.retainedMessagesMax,
-      bytesMax: limits.retainedBytesMax,
-      tombstonesMax: limits.tombstonesMax,
-      ofSessions: new Map(
-        config.bridges.map(({ id, queueMessagesMax, queueBytesMax }) => {
-          return [`${BRIDGE_SESSION_PREFIX}${id}`, { messagesMax: queueMessagesMax, bytesMax: queueBytesMax }];
-        }),
-      ),
-    },
+    bounds,
     journalBytesMax: journal.bytesMax,
     clock,
     hlc,
@@ -116,5 +120,9 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDataDeps)
   );
   const incarnation = await openIncarnation(config.dataDir, random, store.isJournalNew || durableLog.isTailCut);
   const drainMark = new DrainMark(config.dataDir);
-  return { store, authenticator, incarnation, drainMark, wasDraining: await drainMark.isSet() };
+  const replicate =
+    config.ack === 'replicated'
+      ? await (await import('./replication.ts')).openReplication(config, { ...deps, store, logOptions, bounds })
+      : undefined;
+  return { store, authenticator, incarnation, drainMark, wasDraining: await drainMark.isSet(), replicate };
 }

@@ -39,6 +39,7 @@ interface Intake {
 export class BrokerFederationPort implements FederationPort {
   readonly brokerId: string;
   readonly noteGap: (to: string, cause: string, count: number) => void;
+  gate: FederationPort['gate'];
   readonly #renewIncarnation: () => Promise<string>;
   #incarnation: string;
   readonly #store: BrokerStore;

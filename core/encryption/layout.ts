@@ -37,10 +37,12 @@ export interface FolderContents {
 export function contentsOf(dataDir: string): FolderContents {
   const isMesh = ['secrets.json', 'layout.json', 'node'].some((name) => existsSync(join(dataDir, name)));
   const parts = [dataDir, ...(isMesh ? pathsIn(dataDir, (name) => PART_FOLDER.test(name)).filter(isFolder) : [])];
-  const logs = parts.flatMap((part) => LOGS.map((log) => join(part, log))).filter(isFolder);
+  // A copy of another broker's journal has a broker's layout.
+  const folders = [...parts, ...parts.flatMap((part) => pathsIn(join(part, 'copies'), () => true))];
+  const logs = folders.flatMap((part) => LOGS.map((log) => join(part, log))).filter(isFolder);
   const files = [
     ...(isMesh ? filesIn(dataDir, MESH_FILES) : []),
-    ...parts.flatMap((part) => filesIn(part, PART_FILES)),
+    ...folders.flatMap((part) => filesIn(part, PART_FILES)),
     ...logs.flatMap((log) => pathsIn(log, (name) => SET_ASIDE.test(name))),
   ];
   return { parts, logs, files };

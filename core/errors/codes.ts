@@ -209,6 +209,11 @@ export const ERROR_CODES = {
     remedy:
       'Use a fixed client id or a clean session, or raise limits.sessionsMax, sessionsPerAccountMax or sessionsPerMachineMax.',
   },
+  BROKER_CUT_OFF: {
+    what: 'With `--ack replicated`, the broker has no second copy for its messages, so it refuses devices and writes.',
+    remedy:
+      'Use another node, and check the links with `lattice status`. If the other nodes are gone for good, remove them or start this one with `--ack local`.',
+  },
   BROKER_DRAINING: {
     what: 'The broker is draining and refuses new connections.',
     remedy: 'Connect to another broker of the site, or run `lattice drain BROKER --undo`.',

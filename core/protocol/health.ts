@@ -126,6 +126,20 @@ export const brokerHealthSchema = z.object({
   journalBytes: count,
   /** Error code, such as DISK_FULL, while the journal refuses writes. */
   journalFault: z.string().max(64).optional(),
+  /** Only with `ack: replicated`. */
+  replication: z
+    .object({
+      /** `single`: it acknowledges with one copy. `starting` and `stopped`: it acknowledges nothing. */
+      state: z.enum(['starting', 'replicated', 'single', 'stopped']),
+      canAcknowledge: z.boolean(),
+      /** Why there is no second copy. */
+      reason: z.string().optional(),
+      /** The brokers that have a copy of this one's journal. */
+      holders: z.array(z.string()),
+      /** The size of the copies that this broker holds. */
+      heldBytes: count,
+    })
+    .optional(),
   /** Other faults that need an operator, such as a loss from a damaged file. */
   problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
   /** Omitted by older brokers, and by one whose feed no gateway has used. */

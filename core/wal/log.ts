@@ -51,6 +51,7 @@ export async function openLog(options: LogOptions, deps: LogDeps): Promise<Segme
       const machineBoot = await fs.machineBoot();
       const onDiskTo = certainlyDurableEnd(mark, machineBoot);
       const recovered = await recover(segmentFs, directory, random, onDiskTo, options, key);
+      if (recovered.segments.length === 0) recovered.end = options.startPosition ?? 0;
       const first = recovered.segments[0]?.base ?? 0;
       const cursors = await CursorSet.open({ fs, directory, clock }, first, recovered.gaps);
       // A cursor or end mark beyond the recovered end proves that records were lost. Continue after them, or readers would skip

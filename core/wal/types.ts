@@ -103,6 +103,8 @@ export interface LogCursor {
 export interface LogOptions {
   /** Used by this log only; created if missing. */
   directory: string;
+  /** The position of a new log's first record. Default 0. */
+  startPosition?: number;
   /** The size of a segment file. Default 16 MiB. */
   segmentBytes?: number;
   /** The limit for all segments together. Default 1 GiB. */

@@ -21,7 +21,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
   broker: [
     ['clock-eras', 'properties', 'topic-filters'],
     ['federation', 'persistence'],
-    ['config', 'load-balancing', 'session-migration'],
+    ['config', 'load-balancing', 'replication', 'session-migration'],
     ['feed'],
     ['mqtt'],
     ['bridge', 'monitoring', 'session-failover'],

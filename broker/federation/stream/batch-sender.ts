@@ -29,10 +29,15 @@ export class BatchSender {
     return groups.length > 0;
   }
 
+  get #end(): number {
+    const { port } = this.#options;
+    return port.gate === undefined ? this.#journal.durablePosition : port.unwanted().until;
+  }
+
   /** The destinations ready for data, grouped by position. */
   #groups(): Destination[][] {
     const { limits, routes, outlet, isCurrent, port } = this.#options;
-    const end = this.#journal.durablePosition;
+    const end = this.#end;
     const unwanted = port.unwanted();
     const byPosition = new Map<number, Destination[]>();
     for (const destination of this.#destinations.values()) {
@@ -56,13 +61,13 @@ export class BatchSender {
   async #sendTo(group: Destination[]): Promise<void> {
     const { limits, port } = this.#options;
     const start = (group[0] as Destination).next;
-    const end = this.#journal.durablePosition;
+    const end = this.#end;
     const records = await this.#journal.read(start, limits.batchBytes);
     if (this.#signal.aborted) return;
     // An acknowledgement or a route change may have moved some destinations during the read.
     const present = group.filter(({ node, next, isLive }) => isLive && next === start && this.#options.isCurrent(node));
     if (present.length === 0) return;
-    const limit = this.#meetingPoint(start);
+    const limit = Math.min(this.#meetingPoint(start), this.#end);
     let until = start;
     const messages: FederatedMessage[] = [];
     for (const { position, payload } of records) {

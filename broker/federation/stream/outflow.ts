@@ -48,6 +48,7 @@ export class Outflow {
     const { clock, onFailed } = options;
     const { signal } = this.#aborter;
     this.#pump = new Pump({ journal: this.#journal, clock, signal, onFailed });
+    if (options.port.gate !== undefined) options.port.gate.onAdvanced = () => this.wake();
     this.#sender = new BatchSender(options, this.#destinations, signal);
   }
 

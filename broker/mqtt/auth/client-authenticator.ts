@@ -8,6 +8,7 @@ import { type ClientCertificate, certificateIdentity } from './client-certificat
 const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   CLIENT_ID_TAKEN: 2,
   SESSIONS_EXHAUSTED: 3,
+  BROKER_CUT_OFF: 3,
   BROKER_DRAINING: 3,
   DISK_FULL: 3,
   DISK_FAILED: 3,

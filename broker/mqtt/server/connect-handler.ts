@@ -61,6 +61,10 @@ export class ConnectHandler {
     if (this.#options.isDraining() && !staysWhileDraining(identity.role)) {
       throw new LatticeError('BROKER_DRAINING', `"${config.id}" is being drained.`);
     }
+    // The site's own parts and commands may still read from a broker that is cut off.
+    const mayRead =
+      identity.role === 'operator' ? client.clean : identity.role === 'gateway' || staysWhileDraining(identity.role);
+    if (store.refusal !== undefined && !mayRead) throw store.refusal;
     if (Buffer.byteLength(clientId) > CLIENT_ID_BYTES_MAX) {
       throw new LatticeError('CLIENT_ID_TAKEN', `The client id exceeds ${CLIENT_ID_BYTES_MAX} bytes.`);
     }

@@ -214,7 +214,9 @@ export class Ingress {
         if (isReplay && record.receipt !== undefined) record.receipt.shard = NO_SHARD;
         const committed = (): void => {
           observer.received(packet, clientId, record.receipt);
-          route();
+          // A broker that is cut off applies the record without a second copy, so the remote broker must keep the message.
+          if (store.refusal === undefined) route();
+          else reject(store.refusal);
         };
         store.commitWith(record, committed, (error) => {
           if (!isReplay) store.state.feed.forgetBridged(packet.topic);

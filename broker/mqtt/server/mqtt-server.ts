@@ -158,6 +158,10 @@ export class MqttServer {
     });
   }
 
+  evictAll(reason: string): void {
+    this.#presence.evictAll(reason, this.#options.serverReference());
+  }
+
   /** Counts both clean and persistent sessions. */
   get subscriptions(): number {
     return this.#options.store.state.index.size + this.#options.messageRouter.clean.size;

@@ -67,6 +67,16 @@ export class Presence {
     disconnect(connection, REASON.sessionTakenOver, error.message);
   }
 
+  /** Closes every connection at once. No will is published, since the clients can move to another broker. */
+  evictAll(reason: string, serverReference: string): void {
+    for (const client of [...this.#claimed.values()]) {
+      const connection = this.#options.connections.get(client);
+      this.discardWill(client);
+      disconnect(connection, REASON.useAnotherServer, reason, serverReference);
+      connection.stream.destroy();
+    }
+  }
+
   discardWill(client: AedesClient): void {
     const { connections, store } = this.#options;
     const connection = connections.get(client);

@@ -7,6 +7,7 @@ import type { Connection } from './connection.ts';
 
 const REASON_OF_ERROR: Partial<Record<ErrorCode, number>> = {
   AUTH_THROTTLED: REASON.connectionRateExceeded,
+  BROKER_CUT_OFF: REASON.useAnotherServer,
   BROKER_DRAINING: REASON.useAnotherServer,
   DISK_FULL: REASON.quotaExceeded,
   LOG_FULL: REASON.quotaExceeded,

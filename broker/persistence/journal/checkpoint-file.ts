@@ -89,7 +89,7 @@ async function checksumOf(path: string): Promise<number> {
   return checksum;
 }
 
-function* encodeChunks(state: BrokerState): Generator<Buffer> {
+export function* encodeChunks(state: BrokerState): Generator<Buffer> {
   let chunk: Buffer[] = [];
   let chunkBytes = 0;
   for (const frame of snapshotFrames(state)) {

@@ -19,6 +19,9 @@ export class CommitQueue {
   #head = 0;
   #bytes = 0;
   #idle: (() => void)[] = [];
+  #until = Number.POSITIVE_INFINITY;
+  /** Called when a record has been synced, whether or not it could take effect. */
+  onSynced: () => void = () => {};
   /** Reports each record's time from append to sync. */
   onCommit: (tookMs: number) => void = () => {};
 
@@ -27,7 +30,7 @@ export class CommitQueue {
     this.#clock = clock;
   }
 
-  /** Bytes not yet synced. */
+  /** Bytes that have not taken effect. */
   get pendingBytes(): number {
     return this.#bytes;
   }
@@ -53,6 +56,7 @@ export class CommitQueue {
         entry.state = 'committed';
         entry.position = position;
         this.#drain();
+        this.onSynced();
       },
       (error: unknown) => {
         entry.state = 'failed';
@@ -80,13 +84,19 @@ export class CommitQueue {
     this.#entries.push(entry);
   }
 
+  /** Holds back the records from this position on, even once they are synced, until a later call. */
+  release(until: number): void {
+    this.#until = until;
+    this.#drain();
+  }
+
   async idle(): Promise<void> {
     while (!this.isIdle) await new Promise<void>((resolve) => this.#idle.push(resolve));
   }
 
   #drain(): void {
     for (let entry = this.#entries[this.#head]; entry !== undefined; entry = this.#entries[this.#head]) {
-      if (entry.state === 'pending') break;
+      if (entry.state === 'pending' || entry.position >= this.#until) break;
       this.#head += 1;
       this.#bytes -= entry.bytes;
       if (entry.state === 'failed') {

@@ -1,3 +1,4 @@
-export { checkCheckpointFormat } from './checkpoint-file.ts';
+export { CHECKPOINT, checkCheckpointFormat, encodeChunks, readCheckpoint } from './checkpoint-file.ts';
 export { openIncarnation, renewIncarnation } from './incarnation.ts';
+export { replayJournal } from './recovery.ts';
 export { BrokerStore, type Committed, type StoreOptions } from './store.ts';

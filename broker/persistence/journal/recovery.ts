@@ -1,10 +1,13 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { asBuffer } from '../../../core/bytes/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { Damage } from '../../../core/files/index.ts';
 import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
-import { BrokerState, type StateLimits } from '../state/index.ts';
+import { BRIDGE_SESSION_PREFIX, BrokerState, decodeRecord, IngestedCursor, type StateLimits } from '../state/index.ts';
 import { CHECKPOINT, CHECKPOINT_MIRROR, readCheckpoint, repairCheckpoint, salvageRetained } from './checkpoint-file.ts';
+
+const READ_BYTES = 1_024 * 1_024;
 
 interface RecoveryOptions {
   brokerId: string;
@@ -44,6 +47,38 @@ export async function loadCheckpoint(
   const isLost = log.firstPosition > 0 || (isDamaged && log.nextPosition === 0);
   if (isLost) await salvageRetained(directory, state);
   return { state, isDamaged, isLost };
+}
+
+/** Applies the records after the state's position. If some are missing, later feed offsets cannot be reproduced, so the epoch ends. */
+export async function replayJournal(state: BrokerState, log: DurableLog): Promise<{ isWhole: boolean; bytes: number }> {
+  const { feed } = state;
+  const cursor = new IngestedCursor();
+  // Taken first, because a copy of another broker's journal may grow meanwhile.
+  const end = log.durablePosition;
+  let next = state.position + 1;
+  let isWhole = true;
+  let bytes = 0;
+  for (let records = await log.read(next, READ_BYTES); records.length > 0; records = await log.read(next, READ_BYTES)) {
+    for (const { position, payload } of records) {
+      isWhole &&= position === next;
+      if (!isWhole) feed.epoch = undefined;
+      // A copy, so that one small payload does not keep the whole chunk in memory.
+      state.apply(position, decodeRecord(Uint8Array.from(payload)));
+      cursor.open(asBuffer(payload));
+      while (cursor.next()) {
+        feed.count(cursor.shard);
+        if (cursor.account().startsWith(BRIDGE_SESSION_PREFIX))
+          feed.noteBridged(cursor.topic(), cursor.bytes.subarray(cursor.payloadStart, cursor.payloadEnd));
+      }
+      feed.passed(position, payload.length);
+      bytes += payload.length;
+      next = position + 1;
+    }
+  }
+  if (isWhole && next >= end) return { isWhole, bytes };
+  feed.epoch = undefined;
+  state.position = Math.max(next, end) - 1;
+  return { isWhole: false, bytes };
 }
 
 export function checkpointLoss(directory: string): Damage {

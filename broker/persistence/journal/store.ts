@@ -1,5 +1,4 @@
 import type { Logger } from 'pino';
-import { asBuffer } from '../../../core/bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
 import type { Clock, HlcClock, HlcPutBack, Timer } from '../../../core/time/index.ts';
@@ -7,13 +6,10 @@ import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
 import {
   type Applied,
   type BatchRecord,
-  BRIDGE_SESSION_PREFIX,
   type BrokerRecord,
   type BrokerState,
   type DeliveryId,
-  decodeRecord,
   encodeRecord,
-  IngestedCursor,
   type PublishRecord,
   type Session,
   type StateLimits,
@@ -21,7 +17,7 @@ import {
 } from '../state/index.ts';
 import { mirrorCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
 import { CommitQueue } from './commit-queue.ts';
-import { checkpointLoss, journalLoss, loadCheckpoint } from './recovery.ts';
+import { checkpointLoss, journalLoss, loadCheckpoint, replayJournal } from './recovery.ts';
 
 export interface StoreOptions {
   /** Called with the checkpoint's state. */
@@ -50,7 +46,6 @@ export interface Committed {
   applied: Applied;
 }
 
-const READ_BYTES = 1_024 * 1_024;
 const CHECKPOINT_BYTES_MAX = 32 * 1_024 * 1_024;
 const CHECKPOINT_RETRY_MS = 5_000;
 const MOVE_RETRY_MS = 5_000;
@@ -88,6 +83,8 @@ export class BrokerStore {
   onRecord: (position: number, record: Buffer) => void = () => {};
   /** The error code of the last write, if it failed. */
   fault: string | undefined;
+  /** While set, every write fails with this error. */
+  refusal: LatticeError | undefined;
   /** Called synchronously when a record of local messages is applied, except for fast-path batches. */
   onPublished: (position: number, record: PublishRecord | BatchRecord) => void = () => {};
   onApplied: (applied: Applied) => void = () => {};
@@ -116,7 +113,8 @@ export class BrokerStore {
     }
     const store = new BrokerStore(options, state, isBehind || log.nextPosition === 0);
     options.beforeReplay?.(state);
-    const isWhole = await store.#replay(firstWanted);
+    const { isWhole, bytes } = await replayJournal(state, log);
+    store.#bytesSinceCheckpoint = bytes;
     const hasLostState = isLost || isBehind || !isWhole;
     await options.afterReplay?.(state, hasLostState);
     if (isLost) await recordDamage(directory, checkpointLoss(directory));
@@ -134,6 +132,10 @@ export class BrokerStore {
       session.continueMessageIds();
     }
     return store;
+  }
+
+  get replayFrom(): number {
+    return this.#replayFrom;
   }
 
   /** Moves sessions to other keys, atomically by one checkpoint. Call it before the first commit. */
@@ -238,6 +240,11 @@ export class BrokerStore {
 
   #append(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
     this.flushDeferred();
+    const { refusal } = this;
+    if (refusal !== undefined) {
+      this.queue.after(() => onFailed(refusal));
+      return;
+    }
     const fail = (error: unknown): void => {
       this.fault = codeOf(error);
       onFailed(error);
@@ -368,40 +375,6 @@ export class BrokerStore {
         () => {},
       );
     }
-  }
-
-  /** Returns false if records are missing. Later feed offsets cannot then be reproduced, so the feed's epoch ends. */
-  async #replay(fromPosition: number): Promise<boolean> {
-    const { state, log } = this;
-    const { feed } = state;
-    const cursor = new IngestedCursor();
-    let next = fromPosition;
-    let isWhole = true;
-    for (
-      let records = await log.read(next, READ_BYTES);
-      records.length > 0;
-      records = await log.read(next, READ_BYTES)
-    ) {
-      for (const { position, payload } of records) {
-        isWhole &&= position === next;
-        if (!isWhole) feed.epoch = undefined;
-        // A copy, so that one small payload does not keep the whole chunk in memory.
-        state.apply(position, decodeRecord(Uint8Array.from(payload)));
-        cursor.open(asBuffer(payload));
-        while (cursor.next()) {
-          feed.count(cursor.shard);
-          if (cursor.account().startsWith(BRIDGE_SESSION_PREFIX))
-            feed.noteBridged(cursor.topic(), cursor.bytes.subarray(cursor.payloadStart, cursor.payloadEnd));
-        }
-        feed.passed(position, payload.length);
-        this.#bytesSinceCheckpoint += payload.length;
-        next = position + 1;
-      }
-    }
-    if (isWhole && next >= log.nextPosition) return true;
-    feed.epoch = undefined;
-    state.position = log.nextPosition - 1;
-    return false;
   }
 }
 

@@ -84,6 +84,7 @@ function brokerPoint(site: string, health: BrokerHealth): Point {
     journalFault: undefined,
     problems: undefined,
     intake: undefined,
+    replication: undefined,
     linksUp: links.filter((link) => link.state === 'up').length,
     linksDown: links.filter((link) => link.state !== 'up').length,
     linkBacklogMessages: streams.reduce((total, stream) => total + stream.backlogMessages, 0),
