@@ -14,6 +14,7 @@ import {
 } from '../core/local-mesh/index.ts';
 import { hostPort } from '../core/net/index.ts';
 import { isTimeZone } from '../core/protocol/index.ts';
+import { siteAck } from './ack-setting.ts';
 import { type NodeState, ownRecord } from './folder.ts';
 import { brokerLinks, gatewayTls } from './mutual-tls.ts';
 import { ROLES, type Role } from './roles.ts';
@@ -27,6 +28,7 @@ export const LOG_LEVEL = process.env['LATTICE_LOG_LEVEL'] ?? 'warn';
 
 /** Settings that users may not override: other nodes and commands derive them from the roster, and could no longer connect. */
 const MANAGED_SETTINGS = [
+  'ack',
   'id',
   'site',
   'siteKey',
@@ -118,6 +120,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
     // The broker uses only this node's time server, so that a roster change alters only its links and needs no restart.
     broker: {
       links: brokerLinks(setup.dataDir, setup.state, listen.host),
+      ...(siteAck(nodes)?.mode === 'replicated' && { ack: 'replicated' }),
       ...(own.roles.includes('gateway') && { time: { servers: [timeServer] } }),
     },
     gateway: {
@@ -153,6 +156,9 @@ function checkUnmanaged({ file, sections }: SettingsFile): void {
     MANAGED_SETTINGS.filter((path) => isSet(section, path)).map((path) => `${name}.${path}`),
   );
   if (found.length === 0) return;
-  const detail = `${file}: remove ${found.join(', ')}. \`lattice serve\` sets names, peers and ports itself; see --port-base.`;
+  const advice = found.some((path) => path.endsWith('.ack'))
+    ? 'Use `lattice serve --ack`, which applies to every node of the site.'
+    : '`lattice serve` sets names, peers and ports itself; see --port-base.';
+  const detail = `${file}: remove ${found.join(', ')}. ${advice}`;
   throw new LatticeError('CONFIG_INVALID', detail);
 }

@@ -17,6 +17,7 @@ import {
 } from '../core/local-mesh/index.ts';
 import { ipv4Addresses, isLoopback } from '../core/net/index.ts';
 import { systemClock } from '../core/time/index.ts';
+import { withAck } from './ack-setting.ts';
 import { checkSettings } from './config-check.ts';
 import type { EngineOptions } from './engines/options.ts';
 import { adoptEngines, withEngineOptions } from './engines/settle.ts';
@@ -36,6 +37,7 @@ export interface NodeChoice extends NetworkChoice, EngineOptions {
   join?: string | undefined;
   /** An IPv4 address, or `none`. */
   floatingAddress?: string | undefined;
+  ack?: 'local' | 'replicated' | undefined;
 }
 
 /** Checks the options, settings and ports, and only then creates a site, joins one, or updates the node's record. */
@@ -66,6 +68,9 @@ export async function prepareNode(
     state = withFloating(state, choice, network);
     await saveState(dataDir, state);
   }
+  const chosen = withAck(state, choice.ack, systemClock.wallMs());
+  if (chosen !== state) await saveState(dataDir, chosen);
+  state = chosen;
   if (saved === undefined) await saveCounts(dataDir, { brokers: 1, gateways: 1 });
   await saveNetwork(dataDir, network);
   await repairSettings(dataDir, { warn: (_, message) => warn(message) });

@@ -22,6 +22,8 @@ export const nodeSchema = z.looseObject({
   roles: z.array(z.enum(ROLES)),
   /** The SHA-256 of the node's public key, by which peers authenticate it. Empty for a node that never enrolled. */
   keyPin: keyPinSchema.or(z.literal('')),
+  /** The site's `--ack`, as this node last knew it; see siteAck. */
+  ack: z.object({ mode: z.enum(['local', 'replicated']), chosenMs: z.int() }).optional(),
   /** A permanent tombstone, which any node may set. */
   isRemoved: z.boolean().optional(),
 });

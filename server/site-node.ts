@@ -16,6 +16,7 @@ import { interfaceAddresses, reachableHosts } from '../core/net/index.ts';
 import { systemClock as clock, delay, waitAtMost } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { VERSION } from '../core/version.ts';
+import { siteAck } from './ack-setting.ts';
 import { FloatingAddress } from './floating-address.ts';
 import { type FloatingChoice, laterChoice } from './floating-setting.ts';
 import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
@@ -274,7 +275,9 @@ export class SiteNode {
     await this.#renewCertificate(setup.network, clock.wallMs()).catch((error: unknown) =>
       this.log.warn({ reason: messageOf(error) }, 'failed to renew the server certificate'),
     );
-    const current = { ...own, host, ...this.#machine };
+    // Every node repeats the site's choice, because a tombstone may replace the record in which it was made.
+    const ack = siteAck(setup.state.nodes);
+    const current = { ...own, host, ...this.#machine, ...(ack && { ack }) };
     if (!isDeepStrictEqual(current, own)) await this.merge([{ ...current, revision: own.revision + 1 }]);
   }
 

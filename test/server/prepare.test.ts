@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { keyPinOf } from '../../core/net/links/index.ts';
-import { credentialFile, ownRecord, readCredential } from '../../server/folder.ts';
+import { credentialFile, ownRecord, readCredential, saveState } from '../../server/folder.ts';
 import { partConfigs } from '../../server/plan.ts';
-import { prepareNode } from '../../server/prepare.ts';
+import { type NodeChoice, prepareNode } from '../../server/prepare.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { lattice } from '../support/mesh.ts';
 
@@ -31,6 +31,21 @@ describe('preparing a node', () => {
     await expect(prepareNode(folder, { roles: ['broker'] })).rejects.toThrow('leaves out gateway');
   });
 
+  it('remembers --ack, and follows a later choice of another node, even a removed one', async () => {
+    const portBase = await freePortBase();
+    const ackOf = async (choice: NodeChoice) => partConfigs(await prepareNode(folder, choice)).broker?.['ack'];
+    expect(await ackOf({ portBase })).toBeUndefined();
+    expect(await ackOf({ ack: 'replicated' })).toBe('replicated');
+    expect(await ackOf({})).toBe('replicated');
+    const { state } = await prepareNode(folder, {});
+    const ack = { mode: 'local', chosenMs: Date.UTC(2200, 0) } as const;
+    const other = { ...ownRecord(state), number: 2, isRemoved: true, ack };
+    await saveState(folder, { ...state, nodes: [...state.nodes, other] });
+    expect(await ackOf({})).toBeUndefined();
+    // A new choice wins although the other node's clock was ahead.
+    expect(await ackOf({ ack: 'replicated' })).toBe('replicated');
+  });
+
   it('pins a new key in a restored folder, under the same CA', async () => {
     const portBase = await freePortBase();
     const [original, restored] = [folder, join(folder, 'restored')];
@@ -47,6 +62,7 @@ describe('preparing a node', () => {
     ['brokers: {}', /unknown section brokers/],
     ['broker: { listen: { port: 1 } }', /remove broker\.listen\.port/],
     ['broker: { links: { acceptsLeaves: true } }', /remove broker\.links\.acceptsLeaves/],
+    ['broker: { ack: replicated }', /remove broker\.ack\. Use `lattice serve --ack`/],
     ['broker: [', /line 1/],
   ])('refuses the settings %j before it writes anything', async (text, reason) => {
     writeFileSync(join(folder, 'settings.yaml'), text);

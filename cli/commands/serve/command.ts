@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { encryptionOption, meshOptions, run, whole } from '../../../core/command/options.ts';
 import { ROLES } from '../../../server/roles.ts';
 import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
@@ -19,6 +19,12 @@ export function addServeCommand(program: Command): void {
     .option(
       '--floating-address <ip>',
       "one IPv4 address for the whole site, which keepalived keeps on a working node; `none` removes it (default: the site's)",
+    )
+    .addOption(
+      new Option(
+        '--ack <mode>',
+        "for the whole site: `replicated` acknowledges a message only once a second node has it on disk (default: the site's, at first local)",
+      ).choices(['local', 'replicated']),
     )
     .option(
       '--port-base <n>',
@@ -45,6 +51,7 @@ Examples:
   $ lattice serve --listen 0.0.0.0
   $ lattice serve --listen 0.0.0.0 --store http://db:8428 --etcd http://db1:2379,http://db2:2379,http://db3:2379
   $ lattice serve --listen 0.0.0.0 --floating-address 192.168.1.50
+  $ lattice serve --listen 0.0.0.0 --ack replicated
   $ lattice serve --join TOKEN
   $ lattice serve --join TOKEN --roles broker,gateway
   $ lattice serve --data /var/lib/lattice --port-base 21000 --json`,
