@@ -7,6 +7,9 @@ import mqtt from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
+import { callGateways } from '../../core/gateway-client/index.ts';
+import { AUTOMATIONS } from '../../core/operations/automations.ts';
+import { DEVICES } from '../../core/operations/devices.ts';
 import type { ShadowDocument } from '../../core/protocol/index.ts';
 import { checkPanels } from '../../dashboards/grafana/index.ts';
 import { launchBrowser } from '../dashboards/support/browser.ts';
@@ -70,6 +73,23 @@ describe('lattice up', () => {
     });
   });
 
+  it('has a greenhouse with history, and a plug that obeys its automation', async () => {
+    await eventually(async () => {
+      const { automations } = await callGateways(mesh.endpoints, AUTOMATIONS.view);
+      expect(automations).toMatchObject([{ name: 'demo-cooling', warnings: [] }]);
+      expect(automations[0]?.reported ?? 'nothing').toBe(automations[0]?.state);
+    });
+    const { labels } = await callGateways(mesh.endpoints, DEVICES.labels);
+    expect(labels).toContainEqual(['demo-cooler', { label: 'Cooling unit', location: 'Cold room (demo)' }]);
+    const [cooler] = await queryStore(
+      mesh.endpoints,
+      `SELECT min("energy"), count("energy"), count("tq") FROM "reading" WHERE "device" = 'demo-cooler'`,
+    );
+    const [, first, all, live] = cooler?.values[0] ?? [];
+    expect(first).toBe(412);
+    expect((all as number) - (live as number)).toBeGreaterThan(8 * 288 - 20);
+  });
+
   it("balances the delivery accounting, and the store's count matches", async () => {
     await eventually(async () => {
       const { code, stdout } = await lattice('status', '--json', '--data', mesh.dataDir);
@@ -90,7 +110,7 @@ describe('lattice up', () => {
       const { rows, sources } = JSON.parse(stdout);
       expect(rows).toMatchObject([{ site: 'home' }]);
       // The distinct count is approximate, and may be off by one.
-      expect(Math.abs(rows[0].value - 29)).toBeLessThanOrEqual(1);
+      expect(Math.abs(rows[0].value - 35)).toBeLessThanOrEqual(1);
       expect(sources.map(({ isAway }: { isAway: boolean }) => isAway)).toEqual([false, false, false]);
     });
     const { username, password, gateways } = mesh.endpoints;

@@ -28,7 +28,7 @@ export function addUpCommand(program: Command, entry: string): void {
       'allow changing the number of brokers, gateways or stores, or between Raft and etcd',
       false,
     )
-    .option('--devices <n>', 'number of simulated devices, 0 to 20000, plus four replayed ones', whole(0, 20_000), 20)
+    .option('--devices <n>', "number of simulated devices, 0 to 20000, besides the demo's others", whole(0, 20_000), 20)
     .option('--no-demo', 'start no simulated, replayed or local sensor devices')
     .option(
       '--keep-days <n>',
@@ -41,6 +41,9 @@ export function addUpCommand(program: Command, entry: string): void {
       'after',
       `
 --json prints one line with addresses and credentials when ready. Warnings go to standard error.
+
+The demo includes a simulated greenhouse and cold room, with eight days of generated history and the automation
+demo-cooling. They are created once, and only on a site without registered devices or rules. What you remove stays removed.
 
 --listen opens the brokers, console, store, time service and OTA downloads. Clients need a password, and
 traffic is unencrypted unless they use TLS (see \`lattice ca export\`). The data folder remembers --listen and

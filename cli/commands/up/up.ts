@@ -72,6 +72,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     onWarning: tell,
     onFatal: fatal.reject,
   });
+  let demo: { stop(): Promise<void> } | undefined;
   try {
     const stores = counts.stores === 1 ? ', the store' : `, ${counts.stores} stores`;
     say(
@@ -80,11 +81,13 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
     if (endpoints !== undefined) {
       process.stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
+      if (options.demo) demo = (await import('./demo.ts')).startDemo(dataDir, endpoints.site, tell);
       const live = options.json ? undefined : liveLine(run);
       await ended.finally(() => live?.cancel());
     }
     say('\nStopping …');
   } finally {
+    await demo?.stop();
     await run.stop();
   }
   say(`Stopped. The data is in ${dataDir}.`);

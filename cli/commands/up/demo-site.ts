@@ -1,0 +1,103 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { codeOf } from '../../../core/errors/index.ts';
+import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
+import { AUTOMATIONS } from '../../../core/operations/automations.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { automationRequestSchema } from '../../../core/protocol/automations.ts';
+import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
+import {
+  DEMO_DEVICES,
+  DEMO_PLUGS,
+  type DemoDevice,
+  dialectOf,
+  type Greenhouse,
+  historyLines,
+  THERMOSTAT,
+} from '../../../device-sim/demo/index.ts';
+import { AccountAdmin } from '../../clients/account-admin.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { eventually } from '../chaos/eventually.ts';
+import { devicesOf } from '../device/list.ts';
+import { StoreRemote } from '../store/remote.ts';
+
+const HISTORY_MS = 8 * 86_400_000;
+/** Empty files in the data folder. */
+const [IS_SET_UP, NEEDS_AUTOMATION] = ['demo-set-up', 'demo-needs-automation'];
+const retried = <T>(call: () => Promise<T>): Promise<T> => eventually(call, 60_000, 250);
+const NAMES = Object.keys(DEMO_DEVICES) as DemoDevice[];
+const COOLING = automationRequestSchema.omit({ replace: true }).parse({
+  name: 'demo-cooling',
+  when: `temperature > ${THERMOSTAT.onAboveCel}`,
+  hysteresis: THERMOSTAT.hysteresisCel,
+  devices: ['demo-cold'],
+  switch: 'demo-cooler:relay',
+});
+
+/**
+ * Returns the demo devices to run, and brings `model` to their last values. They are created once, and only on a site that is not in
+ * use yet. After that only those run that the site still has as simulated, so a removed device stays removed.
+ */
+export function prepareDemo(data: string, model: Greenhouse, nowMs: number): Promise<DemoDevice[]> {
+  return AccountAdmin.use(data, async (admin) => {
+    const { endpoints, site } = admin;
+    const rules = await retried(() =>
+      Promise.all([callSite({ data }, AUTOMATIONS.view), callSite({ data }, ALERTS.view)]),
+    );
+    const devices = await devicesOf(admin);
+    // The topic has the name under which a renamed device publishes.
+    const known = (name: string) => devices.find(({ topic }) => topic === meshTopic(site, name, 'state'));
+    const isInUse =
+      rules[0].automations.length + rules[1].rules.length > 0 ||
+      devices.some(({ account }) => account === 'registered') ||
+      NAMES.some((name) => known(name)?.lastSeenMs !== undefined);
+    if (isInUse || existsSync(join(data, IS_SET_UP))) {
+      for (const name of DEMO_PLUGS) {
+        const { relay, energy } = known(name)?.metrics ?? {};
+        if (typeof energy === 'number') model.plugs[name] = { isOn: Boolean(relay), energyKwh: energy };
+      }
+      const temperature = known('demo-cold')?.metrics['temperature'];
+      if (typeof temperature === 'number') model.coldCel = temperature;
+      return NAMES.filter((name) => known(name)?.simulated);
+    }
+    for (const name of NAMES) {
+      const meta = { name, manufacturer: SIMULATOR, model: `simulated ${dialectOf(name)}`, source: 'simulated' };
+      await admin.publish(meshTopic(site, name, 'meta'), JSON.stringify(meta), true);
+    }
+    // Retries, since a gateway labels only a device whose `meta` it has seen.
+    for (const device of NAMES)
+      await retried(() => callSite({ data }, DEVICES.label, { params: { site, device }, body: DEMO_DEVICES[device] }));
+    const lines = historyLines(site, model.history(nowMs - HISTORY_MS, nowMs));
+    const { url, db, driver } = endpoints.store;
+    // An external database is the user's own, and gets no invented history.
+    if (driver === undefined) await new StoreRemote(url, db, endpoints).write(lines, { db, precision: 'ms' });
+    for (const name of [NEEDS_AUTOMATION, IS_SET_UP]) await writeFileAtomic(join(data, name), '');
+    return NAMES;
+  });
+}
+
+/** Adds the automation, unless the user has removed it. The plug must have reported. */
+export async function addCooling(data: string): Promise<void> {
+  if (!existsSync(join(data, NEEDS_AUTOMATION))) return;
+  // Names no output, since that would be taken for a GPIO while the plug's firmware is not known yet.
+  const body = { ...COOLING, switch: 'demo-cooler' };
+  await callSite({ data }, AUTOMATIONS.add, { body }).catch((error: unknown) => {
+    // The user has an automation of this name, or for this plug.
+    if (codeOf(error) !== 'AUTOMATION_CONFLICT') throw error;
+  });
+  await removeIfThere(join(data, NEEDS_AUTOMATION));
+}
+
+/** Removes the automation while its devices do not run, or `status` would report an offline switch. One that the user changed stays. */
+export async function withdrawCooling(data: string, site: string): Promise<void> {
+  const { automations } = await callSite({ data }, AUTOMATIONS.view);
+  const found = automations.find(({ name, isPaused }) => name === COOLING.name && !isPaused);
+  const settings = automationRequestSchema.omit({ replace: true }).strip().safeParse(found).data;
+  if (JSON.stringify(settings) !== JSON.stringify(COOLING)) return;
+  await writeFileAtomic(join(data, NEEDS_AUTOMATION), '');
+  // An override would outlast the automation.
+  if (found?.overrideUntilMs !== undefined)
+    await callSite({ data }, AUTOMATIONS.switch, { params: { site, device: 'demo-cooler' }, body: { state: 'auto' } });
+  await callSite({ data }, AUTOMATIONS.remove, { params: { name: COOLING.name } });
+}
