@@ -54,6 +54,8 @@ export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
     .variables(variablesOf(dialect, spec));
   for (const panel of spec.panels) builder.withPanel(panel);
   const dashboard = builder.build();
+  // The SDK's default hides links in the controls menu.
+  for (const link of dashboard.links ?? []) delete link.placement;
   const datasource = selectedDataSource(dialect.language);
   for (const [index, panel] of ((dashboard.panels ?? []) as Panel[]).entries()) {
     // Grafana needs panel ids that are unique per dashboard; the SDK sets none.

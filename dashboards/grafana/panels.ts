@@ -123,5 +123,9 @@ export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): St
 }
 
 export function table(spec: PanelSpec & TableQuery): Builder<Panel> {
-  return described(new TablePanel(), spec).transformations(spec.transformations);
+  // Grafana formats text that looks like a number, such as the device `101`, unless its unit is `string`.
+  const text = { matcher: { id: 'byType', options: 'string' }, properties: [{ id: 'unit', value: 'string' }] };
+  return described(new TablePanel(), spec)
+    .overrides([...(spec.hasMetricUnits ? metricOverrides() : []), text])
+    .transformations(spec.transformations);
 }

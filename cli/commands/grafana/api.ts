@@ -55,6 +55,8 @@ export class GrafanaApi {
         authorization: `Bearer ${this.#token}`,
         accept: 'application/json',
         'content-type': 'application/json',
+        // Grafana caches a data source for 5 s, so a check right after a change would use the old settings.
+        'x-grafana-nocache': 'true',
       },
       ...(content && { body: JSON.stringify(content) }),
       // Does not follow redirects, which would drop the token or turn a POST into a GET.

@@ -22,6 +22,7 @@ describe('the generated files of Grafana', () => {
   it.each(ALL.map((dashboard) => [dashboard.uid, dashboard] as const))('%s is whole', (uid, dashboard) => {
     expect(uid).toMatch(/^lattice-(vm-)?(fleet|device|gateways|brokers|time)$/);
     expect(dashboard.schemaVersion).toBe(42);
+    expect(JSON.stringify(dashboard)).not.toContain('inControlsMenu');
     const panels = (dashboard.panels ?? []).filter((panel) => 'targets' in panel);
     expect(panels).toHaveLength(dashboard.panels?.length ?? -1);
     const ids = panels.map(({ id }) => id);
@@ -71,6 +72,13 @@ describe('units', () => {
       expect(shown(panel, 'any', 1013), panel.title).toMatch(/^1013/);
       expect(shown(panel, 'any', 1008), panel.title).toMatch(/^1008/);
     }
+  });
+
+  it('leave text in tables as it is', () => {
+    const tables = panels.filter(({ type }) => type === 'table');
+    expect(tables).toHaveLength(4);
+    for (const table of tables)
+      for (const text of ['101', '007', '12e3']) expect(shown(table, 'device', text), table.title).toBe(text);
   });
 
   it.each(Object.entries(METRICS))('follow the picked metric %s', (name, { symbol, decimals }) => {

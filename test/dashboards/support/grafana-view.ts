@@ -194,7 +194,12 @@ function frameOf({ name, times, values, stepMs }: Line, custom?: object): DataFr
   return createDataFrame({
     fields: [
       { name: 'Time', type: FieldType.time, values: times, config: stepMs === undefined ? {} : { interval: stepMs } },
-      { name: 'Value', type: FieldType.number, values, config: { displayNameFromDS: name, custom } },
+      {
+        name: 'Value',
+        type: typeof values[0] === 'string' ? FieldType.string : FieldType.number,
+        values,
+        config: { displayNameFromDS: name, custom },
+      },
     ],
   });
 }
@@ -226,7 +231,7 @@ const OPTIONS = new FieldConfigOptionsRegistry(() =>
 );
 
 /** The text that a panel shows for a value of the named series. */
-export function shown(panel: Panel, name: string, value: number): string {
+export function shown(panel: Panel, name: string, value: number | string): string {
   const [frame] = applyFieldOverrides({
     data: [frameOf({ name, tags: {}, times: [0], values: [value] })],
     fieldConfig: { overrides: [], ...panel.fieldConfig } as unknown as FieldConfigSource,

@@ -79,6 +79,8 @@ export class MockGrafana {
         403,
         "You'll need additional permissions to perform this action. Permissions needed: datasources:create",
       );
+    if (route.includes('/datasources/uid/') && headers['x-grafana-nocache'] !== 'true')
+      return failure(400, 'this request could get a cached data source');
     const body = content === '' ? undefined : JSON.parse(content);
     const uid = /\/(?:uid|folders)\/([^/]+)/.exec(route)?.[1] ?? '';
     const source = this.dataSources.get(uid);
