@@ -18,11 +18,13 @@ import { followLastReadings } from './feed/last-readings.ts';
 import { Poller } from './feed/poller.ts';
 import { DeviceRoster } from './feed/roster.ts';
 import { StoreReader } from './feed/store.ts';
+import { Tiles } from './feed/tiles.ts';
 import { TopicWatches } from './feed/topic-watches.ts';
 import { Trends } from './feed/trends.ts';
 import { Login } from './http/login.ts';
 import { consoleServer } from './http/server.ts';
 import { Sessions } from './http/sessions.ts';
+import { tileRoutes } from './http/tiles.ts';
 import { topicRoutes } from './http/topics.ts';
 import type { Instant } from './model/devices.ts';
 import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
@@ -94,6 +96,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   const topics = new TopicWatches({ brokers: brokers.map((url) => brokerUrlFor(tls, url)), password, gateways, clock });
   directory.onChange((username) => topics.endFor(username));
   const trends = new Trends({ site, store, devices: model.devices, clock });
+  const tiles = new Tiles({ site, store, gateways, devices: model.devices, clock });
   const demand = new Demand(clock, () => {
     model.resume(now());
     trends.reset();
@@ -131,6 +134,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     log,
   });
   app.get('/api/gateways', async () => config.gateways.map(({ http }) => http));
+  void app.register(tileRoutes(tiles, demand));
   void app.register(topicRoutes(topics));
   secureApp(app, tls, log);
   try {

@@ -337,13 +337,15 @@ describeWithPeers('third-party clients', ['mosquitto_pub', 'mosquitto_sub', 'cur
 });
 
 describeWithPeers('the console of a running mesh', ['chromium'], () => {
-  it('shows the fleet, the accounting and a chart, after one click on the printed address', async () => {
+  it('shows the fleet, the accounting and a chart, from the printed address', async () => {
     const browser = await launchBrowser();
     try {
       const page = await browser.context.newPage();
       // Shorter than the test timeout, so that a failure names the missing element.
       page.setDefaultTimeout(60_000);
       await page.goto(mesh.endpoints.console);
+      await page.locator('article').getByText('°C').first().waitFor();
+      await page.locator('#state a').click();
       await page.getByRole('heading', { name: 'Delivery' }).waitFor();
       await lattice('pub', 'mesh/v1/home/sloppy/state', '{}', '--data', mesh.dataDir);
       await page.getByText('sloppy: 1 rejected. The reading has no metrics.').waitFor();

@@ -16,6 +16,7 @@ const entrySchema = decodedSchema.pick({ units: true, availability: true, meta: 
   lastSeenMs: z.number().optional(),
   tsMs: z.number().optional(),
   input: z.string().optional(),
+  roles: z.record(z.string(), z.enum(['diagnostic', 'counter', 'state'])).optional(),
   metrics: decodedSchema.shape.values,
 });
 

@@ -12,6 +12,7 @@ import {
 } from '../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import type { History } from '../model/types.ts';
+import { type Extremes, readExtremes } from './extremes.ts';
 
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;
@@ -73,6 +74,18 @@ export class StoreReader {
     } finally {
       reader.close();
     }
+  }
+
+  /** Like `buckets`, for several devices at once. */
+  async extremes(
+    range: Omit<MetricRange, 'measurement' | 'device'>,
+    devices: string[],
+    bucketMs: number,
+  ): Promise<Extremes> {
+    const reader = createReader(this.#stores[this.#current]!.target, { clock });
+    return readExtremes(reader, { ...range, measurement: MEASUREMENTS.reading }, devices, bucketMs).finally(() =>
+      reader.close(),
+    );
   }
 
   /** Lists the site's devices that have imported history. Throws as `history` does. */

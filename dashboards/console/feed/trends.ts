@@ -21,7 +21,8 @@ export interface TrendsOptions {
 /** Backfills sparklines and intervals from the store after the console was idle, once per device. */
 export class Trends {
   readonly #options: TrendsOptions;
-  readonly #requested = new Set<string>();
+  /** The metric that was requested for each device. */
+  readonly #requested = new Map<string, string | undefined>();
 
   constructor(options: TrendsOptions) {
     this.#options = options;
@@ -35,9 +36,9 @@ export class Trends {
   /** Loads the sparklines of these devices from the store, waiting at most WAIT_MS. Never rejects. */
   async load(ids: readonly string[]): Promise<void> {
     const { devices, clock } = this.#options;
-    const wanted = ids.filter((id) => !this.#requested.has(id) && devices.trendSource(id) !== undefined);
+    const wanted = ids.filter((id) => this.#requested.get(id) !== devices.trendSource(id)?.metric);
     if (wanted.length === 0) return;
-    for (const id of wanted) this.#requested.add(id);
+    for (const id of wanted) this.#requested.set(id, devices.trendSource(id)?.metric);
     // Store errors are ignored: live readings then build the sparklines, and the overview page reports the outage.
     await waitAtMost(clock, WAIT_MS, this.#read(wanted)).catch(() => {});
   }

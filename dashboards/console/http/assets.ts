@@ -17,6 +17,8 @@ const WEB_DIR = fileURLToPath(new URL('../web/', import.meta.url));
 /** The routes that serve index.html; web/app.tsx picks the page. */
 export const PAGE_ROUTES = [
   '/',
+  '/boards',
+  '/boards/*',
   '/devices',
   '/devices/*',
   '/explore',

@@ -8,6 +8,7 @@ import {
   valuesOf,
 } from '../../../core/protocol/index.ts';
 import type { Bucket, ImportedDevice } from '../../../core/store-client/index.ts';
+import { trendMetricOf } from './metric-order.ts';
 import { RateMeter } from './rates.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView } from './types.ts';
@@ -38,6 +39,7 @@ export interface DeviceDetails {
 export interface LastReading extends Pick<Decoded, 'values' | 'units' | 'availability' | 'meta' | 'settings'> {
   lastSeenMs?: number | undefined;
   tsMs?: number | undefined;
+  roles?: DeviceRow['roles'] | undefined;
 }
 
 interface Device {
@@ -59,6 +61,7 @@ interface Device {
   /** Only the values in the last reading, whereas `values` also keeps metrics from earlier readings. */
   lastValues: Decoded['values'];
   units?: Record<string, string>;
+  roles?: DeviceRow['roles'] | undefined;
   /** Defined while a gateway republishes all of the device's readings, with its metric settings applied. */
   settings?: Decoded['settings'];
   /** A summary of the device's imported history, shown until its first live reading. */
@@ -132,7 +135,7 @@ export class DeviceTable {
       if (isRemoved) delete device.values[name];
     }
     device.settings = settings;
-    mergeValues(device, values, units);
+    if (mergeValues(device, values, units) || settings !== undefined) chooseSpark(device);
     // Zero readings means that a hub changed a value without hearing from the device, so the device does not count as seen.
     if (readings === 0) return;
     this.#rate.add(now.monotonicMs, readings);
@@ -145,7 +148,6 @@ export class DeviceTable {
     device.readings += readings;
     device.liveMetrics ??= new Set();
     for (const name in values) if (Object.hasOwn(device.values, name)) device.liveMetrics.add(name);
-    device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
     const sparkValue = device.sparkMetric === undefined ? undefined : values[device.sparkMetric];
     if (typeof sparkValue === 'number') device.spark.add(sparkValue, now.monotonicMs);
   }
@@ -153,12 +155,13 @@ export class DeviceTable {
   /** Merges a gateway's cached state; live messages take precedence. */
   restore(
     id: string,
-    { lastSeenMs, tsMs, values, units, availability, meta, settings }: LastReading,
+    { lastSeenMs, tsMs, values, units, availability, meta, settings, roles }: LastReading,
     now: Instant,
   ): void {
     if (!this.#devices.has(id) && this.#devices.size >= this.#max) return;
     const device = this.#device(id, now);
     device.settings = settings;
+    device.roles = roles;
     device.meta = device.hasLiveReport ? (device.meta ?? meta) : (meta ?? device.meta);
     device.availability = device.hasLiveReport
       ? (device.availability ?? availability)
@@ -172,11 +175,11 @@ export class DeviceTable {
       device.tsMs = tsMs;
       device.lastValues = {};
     }
-    device.sparkMetric ??= Object.keys(values).find((name) => typeof values[name] === 'number');
     // Takes cached values for metrics with no live value yet, since they may have changed while the console was unsubscribed.
     const isOutdated = (name: string): boolean => (liveMetrics === undefined ? isNewer : !liveMetrics.has(name));
     const added = Object.entries(values).filter(([name]) => isOutdated(name) || !Object.hasOwn(device.values, name));
     mergeValues(device, Object.fromEntries(added), units);
+    chooseSpark(device);
     device.lastMessageMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
 
@@ -364,14 +367,30 @@ function meanInterval(meanMs: number | undefined, latestMs: number): number {
   return meanMs === undefined ? latestMs : meanMs + INTERVAL_WEIGHT * (latestMs - meanMs);
 }
 
-/** Metrics that a reading omits keep their last value. */
-function mergeValues(device: Device, values: Decoded['values'], units: Decoded['units']): void {
+/** Metrics that a reading omits keep their last value. Returns whether a metric is new or has changed its type. */
+function mergeValues(device: Device, values: Decoded['values'], units: Decoded['units']): boolean {
+  let isChanged = false;
   for (const name in values) {
     if (!Object.hasOwn(device.values, name) && Object.keys(device.values).length >= PAYLOAD_LIMITS.fieldsMax) continue;
+    isChanged ||= typeof device.values[name] !== typeof values[name];
     device.values[name] = values[name] ?? null;
     const unit = units?.[name];
     if (typeof unit === 'string' && unit !== device.units?.[name]) device.units = { ...device.units, [name]: unit };
   }
+  return isChanged;
+}
+
+function chooseSpark(device: Device): void {
+  const metric = trendMetricOf({ values: device.values, ...rolesOf(device) })?.metric;
+  if (metric !== device.sparkMetric) [device.sparkMetric, device.spark] = [metric, new Spark()];
+}
+
+function rolesOf({ roles, settings }: Device): Pick<DeviceRow, 'roles'> {
+  if (settings === undefined) return roles === undefined ? {} : { roles };
+  const set = Object.entries(settings).flatMap(([name, { counter }]) =>
+    counter === undefined ? [] : [[name, counter ? 'counter' : 'gauge'] as const],
+  );
+  return { roles: { ...roles, ...Object.fromEntries(set) } };
 }
 
 /** Created on first use, since a collator maps ICU's tables into memory. */
@@ -467,6 +486,7 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     ...(older.length > 0 && { older }),
     ...(device.units && { units: device.units }),
     ...(device.settings && settingsOf(device)),
+    ...rolesOf(device),
     spark: device.sparkMetric === undefined || spark.length < 2 ? null : { metric: device.sparkMetric, values: spark },
   };
 }

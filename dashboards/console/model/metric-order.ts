@@ -19,7 +19,8 @@ export interface OrderedMetric {
 
 /** All of a device's relays and lights count as one. */
 const MAIN_MAX = 3;
-const OUTPUT = /^(?:relay(?:_\d+)?|state(?:_\w+)?|(?:switch|fan)\.[^.]+|light[.:][^.]+(?:\.(?:state|output))?)$/;
+/** The names under which the decoders report switchable outputs. */
+export const OUTPUT = /^(?:relay(?:_\d+)?|state(?:_\w+)?|(?:switch|fan)\.[^.]+|light[.:][^.]+(?:\.(?:state|output))?)$/;
 
 /** Matches the end of a snake-case name without its channel number. */
 const ending = (words: string): RegExp => new RegExp(`(?:^|_)(?:${words.replaceAll(' ', '|')})$`);

@@ -4,6 +4,7 @@ import type {
   ConsensusStatus,
   DeliveryCounts,
   DeviceOutcome,
+  FieldRole,
   ReadingAccount,
   TimeReferenceStatus,
 } from '../../../core/protocol/index.ts';
@@ -195,8 +196,28 @@ export interface DeviceRow {
   units?: Readonly<Record<string, string>>;
   /** The labels that an operator has given to metrics. */
   labels?: Readonly<Record<string, string>>;
-  /** One metric's values over the last minutes, oldest first. */
+  /** The roles that the device declares or an operator has set. `orderMetrics` derives the others from their names. */
+  roles?: Readonly<Record<string, FieldRole | 'gauge'>>;
+  /** The main metric's values over the last minutes, oldest first. */
   spark: { metric: string; values: number[] } | null;
+}
+
+/** A device's main gauge today, which lasts from `fromMs` to `toMs` in the site's time zone. */
+export interface DeviceDay {
+  metric: string;
+  fromMs: number;
+  toMs: number;
+  /** The extremes of the stored readings; absent if there are none today. */
+  low?: number;
+  high?: number;
+  /** Quarter-hour means over the last 24 hours, oldest first. */
+  trend: number[];
+}
+
+/** An element of GET /api/tiles. */
+export interface TileData {
+  row: DeviceRow;
+  day?: DeviceDay | undefined;
 }
 
 type DeviceShow = 'all' | DeviceState;

@@ -10,14 +10,15 @@ import { AutomationsPage } from './pages/automations/index.tsx';
 import { ClusterPage } from './pages/cluster/index.tsx';
 import { DevicesPage } from './pages/devices/index.tsx';
 import { ExplorePage } from './pages/explore/index.tsx';
-import { OverviewPage } from './pages/overview/index.tsx';
+import { HomePage } from './pages/home/index.tsx';
+import { OVERVIEW_URL } from './pages/overview/index.tsx';
 import { TopicsPage } from './pages/topics/index.tsx';
 import { startRouter, useUrl } from './router.ts';
 import { loadSession, useSession } from './session.ts';
 
 /** Each page also handles the URLs below its path. The server lists the same paths in http/assets.ts. */
 const PAGES: { path: string; label: string; View: FunctionComponent }[] = [
-  { path: '/', label: 'Overview', View: OverviewPage },
+  { path: '/', label: 'Home', View: HomePage },
   { path: '/devices', label: 'Devices', View: DevicesPage },
   { path: '/explore', label: 'Explore', View: ExplorePage },
   { path: '/topics', label: 'Topics', View: TopicsPage },
@@ -88,7 +89,9 @@ function MeshState() {
   return (
     <p class="state" id="state" data-tone={tone} role="status" title={words.join('\n')}>
       <span class="dot" aria-hidden="true" />
-      <span class="words">{words[0]}</span>
+      <a class="words" href={OVERVIEW_URL}>
+        {words[0]}
+      </a>
       {words.length > 1 && <span class="others"> +{words.length - 1} more</span>}
     </p>
   );
@@ -139,7 +142,7 @@ function NotFound() {
     <Page title="Page not found">
       <Card>
         <Empty title="There is no page at this address.">
-          <a href="/">Go to the overview</a>
+          <a href="/">Go to the home page</a>
         </Empty>
       </Card>
     </Page>

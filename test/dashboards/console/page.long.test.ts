@@ -37,6 +37,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
   const requestedHosts = new Set<string>();
 
   const open = (name: string): Promise<void> => page.getByRole('navigation').getByRole('link', { name }).click();
+  const openOverview = (): Promise<void> => page.locator('#state a').click();
   const serve = (route: string, respond: () => unknown): void => {
     for (const gateway of gateways) gateway.routes[route] = respond;
   };
@@ -111,7 +112,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.fill('#username', OPERATOR.username);
     await page.fill('#password', OPERATOR.password);
     await page.click('button[type=submit]');
-    await page.getByRole('heading', { name: 'Overview' }).waitFor();
+    await page.getByRole('heading', { name: 'Home' }).waitFor();
     await page.click('text=Log out');
     await page.locator('#username').waitFor();
     // Chromium logs both 401 responses above to its console.
@@ -130,7 +131,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await firstValues().getByText('°C').waitFor();
     const before = await firstValues().textContent();
     await eventually(async () => expect(await firstValues().textContent()).not.toBe(before));
-    await open('Overview');
+    await openOverview();
     await eventually(async () => expect(await page.textContent('#state')).toContain('Everything is running'));
     await eventually(async () =>
       expect(await page.textContent('.verdict')).toContain('Every reading is accounted for'),
@@ -158,7 +159,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       await page.getByRole('button', { name: 'Acknowledge all' }).click();
       await page.getByRole('button', { name: 'Acknowledge', exact: true }).click();
       await eventually(() => expect(acknowledgedAt.toSorted()).toEqual(['gateway-1', 'gateway-2', 'gateway-3']));
-      await open('Overview');
+      await openOverview();
     } finally {
       for (const gateway of gateways) gateway.delivery = undefined;
     }
@@ -188,7 +189,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     }
     await eventually(async () => expect(await page.textContent('#state')).toContain('The gateways have no leader'));
     await eventually(async () => expect(await page.textContent('#nodes')).toContain('No leader'));
-    await open('Overview');
+    await openOverview();
     await page.locator('.node').first().waitFor();
     expect(await leader.count()).toBe(0);
     for (const gateway of gateways) {
@@ -229,7 +230,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     expect(await cells('gateway-1')).toContain('Not synchronized');
     expect(await cells('gateway-3')).toContain('Too uncertain');
     expect(await page.textContent('main')).not.toContain('staleTerm');
-    await open('Overview');
+    await openOverview();
     await page.locator('#attention').getByText("gateway-3's clock may be off").waitFor();
 
     synchronize();
@@ -314,7 +315,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.getByText('°C · means of 2 s').waitFor();
     expect(page.url()).toBe(before);
     await page.screenshot({ path: `${ARTIFACTS}console-explore.png` });
-    await open('Overview');
+    await openOverview();
   });
 
   it("shows a link's backlog, and that a broker drains", async () => {
@@ -351,7 +352,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await open('Devices');
     const before = await firstValues().textContent();
     await eventually(async () => expect(await firstValues().textContent()).not.toBe(before));
-    await open('Overview');
+    await openOverview();
   });
 
   it('says that a gateway and the store are down', async () => {

@@ -20,7 +20,8 @@ const LONG_WORD = 'x'.repeat(120);
 
 /** Each page, and something that appears on it only once its data has loaded. */
 const PAGES = [
-  ['/', '#attention >> text=warm on freezer'],
+  ['/', 'article >> text=Alert: warm'],
+  ['/cluster/overview', '#attention >> text=warm on freezer'],
   ['/devices', 'tbody >> text=°C'],
   ['/devices/freezer', 'canvas'],
   [EXPLORE, 'canvas'],
@@ -104,12 +105,15 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await publish('freezer', 'meta', JSON.stringify({ name: NAME, area: LONG_WORD }));
     feeding = setInterval(() => void publish('freezer', 'state', '{"temperature":-12.5}'), 500);
     await publish('sloppy', 'state', `<img src=x> ${LONG_WORD}`);
+    await page.locator('article', { hasText: NAME }).getByText('-12.5').first().waitFor();
+    expect(await page.getByText('No devices yet').count()).toBe(0);
+    await visit('/#account');
     await page.getByText('sloppy: 1 rejected').waitFor();
-    await page.getByText('No devices yet').waitFor({ state: 'detached' });
+    expect(page.url()).toMatch(/\/cluster\/overview#account$/);
   });
 
   it('navigates by keyboard, with a title, the focus on the heading, and a back button', async () => {
-    for (const name of ['Devices', 'Overview', 'Explore', 'Topics', 'Alerts', 'Cluster']) {
+    for (const name of ['Devices', 'Home', 'Explore', 'Topics', 'Alerts', 'Cluster']) {
       const link = page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name });
       await press(link);
       await expect.poll(() => page.title()).toBe(`${name} · home · Lattice`);
@@ -193,6 +197,48 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await audit('consumption');
   });
 
+  it('shows six devices on a phone, marks a stale one, and switches a plug from its tile', async () => {
+    for (const [index, area] of ['Barn', 'Barn', 'Barn', 'Cellar', 'Cellar', 'Dairy'].entries()) {
+      await publish(`probe-${index}`, 'meta', JSON.stringify({ name: `Probe ${index}`, area }));
+      await publish(`probe-${index}`, 'state', '{"battery":90,"humidity":50,"temperature":4.5}');
+    }
+    await publish('probe-5', 'availability', 'offline');
+    await client.subscribeAsync('cmnd/plug/#');
+    client.on('message', (_, payload) => client.publish('stat/plug/POWER', payload));
+    await client.publishAsync('tele/plug/STATE', '{"Heap":20,"POWER":"ON"}');
+    await page.setViewportSize({ width: 390, height: 844 });
+    for (const [path, item, loaded] of [
+      ['/devices', 'tbody tr', 'tr[data-key=probe-5]'],
+      ['/', 'article', '[data-key=probe-5][data-stale=true] >> text=Today'],
+    ] as const) {
+      await visit(path);
+      await page.locator(loaded).waitFor();
+      const bottoms = await page
+        .locator(item)
+        .evaluateAll((all) => all.map((one) => one.getBoundingClientRect().bottom));
+      expect(bottoms[5], path).toBeLessThanOrEqual(844);
+    }
+    await page.setViewportSize({ width: 1280, height: 800 });
+    expect(await page.locator('.places h2').allTextContents()).toEqual([
+      'Barn',
+      'Cellar',
+      'Dairy',
+      LONG_WORD,
+      'No location',
+    ]);
+    const probe = page.locator('article[data-key=probe-5]');
+    expect(await probe.textContent()).toMatch(/^Probe 5Temperature 4\.5 °C.*Offline/);
+    expect(await probe.getByText('Battery').count()).toBe(0);
+    await press(button('More of Probe 5'));
+    await probe.getByText('Battery').waitFor();
+
+    await page.getByRole('searchbox').fill('plug');
+    await probe.waitFor({ state: 'detached' });
+    await press(page.getByRole('switch', { name: 'plug', checked: true }));
+    await press(button('Switch off'));
+    await page.getByRole('switch', { name: 'plug', checked: false }).waitFor();
+  });
+
   it('shows a reader no control that changes anything', async () => {
     const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
     const cookies = await browser.context.cookies();
@@ -207,6 +253,10 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
       await page.locator(loaded).first().waitFor();
       expect(await page.locator('main button').allTextContents(), path).toEqual([]);
     }
+    await visit('/');
+    await page.locator('button[title="rita (reader)"]').waitFor();
+    await page.locator('article[data-key=plug]').waitFor();
+    expect(await page.getByRole('switch').count()).toBe(0);
     await browser.context.addCookies(cookies);
   });
 

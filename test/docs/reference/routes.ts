@@ -4,6 +4,7 @@ import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { historyQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
+import { tilesQuery } from '../../../dashboards/console/http/tiles.ts';
 import { topicsQuery } from '../../../dashboards/console/http/topics.ts';
 import type {
   ApiFault,
@@ -166,6 +167,10 @@ const CONSOLE: Api = {
       summary: 'Search, sort and page devices.',
       query: listQuery,
       response: outline<DeviceList>({ matched: 'number', rows: 'array' }),
+    },
+    'GET /api/tiles': {
+      summary: "The rows of up to 100 devices, each with its main metric's low and high today and its 24-hour trend.",
+      query: tilesQuery,
     },
     'GET /api/clock-offsets': {
       summary: "Each gateway's offset from mesh time over the last hour.",

@@ -44,8 +44,8 @@ export function Spark({ values }: { values: readonly number[] }) {
     return `${x.toFixed(1)},${(height - margin - share * (height - 2 * margin)).toFixed(1)}`;
   });
   return (
-    <svg class="spark" viewBox={`0 0 ${width} ${height}`} aria-hidden="true">
-      <polyline points={points.join(' ')} />
+    <svg class="spark" viewBox={`0 0 ${width} ${height}`} preserveAspectRatio="none" aria-hidden="true">
+      <polyline vector-effect="non-scaling-stroke" points={points.join(' ')} />
     </svg>
   );
 }

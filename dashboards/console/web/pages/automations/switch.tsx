@@ -79,6 +79,37 @@ export function SwitchCard({ route }: { route: string }) {
   );
 }
 
+/** The metric in which the device reports the output's state. */
+export function outputOf(row: SwitchView): string {
+  return row.switch.slice(row.switch.indexOf(':') + 1);
+}
+
+/** Shows the reported state, and asks before it switches, since a slip of the finger could turn off a freezer. */
+export function SwitchToggle({
+  isOn,
+  ...props
+}: {
+  row: SwitchView;
+  route: string;
+  isOn: boolean;
+  onDone: () => void;
+}) {
+  const [state, setState] = useState<Asked['state']>();
+  return (
+    <>
+      <button
+        type="button"
+        role="switch"
+        class="toggle"
+        aria-checked={isOn}
+        aria-label={props.row.switch}
+        onClick={() => setState(isOn ? 'off' : 'on')}
+      />
+      {state && <SwitchDialog {...props} state={state} onClose={() => setState(undefined)} />}
+    </>
+  );
+}
+
 function SwitchDialog({
   row,
   state,
@@ -89,7 +120,7 @@ function SwitchDialog({
   const [duration, setDuration] = useState(row.automation && state !== 'auto' ? '1h' : '');
   const submit = async (): Promise<void> => {
     const forMs = duration.trim() ? durationMsOf('Duration', duration) : undefined;
-    const body: SwitchRequest = { state, output: row.switch.slice(row.switch.indexOf(':') + 1), forMs };
+    const body: SwitchRequest = { state, output: outputOf(row), forMs };
     const { problem } = await gateway<SwitchView>(`${route}/switch`, { body });
     onDone();
     if (problem !== undefined) throw new Error(`${problem}.`);

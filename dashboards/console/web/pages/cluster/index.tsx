@@ -3,6 +3,7 @@ import type { Overview } from '../../../model/types.ts';
 import { Empty, Page } from '../../components/index.ts';
 import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
+import { MeshOverview, OVERVIEW_URL } from '../overview/index.tsx';
 import { AuditLog } from './audit-log.tsx';
 import { Backups } from './backups.tsx';
 import { Clocks } from './clocks.tsx';
@@ -13,6 +14,7 @@ import { Rollouts } from './rollouts.tsx';
 import { Shards } from './shards.tsx';
 
 const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: Overview }>[] }[] = [
+  { path: OVERVIEW_URL, label: 'Overview', parts: [MeshOverview] },
   { path: '/cluster', label: 'Components', parts: [Nodes, Clocks, Shards] },
   { path: '/cluster/rollouts', label: 'Rollouts', parts: [Rollouts] },
   { path: '/cluster/dead-letters', label: 'Dead letters', parts: [Losses, DeadLetters] },
@@ -23,7 +25,7 @@ const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: 
 export function ClusterPage() {
   const { pathname } = useUrl();
   const overview = useOverview();
-  const tab = TABS.find(({ path }) => path === pathname) ?? TABS[0]!;
+  const tab = TABS.find(({ path }) => path === pathname) ?? TABS[1]!;
   return (
     <Page title="Cluster">
       <nav class="tabs" aria-label="Cluster">

@@ -3,16 +3,15 @@ import { DEVICE_SORTS } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Card, Empty, FormDialog, Page, Pager, Segmented, Spark, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';
-import { useDebounced } from '../../hooks.ts';
 import { useDevices, useOverview } from '../../live.ts';
-import { setParams, useUrl } from '../../router.ts';
+import { useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { StateBadge, Values } from './row-parts.tsx';
+import { useDeviceSearch } from './search.tsx';
 import { ADD_DEVICE_URL } from './urls.ts';
 
 const PAGE_ROWS = 50;
-const VALUES_MAX = 5;
-const QUERY_CHARS_MAX = 100;
+const VALUES_MAX = 4;
 const SHOWS = [
   ['all', 'All'],
   ['online', 'Online'],
@@ -24,15 +23,11 @@ export function DeviceList() {
   const params = useUrl().searchParams;
   const isOperator = useIsOperator();
   const counts = useOverview()?.devices;
-  const typed = (params.get('query') ?? '').slice(0, QUERY_CHARS_MAX);
-  const query = useDebounced(typed);
+  const { query, offset, change, input } = useDeviceSearch();
   const show = SHOWS.find(([value]) => value === params.get('show'))?.[0] ?? 'all';
   const sort = DEVICE_SORTS.find((key) => key === params.get('sort')) ?? 'name';
   const order = params.get('order') === 'desc' ? 'desc' : 'asc';
-  const offset = /^\d{1,9}$/.test(params.get('offset') ?? '') ? Number(params.get('offset')) : 0;
   const { rows, matched, isLoading } = useDevices({ query, show, sort, order, offset, limit: PAGE_ROWS });
-  const change = (changes: Parameters<typeof setParams>[0]): void =>
-    setParams({ offset: undefined, ...changes }, { replace: true });
   const [isRemoving, setRemoving] = useState(false);
   const actions = isOperator && (
     <>
@@ -69,14 +64,7 @@ export function DeviceList() {
       )}
       <Card id="devices">
         <div class="card-head device-search">
-          <input
-            type="search"
-            aria-label="Search devices"
-            placeholder="Search by name, location or model"
-            maxLength={QUERY_CHARS_MAX}
-            value={typed}
-            onInput={(event) => change({ query: event.currentTarget.value })}
-          />
+          {input}
           <Segmented
             label="State"
             value={show}
@@ -109,9 +97,7 @@ export function DeviceList() {
             {
               label: 'Latest values',
               class: 'wide',
-              cell: ({ values, units, labels }) => (
-                <Values values={values} units={units} labels={labels} max={VALUES_MAX} />
-              ),
+              cell: (row) => <Values {...row} units={row.units} max={VALUES_MAX} />,
             },
             { label: 'Trend', class: 'no-phone', cell: ({ spark }) => spark && <Spark values={spark.values} /> },
             {

@@ -1,3 +1,4 @@
+import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { Badge, Value } from '../../components/index.ts';
 
@@ -18,9 +19,14 @@ export function Values({
   values,
   units,
   labels,
+  roles,
   max = Number.POSITIVE_INFINITY,
-}: Pick<DeviceRow, 'values'> & { units: DeviceRow['units'] | undefined; labels?: DeviceRow['labels']; max?: number }) {
-  const entries = Object.entries(values);
+}: Pick<DeviceRow, 'values' | 'roles'> & {
+  units: DeviceRow['units'] | undefined;
+  labels?: DeviceRow['labels'];
+  max?: number;
+}) {
+  const entries = orderMetrics({ values, roles }).map(({ metric }) => [metric, values[metric] ?? null] as const);
   return (
     <div class="values">
       {entries.slice(0, max).map(([metric, value]) => (

@@ -1,31 +1,31 @@
+import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../../model/types.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
-import { Ago, Badge, Card, Empty, Page } from '../../components/index.ts';
+import { Ago, Badge, Card, Empty } from '../../components/index.ts';
 import { count } from '../../format.ts';
-import { useOverview } from '../../live.ts';
 import { useIsOperator } from '../../session.ts';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
 import { MeshMap } from './map.tsx';
 import { Tiles } from './tiles.tsx';
 
+export const OVERVIEW_URL = '/cluster/overview';
 const ALERTS_SHOWN = 8;
 
-export function OverviewPage() {
-  const overview = useOverview();
-  if (overview === undefined) return <Page title="Overview" hint="Loading…" />;
+export function MeshOverview({ overview }: { overview: Overview }) {
+  // The browser looks for an anchor before the cards exist.
+  useEffect(() => void document.getElementById(location.hash.slice(1))?.scrollIntoView(), []);
   return (
-    <Page title="Overview">
-      {overview.devices.total === 0 && overview.listeningTo !== null && <FirstDevice />}
+    <>
       <Attention overview={overview} />
       <Tiles overview={overview} />
       {overview.gateways.length > 0 && <Accounting overview={overview} />}
       <MeshMap overview={overview} />
-    </Page>
+    </>
   );
 }
 
-function FirstDevice() {
+export function FirstDevice() {
   return (
     <Card>
       <Empty title="No devices yet">
@@ -44,7 +44,7 @@ function FirstDevice() {
   );
 }
 
-function Attention({ overview }: { overview: Overview }) {
+export function Attention({ overview }: { overview: Overview }) {
   const alerts = useAlerts();
   const firing = firingOf(alerts.data);
   const { problems } = overview;

@@ -1,0 +1,21 @@
+import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
+import type { Demand } from '../feed/demand.ts';
+import type { Tiles } from '../feed/tiles.ts';
+import { checked } from './checked.ts';
+
+const TILES_MAX = 100;
+
+export const tilesQuery = z.object({
+  ids: z.string().refine((ids) => ids.split(',').length <= TILES_MAX, `must name at most ${TILES_MAX} devices`),
+});
+
+export function tileRoutes(tiles: Tiles, demand: Pick<Demand, 'use'>): FastifyPluginAsync {
+  return async (scope) => {
+    scope.get('/api/tiles', async (request) => {
+      const { ids } = checked(tilesQuery, request.query);
+      await demand.use();
+      return tiles.of(ids.split(','));
+    });
+  };
+}

@@ -1,0 +1,24 @@
+import { useDebounced } from '../../hooks.ts';
+import { setParams, useUrl } from '../../router.ts';
+
+const QUERY_CHARS_MAX = 100;
+
+/** The search box and the page offset of a list of devices. Both are kept in the URL. */
+export function useDeviceSearch() {
+  const params = useUrl().searchParams;
+  const typed = (params.get('query') ?? '').slice(0, QUERY_CHARS_MAX);
+  const offset = /^\d{1,9}$/.test(params.get('offset') ?? '') ? Number(params.get('offset')) : 0;
+  const change = (changes: Parameters<typeof setParams>[0]): void =>
+    setParams({ offset: undefined, ...changes }, { replace: true });
+  const input = (
+    <input
+      type="search"
+      aria-label="Search devices"
+      placeholder="Search by name, location or model"
+      maxLength={QUERY_CHARS_MAX}
+      value={typed}
+      onInput={(event) => change({ query: event.currentTarget.value })}
+    />
+  );
+  return { query: useDebounced(typed), offset, change, input };
+}
